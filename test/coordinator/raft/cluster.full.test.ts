@@ -18,7 +18,10 @@ function run(size: number, seed: number, spare = 0): Cluster {
   return cluster
 }
 
-/** Runs the seeds from 1 on, and adds up how often each kind of event happened. */
+/**
+ * Runs the seeds from 1 on, and adds up how often each kind of event happened. `spare` counts further members
+ * that may join. Without them, there are no `changes` of membership.
+ */
 function runSeeds({
   size,
   seeds,
@@ -36,9 +39,14 @@ function runSeeds({
   return sum
 }
 
-describe('random runs: ElectionSafety, LeaderAppendOnly, LogMatching, LeaderCompleteness, StateMachineSafety (Raft Figure 3) hold in each step, and a healed cluster makes progress', () => {
+// After each step, `Cluster` checks the five properties of Raft's Figure 3: ElectionSafety, LeaderAppendOnly,
+// LogMatching, LeaderCompleteness and StateMachineSafety.
+describe('random runs are safe under faults, and make progress once the faults end', () => {
   test('1 member', () => {
-    expect(runSeeds({ size: 1, seeds: 20 }).changes).toBe(0)
+    const { changes, commits, crashes } = runSeeds({ size: 1, seeds: 20 })
+    expect(changes).toBe(0)
+    expect(commits).toBeGreaterThan(10)
+    expect(crashes).toBeGreaterThan(10)
   })
 
   test.each([3, 5])('%i members', (size) => {

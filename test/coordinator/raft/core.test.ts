@@ -29,29 +29,28 @@ const DISCARDING_OUTBOX: RaftOutbox = {
 describe('term, vote and log never change unless something is persisted (Raft, Figure 2; AckAfterDurable)', () => {
   // The test helper `Member` compares the persistent state before and after each step. The cases below show
   // that this comparison detects a change that was not written to disk.
-  const checkAfter = (terms: readonly number[], act: (member: Member) => void) => () => {
-    const member = new Member({ disk: diskOf(2, terms) })
-    act(member)
-    member.checkPersisted()
-  }
-
-  test('the comparison fails on a forgotten term, vote and log', () => {
-    const request = {
+  const newMember = () => new Member({ disk: diskOf(2, [1, 2]) })
+  const voteWithoutWriting = ({ raft }: Member, term: number) => {
+    const message = {
       type: 'vote-request',
+      term: asTerm(term),
       lastIndex: asLogIndex(9),
       lastTerm: asTerm(2),
       transfer: false,
     } as const
-    const from = B
-    const vote = (term: number) =>
-      ({ type: 'message', from, message: { ...request, term: asTerm(term) } }) as const
-    expect(checkAfter([], (member) => step(member.raft, vote(3), DISCARDING_OUTBOX))).toThrow('not persisted')
-    expect(checkAfter([], (member) => step(member.raft, vote(2), DISCARDING_OUTBOX))).toThrow('not persisted')
-    expect(checkAfter([1, 2], (member) => member.raft.log.truncateFrom(asLogIndex(2)))).toThrow(
-      'not persisted',
-    )
-    expect(checkAfter([1], (member) => member.raft.log.append(logOf(1, 2).slice(1)))).toThrow('not persisted')
-    expect(checkAfter([1, 2], () => {})).not.toThrow()
+    step(raft, { type: 'message', from: B, message }, DISCARDING_OUTBOX)
+  }
+
+  test.each<[string, (member: Member) => void]>([
+    ['a new term', (member) => voteWithoutWriting(member, 3)],
+    ['a vote in the current term', (member) => voteWithoutWriting(member, 2)],
+    ['a truncation', ({ raft }) => raft.log.truncateFrom(asLogIndex(2))],
+    ['a new entry', ({ raft }) => raft.log.append(logOf(1, 2, 2).slice(2))],
+  ])('the comparison detects %s that was not written', (_, change) => {
+    const member = newMember()
+    expect(() => member.checkPersisted()).not.toThrow()
+    change(member)
+    expect(() => member.checkPersisted()).toThrow('not persisted')
   })
 
   test('a step that changes any of them names a write, and the messages of that step wait for it', () => {
@@ -66,8 +65,11 @@ describe('term, vote and log never change unless something is persisted (Raft, F
       entries: logOf(1, 4).slice(1),
     })
     const records: readonly RaftDiskWrite[] = effects.of('persist').map(({ record }) => record)
-    expect(records.map(({ write }) => write)).toEqual([1, 2])
-    expect(effects.of('send').map(({ after }) => after)).toEqual([2])
+    expect(records).toMatchObject([
+      { write: 1, hardState: { term: 4 } },
+      { write: 2, entries: [{ index: 2 }] },
+    ])
+    expect(effects.of('send')).toMatchObject([{ after: 2 }])
   })
 })
 
@@ -75,34 +77,49 @@ describe('determinism', () => {
   test('the same state and events give the same effects', () => {
     const play = () => {
       const member = new Member({ rng: new Rng(7) })
-      const effects = [...elect(member).all, ...member.propose('x', 'y').all, ...member.tick(20).all]
-      return effects
+      return [...elect(member).all, ...member.propose('x', 'y').all, ...member.tick(20).all]
     }
-    expect(play()).toEqual(play())
+    const effects = play()
+    expect(effects).not.toEqual([])
+    expect(play()).toEqual(effects)
   })
 })
 
 describe('pending disk writes', () => {
   test('an older write does not make durable what was truncated after it', () => {
     const pendingWrites = new PendingDiskWrites(asLogIndex(2))
-    pendingWrites.issueLog(asLogIndex(5))
+    const olderWrite = pendingWrites.issueLog(asLogIndex(5))
     pendingWrites.truncated(asLogIndex(3))
-    pendingWrites.issueLog(asLogIndex(4))
-    pendingWrites.onDurable(asDiskWriteId(1))
+    const newerWrite = pendingWrites.issueLog(asLogIndex(4))
+    pendingWrites.onDurable(olderWrite)
     expect(pendingWrites.durableLast).toBe(3)
-    pendingWrites.onDurable(asDiskWriteId(2))
-    pendingWrites.onDurable(asDiskWriteId(1))
+    pendingWrites.onDurable(newerWrite)
+    pendingWrites.onDurable(olderWrite) // a repeated report
     expect(pendingWrites.durableLast).toBe(4)
-    expect(() => pendingWrites.onDurable(asDiskWriteId(3))).toThrow(RangeError)
+  })
+
+  test('a write that was never issued cannot become durable', () => {
+    const pendingWrites = new PendingDiskWrites(asLogIndex(2))
+    const write = pendingWrites.issueLog(asLogIndex(3))
+    expect(() => pendingWrites.onDurable(asDiskWriteId(write + 1))).toThrow(RangeError)
   })
 })
 
 describe('the log', () => {
-  test('terms are found by binary search', () => {
-    const log = new RaftLog(EMPTY_SNAPSHOT_META, logOf(1, 1, 3, 3, 3, 6))
-    expect([1, 3, 6].map((term) => log.lastOfTerm(asTerm(term)))).toEqual([2, 5, 6])
-    expect([2, 5, 7].map((term) => log.lastOfTerm(asTerm(term)))).toEqual([null, null, null])
-    expect([2, 4, 6].map((index) => log.firstOfTermAt(asLogIndex(index)))).toEqual([1, 3, 6])
+  const logWithThreeTerms = new RaftLog(EMPTY_SNAPSHOT_META, logOf(1, 1, 3, 3, 3, 6))
+
+  test.each([
+    { term: 1, first: 1, last: 2 },
+    { term: 3, first: 3, last: 5 },
+    { term: 6, first: 6, last: 6 },
+  ])('the entries of term $term are found from index $first to $last', ({ term, first, last }) => {
+    expect(logWithThreeTerms.lastOfTerm(asTerm(term))).toBe(last)
+    for (let index = first; index <= last; index += 1)
+      expect(logWithThreeTerms.firstOfTermAt(asLogIndex(index))).toBe(first)
+  })
+
+  test.each([2, 5, 7])('term %i has no entry', (term) => {
+    expect(logWithThreeTerms.lastOfTerm(asTerm(term))).toBeNull()
   })
 
   test('bytes are counted through appends, truncations and compactions', () => {
@@ -114,6 +131,7 @@ describe('the log', () => {
     // The entries 3 to 5 remain, with four bytes each, and the new one has ten.
     expect(log.bytesBetween(asLogIndex(0), log.last)).toBe(22)
     expect(log.bytesBetween(asLogIndex(4), asLogIndex(5))).toBe(4)
+    // A batch stops at its limit of bytes, but has at least one entry.
     expect(log.batch(asLogIndex(3), { entriesMax: 9, bytesMax: 8 }).map(({ index }) => index)).toEqual([3, 4])
     expect(log.batch(asLogIndex(6), { entriesMax: 9, bytesMax: 1 }).map(({ index }) => index)).toEqual([6])
   })

@@ -43,7 +43,8 @@ const heartbeat = (term: number): RaftMessage => ({
   commit: asLogIndex(0),
   entries: [],
 })
-const upToDate = (candidate: readonly number[], voter: readonly number[]) => {
+/** Compares two logs, each given as the terms of its entries. */
+const upToDate = ({ candidate, voter }: { candidate: number[]; voter: number[] }) => {
   const log = new RaftLog(EMPTY_SNAPSHOT_META, logOf(...voter))
   return isCandidateLogUpToDate(
     { lastTerm: asTerm(candidate.at(-1) ?? 0), lastIndex: asLogIndex(candidate.length) },
@@ -53,15 +54,15 @@ const upToDate = (candidate: readonly number[], voter: readonly number[]) => {
 
 describe('the election restriction (Raft §5.4.1)', () => {
   test('a log with the terms 5 6 7 loses against the shorter log 5 8', () => {
-    expect(upToDate([5, 6, 7], [5, 8])).toBe(false)
-    expect(upToDate([5, 8], [5, 6, 7])).toBe(true)
+    expect(upToDate({ candidate: [5, 6, 7], voter: [5, 8] })).toBe(false)
+    expect(upToDate({ candidate: [5, 8], voter: [5, 6, 7] })).toBe(true)
   })
 
   test('with the same last term, the candidate’s log must be at least as long', () => {
-    expect(upToDate([1, 2], [1, 2])).toBe(true)
-    expect(upToDate([1, 2, 2], [1, 2])).toBe(true)
-    expect(upToDate([1, 2], [1, 2, 2])).toBe(false)
-    expect(upToDate([], [])).toBe(true)
+    expect(upToDate({ candidate: [1, 2], voter: [1, 2] })).toBe(true)
+    expect(upToDate({ candidate: [1, 2, 2], voter: [1, 2] })).toBe(true)
+    expect(upToDate({ candidate: [1, 2], voter: [1, 2, 2] })).toBe(false)
+    expect(upToDate({ candidate: [], voter: [] })).toBe(true)
   })
 
   test('a voter with 5 8 refuses the candidate with 5 6 7, and stays free to vote for another with 5 8', () => {
@@ -270,6 +271,7 @@ describe('terms (Raft §5.1)', () => {
     expect(leader.raft.role.type).toBe('follower')
     expect(leader.raft.term).toBe(5)
     expect(leader.raft.votedFor).toBeNull()
+    // The writes 1 and 2 stored its vote and its no-op.
     expect(effects.of('persist')[0]?.record).toEqual({
       write: asDiskWriteId(3),
       hardState: { term: 5, votedFor: null },

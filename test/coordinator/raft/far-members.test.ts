@@ -42,6 +42,9 @@ function settledLeaderTerms(roundTripMs: number, rng: Rng): Set<number | null> {
 }
 
 test.each([600, 1000])('members that are %i ms apart elect a leader, and keep it', (roundTripMs) => {
-  for (const seed of [1, 2, 3])
-    expect([...settledLeaderTerms(roundTripMs, new Rng(seed))]).toEqual([expect.any(Number)])
+  for (const seed of [1, 2, 3]) {
+    // A single term means that there was always a leader, and always the same one.
+    const terms = [...settledLeaderTerms(roundTripMs, new Rng(seed))]
+    expect(terms, `seed ${seed}`).toEqual([expect.any(Number)])
+  }
 })

@@ -8,12 +8,14 @@ import {
   asTerm,
   type RaftMemberId,
 } from '../../../coordinator/raft/ids.ts'
+import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { decodeMembership, encodeMembership, type RaftMember } from '../../../coordinator/raft/membership.ts'
 import { A, B, bytesOf, C, diskOf, type Effects, elect, Member } from './member.ts'
 
 // By default, a `Member` is `a`, one of the voters a, b and c. `diskOf(3, [1, 2])` is a disk with the current
 // term 3, and two entries of the terms 1 and 2.
 
+const { electionTicksMin } = DEFAULT_RAFT_LIMITS
 const D = asRaftMemberId('d')
 const voter = (id: RaftMemberId): RaftMember => ({ id, voter: true, address: `at ${id}` })
 const learner = (id: RaftMemberId): RaftMember => ({ ...voter(id), voter: false })
@@ -30,7 +32,10 @@ function ackWholeLog(leader: Member, from: RaftMemberId): Effects {
   return leader.receive(from, { type: 'append-reply', term, round: 1, outcome })
 }
 
-/** Returns the member `a` as the leader of `b` and `c`, with the first entry of its term committed. */
+/**
+ * Returns the member `a` as the leader of `b` and `c`, with the first entry of its term committed. So a change
+ * becomes entry 2.
+ */
 function settledLeader(): Member {
   const leader = new Member()
   elect(leader)
@@ -50,13 +55,23 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(ackWholeLog(leader, D).committed).toEqual([2])
   })
 
-  test('adds or removes only one voter at a time, and never the last', () => {
-    const leader = settledLeader()
-    expect(rejectReasons(change(leader, voter(A), voter(B)))).toEqual([])
-    const other = settledLeader()
-    expect(rejectReasons(change(other, voter(A)))).toEqual(['not-one-change'])
-    expect(rejectReasons(change(other, voter(A), voter(B), voter(D)))).toEqual(['not-one-change'])
-    expect(rejectReasons(change(other, voter(A), voter(B), learner(C), learner(D)))).toEqual([])
+  test.each([
+    { what: 'removes one voter', members: [voter(A), voter(B)], reasons: [] },
+    { what: 'removes two voters', members: [voter(A)], reasons: ['not-one-change'] },
+    { what: 'replaces a voter', members: [voter(A), voter(B), voter(D)], reasons: ['not-one-change'] },
+    {
+      what: 'removes one voter and adds learners',
+      members: [voter(A), voter(B), learner(C), learner(D)],
+      reasons: [],
+    },
+  ])('may affect only one voter: a change that $what', ({ members, reasons }) => {
+    expect(rejectReasons(change(settledLeader(), ...members))).toEqual(reasons)
+  })
+
+  test('never removes the last voter', () => {
+    const alone = new Member({ voters: ['a'] })
+    elect(alone)
+    expect(rejectReasons(change(alone, learner(A)))).toEqual(['not-one-change'])
   })
 
   test('waits until the previous change is committed', () => {
@@ -146,9 +161,11 @@ describe('learners (thesis §4.2.1)', () => {
     leader.durable()
     expect(ackWholeLog(leader, D).committed).toEqual([])
     expect(ackWholeLog(leader, B).committed).toEqual([2])
-    leader.tick(10)
+
+    // For two election timeouts, only the learner answers.
+    leader.tick(electionTicksMin)
     ackWholeLog(leader, D)
-    leader.tick(10)
+    leader.tick(electionTicksMin)
     expect(leader.raft.role.type).toBe('follower')
   })
 
@@ -245,5 +262,8 @@ test('a snapshot brings the membership that it was taken under', () => {
 test('other commands are not taken for memberships', () => {
   expect(decodeMembership(null)).toBeNull()
   expect(decodeMembership(bytesOf('CT'))).toBeNull()
+})
+
+test('a membership survives encoding, with its members sorted', () => {
   expect(decodeMembership(encodeMembership([voter(B), learner(A)]))).toEqual([learner(A), voter(B)])
 })

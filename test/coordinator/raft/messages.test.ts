@@ -5,6 +5,7 @@ import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/id
 import type { RaftMessage, RaftMessageType } from '../../../coordinator/raft/messages.ts'
 import { raftMessageFromArray, raftMessageToArray } from '../../../coordinator/raft/messages.ts'
 
+// The margin leaves room for the indexes of the entries that follow a generated one.
 const count = fc.nat({ max: Number.MAX_SAFE_INTEGER - 100 })
 const term = count.map(asTerm)
 const index = count.map(asLogIndex)
@@ -150,11 +151,18 @@ describe('the wire form of messages', () => {
   })
 
   test('garbage decodes to null, and never throws', () => {
+    // An array that begins with a number could be a message by chance. The next test covers those.
+    const withoutTypeCode = fc
+      .anything()
+      .filter((value) => !Array.isArray(value) || typeof value[0] !== 'number')
     fc.assert(
-      fc.property(fc.anything(), (garbage) => {
+      fc.property(withoutTypeCode, (garbage) => {
         expect(raftMessageFromArray(garbage)).toBe(null)
       }),
     )
+  })
+
+  test('a type code with random fields decodes to null or to a well-formed message', () => {
     const almostMessage = fc.tuple(fc.nat(12), fc.array(fc.anything(), { maxLength: 8 }))
     fc.assert(
       fc.property(almostMessage, ([code, fields]) => {
@@ -177,18 +185,22 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('negative, fractional and inexact numbers are refused, as are logs with a gap or a falling term', () => {
+  test('negative, fractional and inexact numbers are refused', () => {
     // A message begins with the code of its type. 11 is timeout-now, whose only field is the term.
+    expect(raftMessageFromArray([11, 1])).toEqual({ type: 'timeout-now', term: 1 })
     for (const n of [-1, 0.5, 2 ** 53, Number.NaN, '1', 1n]) expect(raftMessageFromArray([11, n])).toBe(null)
-    // Decodes an append-entries (code 5) of term 4, round 1 and commit index 0. `prev` is the index and term
-    // of the preceding entry. Each entry takes three items: term, index and command.
-    const append = (prev: readonly number[], ...entries: (number | null)[]) =>
-      raftMessageFromArray([5, 4, 1, ...prev, 0, entries])
-    expect(append([3, 2], 2, 4, null)).not.toBe(null)
-    expect(append([3, 2], 2, 5, null)).toBe(null) // a gap
-    expect(append([3, 2], 1, 4, null)).toBe(null) // a decreasing term
-    expect(append([3, 2], 5, 4, null)).toBe(null) // a term beyond the leader's
-    expect(append([3, 2], 2, 4)).toBe(null) // half an entry
+  })
+
+  test('entries must follow each other without a gap, in terms that do not fall', () => {
+    // Decodes an append-entries (code 5) with one entry, which follows the entry 3 of term 2.
+    const header = { code: 5, term: 4, round: 1, prevIndex: 3, prevTerm: 2, commit: 0 }
+    const decodeWith = (entry: { term: number; index: number; command?: null }) =>
+      raftMessageFromArray([...Object.values(header), Object.values(entry)])
+    expect(decodeWith({ term: 2, index: 4, command: null })).toMatchObject({ type: 'append-entries' })
+    expect(decodeWith({ term: 2, index: 5, command: null }), 'a gap').toBe(null)
+    expect(decodeWith({ term: 1, index: 4, command: null }), 'a falling term').toBe(null)
+    expect(decodeWith({ term: 5, index: 4, command: null }), 'a term beyond the leader’s').toBe(null)
+    expect(decodeWith({ term: 2, index: 4 }), 'a missing command').toBe(null)
   })
 })
 

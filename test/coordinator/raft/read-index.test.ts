@@ -1,22 +1,22 @@
 import { describe, expect, test } from 'vitest'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asReadIndexRequestId, asTerm } from '../../../coordinator/raft/ids.ts'
-import { A, B, C, elect, Member } from './member.ts'
+import { A, B, C, type Effects, elect, Member } from './member.ts'
 import { READ_ROUND_STORIES } from './read-round-stories.ts'
 
 const read = (member: Member, id: number) => member.step({ type: 'read-index', id: asReadIndexRequestId(id) })
-const answerRound = (leader: Member, from: RaftMemberId, round: number, index = 1) =>
+const answerRound = (leader: Member, from: RaftMemberId, { round }: { round: number }) =>
   leader.receive(from, {
     type: 'append-reply',
     term: leader.raft.term,
     round,
-    outcome: { type: 'matched', index: asLogIndex(index) },
+    outcome: { type: 'matched', index: asLogIndex(1) },
   })
 /** Returns `a` as the leader of `b` and `c`. Round 1 of its heartbeats has committed its first entry. */
 const establishedLeader = (): Member => {
   const leader = new Member()
   elect(leader)
-  answerRound(leader, B, 1)
+  answerRound(leader, B, { round: 1 })
   return leader
 }
 /** Delivers the entries 1 to 3 from the leader `b`, with this commit index. */
@@ -38,19 +38,21 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     expect(asked.sent('append-entries').map(({ message }) => message.round)).toEqual([2, 2])
     expect(asked.of('read-ready')).toEqual([])
     // A reply to an earlier round of heartbeats does not confirm this read.
-    expect(answerRound(leader, B, 1).of('read-ready')).toEqual([])
-    expect(answerRound(leader, B, 2).of('read-ready')).toEqual([{ type: 'read-ready', id: 7, index: 1 }])
+    expect(answerRound(leader, B, { round: 1 }).of('read-ready')).toEqual([])
+    expect(answerRound(leader, B, { round: 2 }).of('read-ready')).toEqual([
+      { type: 'read-ready', id: 7, index: 1 },
+    ])
   })
 
   test('reads that arrive meanwhile share the next round, not the one in flight', () => {
     const leader = establishedLeader()
     read(leader, 1)
     for (const id of [2, 3]) expect(read(leader, id).sent('append-entries')).toEqual([])
-    const first = answerRound(leader, C, 2)
+    const first = answerRound(leader, C, { round: 2 })
     expect(first.of('read-ready').map(({ id }) => id)).toEqual([1])
     expect(first.sent('append-entries', B)[0]?.message.round).toBe(3)
     expect(
-      answerRound(leader, C, 3)
+      answerRound(leader, C, { round: 3 })
         .of('read-ready')
         .map(({ id }) => id),
     ).toEqual([2, 3])
@@ -60,17 +62,17 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     const leader = establishedLeader()
     read(leader, 1)
     const [heartbeat] = leader.tick(2).sent('append-entries', B)
-    expect(answerRound(leader, B, heartbeat?.message.round ?? 0).of('read-ready')).toHaveLength(1)
+    expect(answerRound(leader, B, { round: heartbeat?.message.round ?? 0 }).of('read-ready')).toHaveLength(1)
   })
 
   test('no read is served before an entry of the leader’s term is committed (Raft §8)', () => {
     const leader = new Member()
     elect(leader)
     expect(read(leader, 1).all).toEqual([])
-    const committed = answerRound(leader, B, 1)
+    const committed = answerRound(leader, B, { round: 1 })
     expect(committed.committed).toEqual([1])
     expect(committed.of('read-ready')).toEqual([])
-    expect(answerRound(leader, B, 2).of('read-ready')).toHaveLength(1)
+    expect(answerRound(leader, B, { round: 2 }).of('read-ready')).toHaveLength(1)
   })
 
   test('a single voter confirms its reads by itself', () => {
@@ -87,7 +89,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     expect(effects.of('read-refused').map(({ id }) => id)).toEqual([1, 2])
   })
 
-  test('a late reply from an earlier term confirms no read of the current term', () => {
+  test('a heartbeat of an earlier term is answered with round 0, which confirms no read', () => {
     const follower = new Member({ self: 'b' })
     appendFromLeader(follower, { term: 5 })
     const stale = {
@@ -105,15 +107,16 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
 
 describe('ReadIndex at a follower', () => {
   const followerOptions = { limits: { pendingReadsMax: 2, readTicksMax: 8 }, rng: { next: () => 0.25 } }
+  const requestOf = (effects: Effects) =>
+    effects.sent('read-index-request', B)[0]?.message ?? expect.fail('the leader was not asked')
+  const refusedIds = (effects: Effects) => effects.of('read-refused').map(({ id }) => id)
 
   test('batches go to the leader, and are served once committed that far', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
-    const [request] = read(member, 1).sent('read-index-request', B)
+    const { incarnation, batch, term } = requestOf(read(member, 1))
     // A read-index request to the leader is already in flight, so this read waits for the next request.
     expect(read(member, 2).sent('read-index-request')).toEqual([])
-    if (request === undefined) throw new Error('not asked')
-    const { incarnation, batch, term } = request.message
     const reply = { type: 'read-index-reply', term, incarnation, batch, index: asLogIndex(3) } as const
     const answered = member.receive(B, reply)
     expect(answered.of('read-ready')).toEqual([])
@@ -131,42 +134,42 @@ describe('ReadIndex at a follower', () => {
   test('a reply to an earlier incarnation of this process is ignored', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
-    const [request] = read(member, 1).sent('read-index-request')
-    const incarnation = (request?.message.incarnation ?? 0) + 1
-    const staleReply = {
-      type: 'read-index-reply',
-      term: asTerm(1),
-      incarnation,
-      batch: 1,
-      index: asLogIndex(0),
-    } as const
-    expect(member.receive(B, staleReply).all).toEqual([])
+    const { incarnation, batch, term } = requestOf(read(member, 1))
+    const reply = { type: 'read-index-reply', term, incarnation, batch, index: asLogIndex(1) } as const
+    expect(member.receive(B, { ...reply, incarnation: incarnation + 1 }).all).toEqual([])
+    expect(member.receive(B, reply).of('read-ready')).toEqual([{ type: 'read-ready', id: 1, index: 1 }])
   })
 
   test('a lost request is repeated, and given up in the end', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
     read(member, 1)
+    // The request is repeated after a heartbeat interval of 2 ticks. The read ends after `readTicksMax`, 8.
     expect(member.tick(2).sent('read-index-request')).toHaveLength(1)
     expect(member.tick(6).of('read-refused')).toEqual([{ type: 'read-refused', id: 1 }])
   })
 
-  test('a read is refused without a leader, at a change of leader, at the leader’s refusal, and beyond the limit', () => {
+  test('a read is refused without a leader', () => {
+    expect(refusedIds(read(new Member(followerOptions), 1))).toEqual([1])
+  })
+
+  test('a read is refused if the limit of two pending reads is reached', () => {
     const member = new Member(followerOptions)
-    expect(read(member, 1).of('read-refused')).toHaveLength(1)
     appendFromLeader(member, { term: 1, commit: 1 })
-    const [request] = read(member, 2).sent('read-index-request')
-    read(member, 3)
-    expect(
-      read(member, 4)
-        .of('read-refused')
-        .map(({ id }) => id),
-    ).toEqual([4])
-    const { incarnation, batch, term } = request?.message ?? { incarnation: 0, batch: 0, term: asTerm(1) }
-    const refused = member.receive(B, { type: 'read-index-reply', term, incarnation, batch, index: null })
-    expect(refused.of('read-refused').map(({ id }) => id)).toEqual([2])
-    const deposed = member.receive(C, { type: 'vote-reply', term: asTerm(2), granted: false })
-    expect(deposed.of('read-refused').map(({ id }) => id)).toEqual([3])
+    for (const id of [1, 2]) expect(refusedIds(read(member, id))).toEqual([])
+    expect(refusedIds(read(member, 3))).toEqual([3])
+  })
+
+  test('a refusal by the leader ends the reads of its batch, and a new term ends the others', () => {
+    const member = new Member(followerOptions)
+    appendFromLeader(member, { term: 1, commit: 1 })
+    const { incarnation, batch, term } = requestOf(read(member, 1))
+    read(member, 2)
+    const refusal = { type: 'read-index-reply', term, incarnation, batch, index: null } as const
+    expect(refusedIds(member.receive(B, refusal))).toEqual([1])
+    expect(refusedIds(member.receive(C, { type: 'vote-reply', term: asTerm(2), granted: false }))).toEqual([
+      2,
+    ])
   })
 
   test('the leader answers a forwarded batch once, after a round', () => {
@@ -174,8 +177,10 @@ describe('ReadIndex at a follower', () => {
     const request = { type: 'read-index-request', term: asTerm(1), incarnation: 5, batch: 9 } as const
     leader.receive(C, request)
     leader.receive(C, request)
-    const [reply] = answerRound(leader, B, 2).sent('read-index-reply', C)
-    expect(reply?.message).toEqual({ type: 'read-index-reply', term: 1, incarnation: 5, batch: 9, index: 1 })
+    const replies = answerRound(leader, B, { round: 2 }).sent('read-index-reply', C)
+    expect(replies.map(({ message }) => message)).toEqual([
+      { type: 'read-index-reply', term: 1, incarnation: 5, batch: 9, index: 1 },
+    ])
   })
 
   test('a member that does not lead refuses a forwarded batch', () => {

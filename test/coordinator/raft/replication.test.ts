@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
-import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asRaftMemberId, asTerm, NO_DISK_WRITE } from '../../../coordinator/raft/ids.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { AppendConflict, AppendEntries } from '../../../coordinator/raft/messages.ts'
 import { nextIndexAfterConflict } from '../../../coordinator/raft/replication.ts'
@@ -14,7 +14,7 @@ import { A, B, C, diskOf, elect, logOf, Member } from './member.ts'
 
 interface Append {
   readonly term: number
-  readonly prev: readonly [index: number, term: number]
+  readonly prev: { readonly index: number; readonly term: number }
   readonly entries?: readonly LogEntry[]
   readonly commit?: number
 }
@@ -22,11 +22,12 @@ const append = ({ term, prev, entries = [], commit = 0 }: Append): AppendEntries
   type: 'append-entries',
   term: asTerm(term),
   round: 1,
-  prevIndex: asLogIndex(prev[0]),
-  prevTerm: asTerm(prev[1]),
+  prevIndex: asLogIndex(prev.index),
+  prevTerm: asTerm(prev.term),
   commit: asLogIndex(commit),
   entries,
 })
+/** Tells the leader that the log of `from` matches its own up to `index`. */
 const matched = (leader: Member, from: RaftMemberId, index: number) =>
   leader.receive(from, {
     type: 'append-reply',
@@ -49,9 +50,9 @@ const indexes = (entries: readonly LogEntry[] | undefined) => entries?.map((entr
  * Lets a follower reject an append from a leader with a different log. Returns the index at which the leader
  * continues.
  */
-function backUp(leaderTerms: readonly number[], followerTerms: readonly number[]): number {
+function backUp({ leaderTerms, followerTerms }: { leaderTerms: number[]; followerTerms: number[] }): number {
   const follower = new Member({ disk: diskOf(7, followerTerms) })
-  const prev = [leaderTerms.length, leaderTerms.at(-1) ?? 0] as const
+  const prev = { index: leaderTerms.length, term: leaderTerms.at(-1) ?? 0 }
   const outcome = outcomeOf(follower, append({ term: 7, prev }))
   if (outcome?.type !== 'conflict') throw new Error('no conflict')
   return nextIndexAfterConflict(new RaftLog(EMPTY_SNAPSHOT_META, logOf(...leaderTerms)), outcome)
@@ -59,16 +60,16 @@ function backUp(leaderTerms: readonly number[], followerTerms: readonly number[]
 
 describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen of MIT 6.824', () => {
   test('the leader lacks XTerm: it goes on at XIndex', () => {
-    expect(backUp([4, 6, 6, 6], [4, 5, 5, 5])).toBe(2)
+    expect(backUp({ leaderTerms: [4, 6, 6, 6], followerTerms: [4, 5, 5, 5] })).toBe(2)
   })
 
   test('the leader has XTerm: it goes on after its last entry of that term', () => {
-    expect(backUp([4, 4, 6, 6], [4, 4, 4, 4])).toBe(3)
+    expect(backUp({ leaderTerms: [4, 4, 6, 6], followerTerms: [4, 4, 4, 4] })).toBe(3)
   })
 
   test('the follower’s log is too short: the leader goes on where it ends', () => {
-    expect(backUp([4, 6, 6, 6], [4])).toBe(2)
-    expect(backUp([4, 6, 6, 6], [])).toBe(1)
+    expect(backUp({ leaderTerms: [4, 6, 6, 6], followerTerms: [4] })).toBe(2)
+    expect(backUp({ leaderTerms: [4, 6, 6, 6], followerTerms: [] })).toBe(1)
   })
 
   test('a leader backs up one term a round, and then replaces what disagrees', () => {
@@ -82,6 +83,7 @@ describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen o
       if (reply === undefined) throw new Error('no reply')
       request = leader.receive(B, reply).sent('append-entries', B)[0]?.message
     }
+    // After one conflict at index 4, the leader skips all of the follower's term 5. Its own term is 7.
     expect(prevs.slice(0, 2)).toEqual([4, 1])
     expect(follower.terms).toEqual([4, 4, 6, 6, 7])
   })
@@ -99,7 +101,10 @@ describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen o
 describe('followers (Raft §5.3)', () => {
   test('append new entries, and acknowledge them only when they are durable', () => {
     const follower = new Member()
-    const effects = follower.receive(B, append({ term: 1, prev: [0, 0], entries: logOf(1, 1) }))
+    const effects = follower.receive(
+      B,
+      append({ term: 1, prev: { index: 0, term: 0 }, entries: logOf(1, 1) }),
+    )
     const [reply] = effects.sent('append-reply', B)
     expect(reply?.message.outcome).toEqual({ type: 'matched', index: 2 })
     const record = effects.of('persist').at(-1)?.record
@@ -109,19 +114,19 @@ describe('followers (Raft §5.3)', () => {
 
   test('a repeated message persists nothing, yet its reply waits for the first write', () => {
     const follower = new Member()
-    const message = append({ term: 1, prev: [0, 0], entries: logOf(1, 1) })
+    const message = append({ term: 1, prev: { index: 0, term: 0 }, entries: logOf(1, 1) })
     const write = follower.receive(B, message).of('persist').at(-1)?.record.write
     const again = follower.receive(B, message)
     expect(again.of('persist')).toEqual([])
     expect(again.sent('append-reply')[0]?.after).toBe(write)
     follower.durable()
-    expect(follower.receive(B, message).sent('append-reply')[0]?.after).toBe(0)
+    expect(follower.receive(B, message).sent('append-reply')[0]?.after).toBe(NO_DISK_WRITE)
   })
 
   test('a delayed message does not truncate what followed it', () => {
     const follower = new Member()
-    follower.receive(B, append({ term: 1, prev: [0, 0], entries: logOf(1, 1, 1) }))
-    expect(outcomeOf(follower, append({ term: 1, prev: [0, 0], entries: logOf(1) }))).toEqual({
+    follower.receive(B, append({ term: 1, prev: { index: 0, term: 0 }, entries: logOf(1, 1, 1) }))
+    expect(outcomeOf(follower, append({ term: 1, prev: { index: 0, term: 0 }, entries: logOf(1) }))).toEqual({
       type: 'matched',
       index: 1,
     })
@@ -131,31 +136,34 @@ describe('followers (Raft §5.3)', () => {
   test('truncate at a conflicting entry, in the same record as the entries that replace it', () => {
     const follower = new Member({ disk: diskOf(2, [1, 2, 2, 2]) })
     const entries = logOf(1, 3).slice(1)
-    const effects = follower.receive(B, append({ term: 3, prev: [1, 1], entries }))
+    const effects = follower.receive(B, append({ term: 3, prev: { index: 1, term: 1 }, entries }))
     expect(effects.of('persist').at(-1)?.record).toMatchObject({ truncateFrom: 2, entries })
     expect(follower.terms).toEqual([1, 3])
   })
 
   test('commit goes no further than the message vouches for (Raft Figure 2, AppendEntries rule 5)', () => {
     const follower = new Member({ disk: diskOf(2, [1, 2, 2, 2]) })
-    const effects = follower.receive(B, append({ term: 3, prev: [1, 1], commit: 4 }))
+    const effects = follower.receive(B, append({ term: 3, prev: { index: 1, term: 1 }, commit: 4 }))
     expect(effects.committed).toEqual([1])
   })
 
-  test('to overwrite what is committed violates StateMachineSafety', () => {
+  test('a leader that disagrees with a committed entry violates StateMachineSafety or LeaderCompleteness', () => {
     const follower = new Member()
-    follower.receive(B, append({ term: 1, prev: [0, 0], entries: logOf(1, 1), commit: 2 }))
+    follower.receive(B, append({ term: 1, prev: { index: 0, term: 0 }, entries: logOf(1, 1), commit: 2 }))
     expect(() =>
-      follower.receive(C, append({ term: 2, prev: [1, 1], entries: logOf(1, 2).slice(1) })),
+      follower.receive(C, append({ term: 2, prev: { index: 1, term: 1 }, entries: logOf(1, 2).slice(1) })),
     ).toThrow('StateMachineSafety')
-    expect(() => follower.receive(C, append({ term: 2, prev: [2, 2] }))).toThrow('LeaderCompleteness')
+    expect(() => follower.receive(C, append({ term: 2, prev: { index: 2, term: 2 } }))).toThrow(
+      'LeaderCompleteness',
+    )
   })
 
   test('a candidate that hears the leader of its term follows it (Raft §5.2)', () => {
     const member = new Member()
     member.tick(10)
     member.receive(B, { type: 'pre-vote-reply', term: asTerm(0), forTerm: asTerm(0), granted: true })
-    member.receive(C, append({ term: 1, prev: [0, 0] }))
+    expect(member.raft.role.type).toBe('candidate')
+    member.receive(C, append({ term: 1, prev: { index: 0, term: 0 } }))
     expect(member.raft.role.type).toBe('follower')
     expect(member.raft.leader).toEqual(C)
   })
@@ -194,7 +202,7 @@ describe('commit (Raft §5.4.2)', () => {
     matched(leader, B, 1)
     const effects = leader.propose('x')
     // The leader sends without waiting for its own disk.
-    expect(effects.sent('append-entries', B)[0]?.after).toBe(0)
+    expect(effects.sent('append-entries', B)[0]?.after).toBe(NO_DISK_WRITE)
     expect(matched(leader, B, 2).committed).toEqual([])
     expect(leader.durable().committed).toEqual([2])
   })
@@ -244,7 +252,7 @@ describe('proposals', () => {
     expect(follower.propose('x').of('rejected')).toMatchObject([
       { id: 1, leader: null, reason: 'not-leader' },
     ])
-    follower.receive(B, append({ term: 1, prev: [0, 0] }))
+    follower.receive(B, append({ term: 1, prev: { index: 0, term: 0 } }))
     expect(follower.propose('x').of('rejected')).toMatchObject([{ id: 1, leader: B, reason: 'not-leader' }])
   })
 
@@ -255,14 +263,12 @@ describe('proposals', () => {
     matched(leader, C, 1)
     const effects = leader.propose('x', 'y', 'z')
     expect(effects.of('persist')).toHaveLength(1)
-    expect(effects.of('proposed').map(({ index, term }) => [index, term])).toEqual([
-      [2, 1],
-      [3, 1],
-      [4, 1],
-    ])
-    expect(effects.sent('append-entries').map(({ to, message }) => [to, indexes(message.entries)])).toEqual([
-      [B, [2, 3, 4]],
-      [C, [2, 3, 4]],
+    // Entry 1 is the leader's no-op.
+    const entries = [2, 3, 4].map((index) => ({ index, term: 1 }))
+    expect(effects.of('proposed')).toMatchObject(entries)
+    expect(effects.sent('append-entries')).toMatchObject([
+      { to: B, message: { entries } },
+      { to: C, message: { entries } },
     ])
   })
 
@@ -276,18 +282,16 @@ describe('proposals', () => {
     const leader = new Member({ limits })
     elect(leader)
     matched(leader, B, 1)
+    // The ids count from 1 in each call. The commands of 6 and 4 bytes use up the 10 bytes, so the one of 5
+    // does not fit.
     const effects = leader.propose('1234567', '123456', '12345', '1234', '')
-    expect(effects.of('proposed').map(({ id }) => id)).toEqual([2, 4, 5])
-    expect(effects.of('rejected').map(({ id, reason }) => [id, reason])).toEqual([
-      [1, 'too-large'],
-      [3, 'overloaded'],
+    expect(effects.of('proposed')).toMatchObject([{ id: 2 }, { id: 4 }, { id: 5 }])
+    expect(effects.of('rejected')).toMatchObject([
+      { id: 1, reason: 'too-large' },
+      { id: 3, reason: 'overloaded' },
     ])
-    expect(
-      leader
-        .propose('', '')
-        .of('rejected')
-        .map(({ id }) => id),
-    ).toEqual([2])
+    // Three entries are uncommitted, so only one more fits.
+    expect(leader.propose('', '').of('rejected')).toMatchObject([{ id: 2, reason: 'overloaded' }])
   })
 })
 
@@ -327,7 +331,7 @@ describe('the pipeline (Raft thesis §10.2.1)', () => {
     leader.propose('a', 'b', 'c', 'd')
     const tooShort = { prevIndex: asLogIndex(3), xTerm: null, xIndex: null, xLen: asLogIndex(1) }
     const probe = conflict(leader, B, tooShort).sent('append-entries', B)
-    expect(probe.map(({ message }) => [message.prevIndex, indexes(message.entries)])).toEqual([[1, [2, 3]]])
+    expect(probe).toMatchObject([{ message: { prevIndex: 1, entries: [{ index: 2 }, { index: 3 }] } }])
     expect(leader.leader.progress.get(B)?.mode.type).toBe('probing')
     // A second rejection for the same lost message causes no second probe.
     expect(conflict(leader, B, { ...tooShort, prevIndex: asLogIndex(5) }).sent('append-entries')).toEqual([])

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
-import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
 import type { SnapshotChunk, SnapshotReply } from '../../../coordinator/raft/messages.ts'
 import { trimRaftLogToBytes } from '../../../coordinator/raft/snapshot.ts'
 import { B, bytesOf, C, diskOf, elect, logOf, Member, textOf } from './member.ts'
@@ -25,7 +25,7 @@ const diskChunk = (meta: SnapshotMeta, offset: number): SnapshotChunkFromDisk =>
   bytes: bytesOf(STATE.slice(offset, offset + CHUNK_BYTES)),
   done: offset + CHUNK_BYTES >= STATE.length,
 })
-const chunk = (meta: SnapshotMeta, offset: number, term = 3): SnapshotChunk => ({
+const chunk = (meta: SnapshotMeta, offset: number, { term = 3 } = {}): SnapshotChunk => ({
   type: 'snapshot-chunk',
   term: asTerm(term),
   round: 1,
@@ -48,8 +48,8 @@ function compactedLeader(): Member {
   return leader
 }
 
-/** `b` reports that its log is empty. */
-const reportEmptyLog = (leader: Member, round = 1) =>
+/** `b` answers this round of heartbeats, and reports that its log is empty. */
+const reportEmptyLog = (leader: Member, { round = 1 } = {}) =>
   leader.receive(B, {
     type: 'append-reply',
     term: asTerm(3),
@@ -82,9 +82,10 @@ describe('log compaction (Raft §7)', () => {
     expect(log.termAt(asLogIndex(4))).toBe(2)
   })
 
-  test('a few entries are retained, within both bounds', () => {
+  test('retains the newest entries that the snapshot covers, up to a limit of bytes', () => {
     const member = new Member({ limits: { retainedEntriesMax: 3, retainedBytesMax: 9 }, voters: ['a'] })
     elect(member)
+    // The snapshot covers the entries up to 4. Of these, 3 and 4 fit into the 9 bytes, and 2 does not.
     member.propose('1234', '1234', '1234', '1234')
     member.durable()
     member.compact({ meta: metaOf(4, 1), bytes: bytesOf('') })
@@ -107,10 +108,10 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
       { type: 'read-snapshot', to: B, meta: null, offset: 0, bytesMax: CHUNK_BYTES },
     ])
     const meta = metaOf(4, 2)
-    for (const [serial, offset] of [
-      [1, 0],
-      [2, 6],
-    ] as const) {
+    for (const { serial, offset } of [
+      { serial: 1, offset: 0 },
+      { serial: 2, offset: CHUNK_BYTES },
+    ]) {
       expect(deliverDiskChunk(leader, diskChunk(meta, offset))[0]?.message).toEqual({
         ...chunk(meta, offset),
         serial,
@@ -133,22 +134,26 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
         round: 1,
         outcome: { type: 'matched', index: asLogIndex(index) },
       })
-    const baseAfterRetaining = () => {
+    const baseAfterTrimming = () => {
       trimRaftLogToBytes(leader.raft, 0)
       return leader.raft.log.base.lastIndex
     }
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.receive(B, reply({ serial: 1, nextOffset: 6 }))
+
+    // While b receives the snapshot up to entry 4, the leader commits up to 7, and takes a newer snapshot.
     leader.propose('one', 'two')
     leader.durable()
     matched(C, 7)
     leader.raft.log.compact(asLogIndex(4), metaOf(7, 3))
-    expect(baseAfterRetaining()).toBe(4)
+    expect(baseAfterTrimming()).toBe(4)
+
+    // The entries 5 to 7 stay until b has them too.
     leader.receive(B, installedReply(1))
-    expect(baseAfterRetaining()).toBe(4)
+    expect(baseAfterTrimming()).toBe(4)
     matched(B, 7)
-    expect(baseAfterRetaining()).toBe(7)
+    expect(baseAfterTrimming()).toBe(7)
   })
 
   test('a chunk without an answer is sent again only when a later heartbeat has been answered', () => {
@@ -156,7 +161,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     expect(leader.tick(6).of('read-snapshot')).toEqual([])
-    reportEmptyLog(leader, 3)
+    reportEmptyLog(leader, { round: 3 })
     expect(leader.tick(1).of('read-snapshot')).toMatchObject([{ offset: 0, meta: metaOf(4, 2) }])
   })
 
@@ -165,7 +170,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.tick(4)
-    reportEmptyLog(leader, 3)
+    reportEmptyLog(leader, { round: 3 })
     leader.tick(1)
     expect(deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))).toHaveLength(1)
     expect(leader.receive(B, reply({ serial: 1, nextOffset: 6 })).of('read-snapshot')).toMatchObject([
@@ -255,12 +260,15 @@ describe('InstallSnapshot, follower (Raft §7)', () => {
     expect(repeated.sent('snapshot-reply')[0]?.message).toMatchObject({ installed: false, nextOffset: 12 })
     expect(follower.receive(B, chunk(metaOf(2, 1), 0)).of('install')).toEqual([]) // an older snapshot
     follower.receive(B, chunk(meta, 12))
+
+    // The snapshot is now installed, and each late chunk is answered accordingly.
     for (const offset of [0, 6, 12]) {
       const late = follower.receive(B, chunk(meta, offset))
       expect(late.of('install')).toEqual([])
       expect(late.sent('snapshot-reply')[0]?.message.installed).toBe(true)
     }
-    const stale = follower.receive(B, chunk(metaOf(9, 2), 0, 2))
+    // A leader of an earlier term is only told the current one.
+    const stale = follower.receive(B, chunk(metaOf(9, 2), 0, { term: 2 }))
     expect(stale.of('install')).toEqual([])
     expect(stale.sent('snapshot-reply')[0]?.message).toMatchObject({ term: 3, round: 0, serial: 0 })
   })
@@ -268,10 +276,10 @@ describe('InstallSnapshot, follower (Raft §7)', () => {
   test('chunks of two leaders are never mixed', () => {
     const follower = new Member()
     follower.receive(B, chunk(meta, 0))
-    const other = follower.receive(C, chunk(meta, 6, 4))
+    const other = follower.receive(C, chunk(meta, 6, { term: 4 }))
     expect(other.of('install')).toEqual([])
     expect(other.sent('snapshot-reply')[0]?.message.nextOffset).toBe(0)
-    expect(follower.receive(C, chunk(meta, 0, 4)).of('install')).toHaveLength(1)
+    expect(follower.receive(C, chunk(meta, 0, { term: 4 })).of('install')).toHaveLength(1)
   })
 
   test('a log that has the snapshot’s last entry keeps what follows it (Raft §7, receiver rule 6)', () => {
@@ -318,7 +326,7 @@ describe('restart', () => {
       const member = new Member({ disk: { ...diskOf(2, terms), snapshot } })
       expect(member.raft.log.last).toBe(3)
       expect(member.raft.log.lastTerm).toBe(2)
-      const effects = member.receive(asRaftMemberId('b'), {
+      const effects = member.receive(B, {
         type: 'append-entries',
         term: asTerm(2),
         round: 1,

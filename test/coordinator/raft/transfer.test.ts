@@ -36,6 +36,8 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     const leader = new Member()
     elect(leader)
     leader.step({ type: 'transfer-leadership', to: B })
+    expect(leader.propose('x').of('rejected')).toMatchObject([{ reason: 'transferring' }])
+    // The target keeps answering, so the leader stays. But the target never gets the whole log.
     for (let n = 0; n < DEFAULT_RAFT_LIMITS.electionTicksMax; n += 1) {
       leader.tick()
       receiveAckFromB(leader, 0)
@@ -64,9 +66,9 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     } as const
     member.receive(B, heartbeat)
     const effects = member.receive(B, { type: 'timeout-now', term: asTerm(1) })
-    expect(effects.sent('vote-request').map(({ message }) => [message.term, message.transfer])).toEqual([
-      [2, true],
-      [2, true],
+    expect(effects.sent('vote-request')).toMatchObject([
+      { to: B, message: { term: 2, transfer: true } },
+      { to: C, message: { term: 2, transfer: true } },
     ])
     expect(member.receive(B, { type: 'timeout-now', term: asTerm(1) }).all).toEqual([]) // a duplicate message
   })
