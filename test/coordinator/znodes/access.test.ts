@@ -112,8 +112,8 @@ describe('the first check that fails decides', () => {
     ['NoAuth', check('/locked', WRONG_VERSION)],
     ['BadVersion', check('/open', WRONG_VERSION)],
   ]
-  for (const [error, op] of rows) {
-    test(`${op.type} ${'path' in op ? op.path : ''}: ${error}`, () => {
+  for (const [row, [error, op]] of rows.entries()) {
+    test(`row ${row + 1}: ${op.type} ${'path' in op ? op.path : ''} fails with ${error}`, () => {
       const { driver, write } = populatedTree()
       const before = driver.tree.nodes.size
       expect(write(op)).toMatchObject({ err: ZK_ERRORS[error], response: null, changes: [] })
@@ -174,8 +174,11 @@ describe('ACLs', () => {
     const shown = (identities: typeof ANN) => answerGetAcl(driver.tree, '/a', identities).response
     expect(shown(ANN)).toMatchObject({ acl: [{ id: digest('ann:1') }, anyoneMayRead] })
     expect(shown(BOB)).toMatchObject({ acl: [{ id: { scheme: 'digest', id: 'ann:x' } }, anyoneMayRead] })
-    write(setAcl('/a', aclForAnn(ACL_PERMISSION_BITS.all)), ANN)
-    expect(answerGetAcl(driver.tree, '/a', BOB).err).toBe(ZK_ERRORS.NoAuth)
+  })
+
+  test('getACL is refused without READ or ADMIN, and for a missing znode', () => {
+    const { driver } = populatedTree()
+    expect(answerGetAcl(driver.tree, '/locked', BOB).err).toBe(ZK_ERRORS.NoAuth)
     expect(answerGetAcl(driver.tree, '/none', BOB).err).toBe(ZK_ERRORS.NoNode)
   })
 
@@ -215,6 +218,9 @@ describe('identities', () => {
       ],
     })
     expect(parseIdentities(NO_IDENTITIES)).toEqual([])
+  })
+
+  test('an IPv4 address that is mapped to IPv6 counts as the IPv4 address', () => {
     expect(identitiesOfIpAddress('::ffff:10.0.0.1')).toBe('ip:10.0.0.1')
   })
 
@@ -272,7 +278,8 @@ describe('what a session and a subtree hold', () => {
     expect(paths('')).toEqual({ type: 'getEphemerals', paths: ['/a1', '/a2', '/b'] })
   })
 
-  test('getAllChildrenNumber does not walk through the tree: anybody may ask for it, thousands of times at once', () => {
+  // Anybody may ask for this number, thousands of times at once.
+  test('getAllChildrenNumber looks up one znode, and does not walk through the tree', () => {
     const { driver } = populatedTree()
     const get = vi.spyOn(driver.tree.nodes, 'get')
     answerGetAllChildrenNumber(driver.tree, '/zookeeper', ANN)
@@ -283,7 +290,7 @@ describe('what a session and a subtree hold', () => {
     const { driver } = populatedTree()
     const total = (path: string) => answerGetAllChildrenNumber(driver.tree, path, ANN).response
     expect(total('/')).toMatchObject({ total: driver.tree.nodes.size - 1 })
-    expect(total('/zookeeper')).toMatchObject({ total: 2 })
+    expect(total('/zookeeper')).toMatchObject({ total: 2 }) // quota and config
     expect(total('/open/child')).toMatchObject({ total: 0 })
     expect(answerGetAllChildrenNumber(driver.tree, '/none', ANN).err).toBe(ZK_ERRORS.NoNode)
   })

@@ -6,7 +6,6 @@ import { isValidPath, sequenceSuffix } from '../../../coordinator/znodes/paths.t
 import { answerZnodeRead } from '../../../coordinator/znodes/reads.ts'
 import { znodeAt } from '../../../coordinator/znodes/tree.ts'
 import { nextZnodeVersion } from '../../../coordinator/znodes/writes.ts'
-import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorName, zkErrorName } from '../../../protocol/zookeeper/errors.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
 import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
@@ -27,7 +26,8 @@ describe('a new tree', () => {
   })
 })
 
-// Each operation here fails several checks. It must get the error of the check that ZooKeeper runs first.
+// An operation that fails several checks must get the error of the check that ZooKeeper runs first. In a
+// name, "A before B" means that both checks would fail, and that A decides.
 const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
   ['create: TTL flags before the path', create('nothing', CREATE_FLAGS.ttl), 'BadArguments'],
   ['create: unknown flags', create('/new', UNKNOWN_FLAGS), 'BadArguments'],
@@ -188,7 +188,11 @@ describe('Stat', () => {
   })
 
   test('version counters wrap and skip -1', () => {
-    expect([0, 2 ** 31 - 1, -3, -2].map(nextZnodeVersion)).toEqual([1, -(2 ** 31), -2, 0])
+    expect(nextZnodeVersion(0)).toBe(1)
+    expect(nextZnodeVersion(2 ** 31 - 1)).toBe(-(2 ** 31))
+    expect(nextZnodeVersion(-3)).toBe(-2)
+    // In a request, -1 means "any version".
+    expect(nextZnodeVersion(-2)).toBe(0)
   })
 })
 
@@ -227,8 +231,8 @@ describe('sequential names', () => {
     ])
     const { driver, write } = openTree()
     write(create('/q'))
-    const node = znodeAt(driver.tree, '/q')
-    if (node !== undefined) node.createCount = 2 ** 31 - 1
+    const node = znodeAt(driver.tree, '/q') ?? expect.fail('/q is missing')
+    node.createCount = 2 ** 31 - 1
     expect(pathOf(write(create('/q/s', CREATE_FLAGS.sequential)))).toBe('/q/s2147483647')
     expect(pathOf(write(create('/q/s', CREATE_FLAGS.sequential)))).toBe('/q/s-2147483648')
   })
@@ -280,7 +284,7 @@ describe('multi', () => {
         create('/p/new'),
         remove('/p/old'),
         remove('/p/ephemeral'),
-        check('/p', 7),
+        check('/p', WRONG_VERSION),
         remove('/p'),
       ),
     )
@@ -292,6 +296,7 @@ describe('multi', () => {
       })),
     })
     expect(stats()).toEqual(before)
+    // The undone create has not used up a sequence number: /p has had two children.
     expect(write(create('/p/s', CREATE_FLAGS.sequential)).response).toMatchObject({ path: '/p/s0000000002' })
     expect([...(znodeAt(driver.tree, '/p')?.children ?? [])].sort()).toEqual([
       'ephemeral',
@@ -366,9 +371,9 @@ describe('sessions', () => {
   test('an ephemeral that its session does not own violates EphemeralOwner', () => {
     const { driver, session, write } = openTree()
     write(create('/e', CREATE_FLAGS.ephemeral))
-    const node = znodeAt(driver.tree, '/e')
-    if (node !== undefined) node.ephemeralOwner = 0n
-    expect(() => driver.expire(session)).toThrow(InvariantViolation)
+    const node = znodeAt(driver.tree, '/e') ?? expect.fail('/e is missing')
+    node.ephemeralOwner = 0n
+    expect(() => driver.expire(session)).toThrow('EphemeralOwner')
   })
 
   test('a deleted ephemeral no longer belongs to its session', () => {
@@ -407,15 +412,13 @@ describe('sessions', () => {
     const status = (order: number) =>
       driver.entry({ session, owner, order, identities: null, op: create('/s', CREATE_FLAGS.sequential) })
         .status
-    expect([2, 1, 1, 3, 2, 4, 3].map(status)).toEqual([
-      'ignored-gap',
-      'applied',
-      'ignored-duplicate',
-      'ignored-gap',
-      'applied',
-      'ignored-gap',
-      'applied',
-    ])
+    expect(status(2)).toBe('ignored-gap')
+    expect(status(1)).toBe('applied')
+    expect(status(1)).toBe('ignored-duplicate')
+    expect(status(3)).toBe('ignored-gap')
+    expect(status(2)).toBe('applied')
+    expect(status(4)).toBe('ignored-gap')
+    expect(status(3)).toBe('applied')
     // The root has /zookeeper, and one child for each applied command.
     expect(driver.stat('/')?.numChildren).toBe(4)
   })
@@ -428,7 +431,7 @@ describe('sessions', () => {
     expect(driver.entry({ session, owner, order: 2, identities: null, op: create('/a') }).err).toBe(0)
   })
 
-  test('only the ensemble may act without an owner', () => {
+  test('a client’s write that names no connection is refused', () => {
     const { driver, session } = openTree()
     expect(driver.entry({ session, owner: null, order: 1, identities: null, op: create('/a') }).err).toBe(
       ZK_ERRORS.SessionMoved,
@@ -442,7 +445,7 @@ describe('sessions', () => {
     expect(driver.tree.zxid).toBe(1)
   })
 
-  test('an entry whose zxid is not above the last one violates an invariant', () => {
+  test('an entry whose zxid is not above the last one violates ZxidMonotone', () => {
     const { tree } = openTree().driver
     const noop: ZnodeCommand = {
       timeWallMs: 0,
@@ -452,6 +455,6 @@ describe('sessions', () => {
       identities: null,
       op: { type: 'noop' },
     }
-    expect(() => applyCommandToTree(tree, tree.zxid, noop)).toThrow(InvariantViolation)
+    expect(() => applyCommandToTree(tree, tree.zxid, noop)).toThrow('ZxidMonotone')
   })
 })

@@ -14,11 +14,11 @@ import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/zno
 import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
 import type { FieldType, JuteScalarType, RecordLayout } from '../../../protocol/zookeeper/jute.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
-import { type WriteOpName, ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
+import { ACL_PERMISSION_BITS, type WriteOpName, ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
 
 const LONG_MAX = Number.MAX_SAFE_INTEGER
 const ANYONE = { scheme: 'world', id: 'anyone' }
-const ALL_PERMISSIONS = { perms: 31, id: ANYONE }
+const ALL_PERMISSIONS = { perms: ACL_PERMISSION_BITS.all, id: ANYONE }
 const ACL = [ALL_PERMISSIONS]
 
 /** Boundary values for each field type: the minimum, the maximum, empty values and large values. */
@@ -32,6 +32,7 @@ const BOUNDARY_VALUES: { readonly [Type in JuteScalarType]: readonly unknown[] }
   ustring: ['', '/', '/new', '/new/', '/a/b', `/${'n'.repeat(100_000)}`, '/\0', '/\uffff'],
 }
 
+/** The values of a request's other fields, while one field has a boundary value. */
 const ORDINARY: Readonly<Record<string, unknown>> = {
   path: '/a',
   data: null,
@@ -69,6 +70,7 @@ const MULTI_OP_TYPES = [
   'check',
 ] as const
 
+/** Builds all requests of one type. A multi gets one request for each boundary case of each of its parts. */
 function opsOf(name: WriteOpName): ZnodeCommandOp[] {
   if (name === 'closeSession') return [{ type: name }]
   const parts = name === 'multi' ? MULTI_OP_TYPES : [name]
@@ -98,13 +100,17 @@ test.each(WRITES)('%s with boundary values survives encoding, applying and a sna
     order: 0,
     op: { type: 'create-session', timeoutMs: 2 ** 31 - 1 },
   })
+
+  // The first request creates /a, which is the ordinary path of the others.
   const first: ZnodeCommandOp = { type: 'create', path: '/a', data: null, acl: ACL, flags: 0 }
   for (const [i, op] of [first, ...ops].entries()) {
     const written = { ...command, session, order: i + 1, op }
     const bytes = encodeZnodeCommand(written)
     const read = decodeZnodeCommand(bytes)
     expect(sameBytes(encodeZnodeCommand(read), bytes)).toBe(true)
-    applyCommandToTree(tree, ++zxid, read)
+    // The request may fail with an error code, but it must be executed.
+    zxid += 1
+    expect(applyCommandToTree(tree, zxid, read).status).toBe('applied')
     // To save time, check a snapshot only after every eighth command, and after the last.
     if (i % 8 !== 0 && i < ops.length) continue
     const snapshot = encodeTreeSnapshot(tree)

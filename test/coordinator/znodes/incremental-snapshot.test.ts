@@ -8,8 +8,9 @@ import { newTreeWithBuiltInZnodes } from '../../../coordinator/znodes/tree.ts'
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
 import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { create, utf8 } from './tree-driver.ts'
 
-const encoder = new TextEncoder()
+const SLICE_ZNODES_MAX = 1_000
 
 /**
  * Applies random writes of one session to a tree. Now and then the session is closed and a new one is opened.
@@ -44,6 +45,14 @@ class Writer {
     this.#session = this.#applyOp({ type: 'create-session', timeoutMs: 1000 }, 0n)
   }
 
+  /** Creates znodes that the random writes never change. */
+  createFillers(count: number): void {
+    for (let n = 0; n < count; n += 1) {
+      this.#order += 1
+      this.#applyOp(create(`/filler-${n}`), this.#session, this.#order)
+    }
+  }
+
   write(): void {
     const rng = this.#rng
     if (rng.chance(0.02)) {
@@ -66,7 +75,7 @@ class Writer {
     const segments = Array.from({ length: depth }, () => names[rng.below(names.length)])
     const root = isQuota ? '/zookeeper/quota/' : '/'
     const path = root + segments.join('/')
-    const data = encoder.encode(isQuota ? 'count=9,bytes=999' : `${rng.below(1000)}`)
+    const data = utf8(isQuota ? 'count=9,bytes=999' : `${rng.below(1000)}`)
     const acl = OPEN_ACL
 
     // Of ten operations, five create a znode, three change one, and two delete one.
@@ -88,7 +97,10 @@ describe('a snapshot taken in slices', () => {
   test('holds exactly the state at its start, whatever is written between the slices', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const writer = new Writer(seed)
-      for (let n = 0; n < 150; n += 1) writer.write()
+      // The fillers push the znodes of the later writes into a second slice.
+      for (let n = 0; n < 50; n += 1) writer.write()
+      writer.createFillers(SLICE_ZNODES_MAX)
+      for (let n = 0; n < 100; n += 1) writer.write()
       const whole = encodeTreeSnapshot(writer.tree)
 
       writer.snapshot = new IncrementalSnapshot(writer.tree)
@@ -96,36 +108,19 @@ describe('a snapshot taken in slices', () => {
       const slices: Uint8Array[] = []
       for (let slice = writer.snapshot.next(); slice !== null; slice = writer.snapshot.next()) {
         slices.push(slice)
-        for (let n = 0; n < 10; n += 1) writer.write()
+        for (let n = 0; n < 100; n += 1) writer.write()
       }
+      expect(slices).toHaveLength(2)
+      expect(encodeTreeSnapshot(writer.tree), 'the writes have changed the tree').not.toEqual(whole)
       expect(concatBytes(slices), `seed ${seed}`).toEqual(whole)
     }
   })
 
   test('has at most 1,000 znodes in a slice', () => {
     const writer = new Writer(1)
-    const { tree } = writer
-    for (let n = 0; n < 5000; n += 1) {
-      const op = {
-        type: 'create',
-        path: `/n${n}`,
-        data: null,
-        acl: OPEN_ACL,
-        flags: CREATE_FLAGS.persistent,
-      } as const
-      const owner = { member: 1, connection: 1 }
-      const session = [...tree.sessions.keys()][0] ?? 0n
-      applyCommandToTree(tree, tree.zxid + 1, {
-        timeWallMs: 1,
-        session,
-        owner,
-        order: n + 1,
-        identities: null,
-        op,
-      })
-    }
+    writer.createFillers(5 * SLICE_ZNODES_MAX)
 
-    const snapshot = new IncrementalSnapshot(tree)
+    const snapshot = new IncrementalSnapshot(writer.tree)
     let slices = 0
     while (snapshot.next() !== null) slices += 1
     // The tree has the 5,000 new znodes and four built-in ones.

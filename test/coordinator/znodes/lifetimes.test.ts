@@ -68,13 +68,25 @@ describe('TTL znodes', () => {
     const createdAtMs = driver.timeWallMs - 1
     expect(driver.stat('/t')?.ephemeralOwner).toBe(0n)
     expect(znodeAt(driver.tree, '/t-0000000001')?.ttlMs).toBe(5000)
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 1000, PATHS_MAX)).toEqual([])
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, PATHS_MAX)).toEqual(['/t'])
+    const expiredAfter = (ms: number) => expiredZnodePaths(driver.tree, createdAtMs + ms, PATHS_MAX)
+    expect(expiredAfter(1000)).toEqual([])
+    expect(expiredAfter(1001)).toEqual(['/t'])
+
+    // A write starts the TTL again.
     write(setData('/t'))
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 1001, PATHS_MAX)).toEqual([])
+    expect(expiredAfter(1001)).toEqual([])
+
+    // After both TTLs, only the znode without a child has expired.
     write(create('/t/child'))
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 9999, PATHS_MAX)).toEqual(['/t-0000000001'])
-    expect(expiredZnodePaths(driver.tree, createdAtMs + 9999, 0)).toEqual([])
+    expect(expiredAfter(9999)).toEqual(['/t-0000000001'])
+  })
+
+  test('a search returns no more of them than it was asked for', () => {
+    const { driver, write } = openTree()
+    for (const path of ['/a', '/b']) write(ttl(path, 1000))
+    const laterMs = driver.timeWallMs + 2000
+    for (const pathsMax of [0, 1, 2])
+      expect(expiredZnodePaths(driver.tree, laterMs, pathsMax)).toHaveLength(pathsMax)
   })
 
   test('a multi that fails leaves none behind', () => {
@@ -89,6 +101,7 @@ describe('TTL znodes', () => {
 })
 
 describe('quotas', () => {
+  /** Creates /app with one byte of data, and sets a quota on it. */
   const setQuota = ({ write }: ReturnType<typeof openTree>, limits: string) => {
     write(create('/app'))
     write(create('/zookeeper/quota/app'))
@@ -115,20 +128,26 @@ describe('quotas', () => {
     const { write } = world
     // In ZooKeeper's quota format, the soft limits come first, and the hard limits follow after `=;`.
     setQuota(world, 'count=1,bytes=1=;countHardLimit=3;byteHardLimit=8')
+
+    // Beside the one byte of /app, seven more fit.
     expect(write(createText('/app/a', 'abc')).err).toBe(0)
     expect(write(createText('/app/b', 'abcde')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', 'abcdefg')).err).toBe(0)
     // The quota is checked before the version.
     expect(write(setData('/app/a', 'abcdefgh', WRONG_VERSION)).err).toBe(ZK_ERRORS.QuotaExceeded)
+
+    // A third znode fits, and a fourth does not. A write that shrinks the data is accepted.
     expect(write(createText('/app/b', '')).err).toBe(0)
     expect(write(createText('/app/c', '')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', '')).err).toBe(0)
     expect(stats(world)).toBe('count=3,bytes=1')
+
+    // The quota ends with the znode that holds its limits.
     write(remove('/zookeeper/quota/app/zookeeper_limits'))
     expect(write(createText('/app/c', 'much more')).err).toBe(0)
   })
 
-  test('a multi that fails is not counted; an ended session’s ephemerals are', () => {
+  test('stats leave out a multi that fails, and the ephemerals of a session that has ended', () => {
     const world = openTree()
     setQuota(world, 'count=9,bytes=-1')
     world.write(multi(createText('/app/a', 'x'), remove('/none')))

@@ -29,58 +29,43 @@ function fired(
   return events
 }
 
-const firedByEach = (watches: ConnectionWatchRegistry, ...changes: [ZnodeChange['type'], string][]) =>
-  changes.map(([type, path]) => fired(watches, { type, path }))
+/** Applies the changes in turn, and expects each to trigger exactly its `events`. */
+function expectEvents(
+  watches: ConnectionWatchRegistry,
+  rows: readonly (Pick<ZnodeChange, 'type' | 'path'> & { events: string[] })[],
+): void {
+  for (const { events, ...change } of rows)
+    expect(fired(watches, change), `${change.type} ${change.path}`).toEqual(events)
+}
 
 describe('persistent watches', () => {
   test('a persistent watch fires for every change of its znode and of its list of children', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('persistent', '/p', 1)
+    // The second round shows that the watch outlives the deletion of its znode.
     for (let round = 0; round < 2; round += 1)
-      expect(
-        firedByEach(
-          watches,
-          ['created', '/p'],
-          ['data-changed', '/p'],
-          ['created', '/p/n'],
-          ['data-changed', '/p/n'],
-          ['created', '/p/n/deeper'],
-          ['deleted', '/p/n'],
-          ['deleted', '/p'],
-        ),
-      ).toEqual([
-        ['1 created /p'],
-        ['1 dataChanged /p'],
-        ['1 childrenChanged /p'],
-        [],
-        [],
-        ['1 childrenChanged /p'],
-        ['1 deleted /p'],
+      expectEvents(watches, [
+        { type: 'created', path: '/p', events: ['1 created /p'] },
+        { type: 'data-changed', path: '/p', events: ['1 dataChanged /p'] },
+        { type: 'created', path: '/p/n', events: ['1 childrenChanged /p'] },
+        { type: 'data-changed', path: '/p/n', events: [] },
+        { type: 'created', path: '/p/n/deeper', events: [] },
+        { type: 'deleted', path: '/p/n', events: ['1 childrenChanged /p'] },
+        { type: 'deleted', path: '/p', events: ['1 deleted /p'] },
       ])
   })
 
   test('a recursive watch fires for every descendant, but never with a children event', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/p', 1)
-    expect(
-      firedByEach(
-        watches,
-        ['created', '/p/n'],
-        ['created', '/p/n/deeper'],
-        ['data-changed', '/p'],
-        ['deleted', '/p/n/deeper'],
-        ['deleted', '/p/n'],
-        ['deleted', '/p'],
-        ['created', '/pp'],
-      ),
-    ).toEqual([
-      ['1 created /p/n'],
-      ['1 created /p/n/deeper'],
-      ['1 dataChanged /p'],
-      ['1 deleted /p/n/deeper'],
-      ['1 deleted /p/n'],
-      ['1 deleted /p'],
-      [],
+    expectEvents(watches, [
+      { type: 'created', path: '/p/n', events: ['1 created /p/n'] },
+      { type: 'created', path: '/p/n/deeper', events: ['1 created /p/n/deeper'] },
+      { type: 'data-changed', path: '/p', events: ['1 dataChanged /p'] },
+      { type: 'deleted', path: '/p/n/deeper', events: ['1 deleted /p/n/deeper'] },
+      { type: 'deleted', path: '/p/n', events: ['1 deleted /p/n'] },
+      { type: 'deleted', path: '/p', events: ['1 deleted /p'] },
+      { type: 'created', path: '/pp', events: [] },
     ])
   })
 
@@ -88,13 +73,13 @@ describe('persistent watches', () => {
     const watches = new ConnectionWatchRegistry()
     watches.addPersistent('recursive', '/', 1)
     watches.addPersistent('persistent', '/', 2)
-    expect(firedByEach(watches, ['created', '/a'], ['created', '/a/b'])).toEqual([
-      ['1 created /a', '2 childrenChanged /'],
-      ['1 created /a/b'],
+    expectEvents(watches, [
+      { type: 'created', path: '/a', events: ['1 created /a', '2 childrenChanged /'] },
+      { type: 'created', path: '/a/b', events: ['1 created /a/b'] },
     ])
   })
 
-  test('several matching watches of a connection are one event for each trigger and table', () => {
+  test('a connection gets each event once, however many of its watches match', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('data', '/p/n', 1)
     watches.add('child', '/p/n', 1)

@@ -4,7 +4,7 @@
  *
  * The effects are returned as text:
  * - `forward 1#2 create`: the second write of connection 1 is sent to the leader. #0 is its connect.
- * - `connected 1 100000000010001`: connection 1 gets the session with this hexadecimal id.
+ * - `connected 1 <id>`: connection 1 gets the session with this id.
  * - `reply 1 xid=2 zxid=3 ...` and `notify 1 ...`: connection 1 gets a reply, or a watch event.
  * - `read-index 1`: the queue asks Raft for a read index, with the token 1.
  *
@@ -14,7 +14,6 @@ import { describe, expect, test } from 'vitest'
 import { TREE_AND_CONNECTION_LIMITS } from '../../../coordinator/znodes/limits.ts'
 import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import { ConnectionWatchRegistry } from '../../../coordinator/znodes/watches.ts'
-import { InvariantViolation } from '../../../protocol/invariants.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { type Log, QueueDriver } from './queue-driver.ts'
@@ -23,6 +22,9 @@ import { create, remove, setData } from './tree-driver.ts'
 // ZooKeeper reserves these request ids.
 const PING_XID = -2
 const SET_WATCHES_XID = -8
+
+/** The id of a test's first session: member 1, time 1 and zxid 1, in hexadecimal. */
+const FIRST_SESSION = '100000000010001'
 
 const getData = (path: string, { watch = false } = {}) => ({ type: 'getData', path, watch }) as const
 const exists = (path: string, { watch = false } = {}) => ({ type: 'exists', path, watch }) as const
@@ -47,7 +49,7 @@ describe('connecting', () => {
     expect(member.request(1, 2, exists('/a'))).toEqual([])
     expect(member.request(1, 3, sync)).toEqual([])
     member.commit()
-    expect(member.applyAll()).toEqual(['connected 1 100000000010001', 'forward 1#1 create', 'read-index 1'])
+    expect(member.applyAll()).toEqual([`connected 1 ${FIRST_SESSION}`, 'forward 1#1 create', 'read-index 1'])
     member.commit()
     expect(member.applyAll()).toEqual([
       'reply 1 xid=1 zxid=2 create /a',
@@ -66,7 +68,7 @@ describe('connecting', () => {
     behind.commit()
     expect(behind.applyOne()).toEqual([])
     expect(behind.applyOne()).toEqual([])
-    expect(behind.applyOne()).toEqual(['connected 1 100000000010001'])
+    expect(behind.applyOne()).toEqual([`connected 1 ${FIRST_SESSION}`])
   })
 
   test('a client that has seen a zxid beyond the log is refused: the ensemble was restored from an old copy', () => {
@@ -80,6 +82,7 @@ describe('connecting', () => {
   test('a wrong password is refused, and the session’s connection stays', () => {
     const { member, session } = openMember()
     expect(member.connect(2, { session, password: false })).toEqual(['refused 2', 'close 2'])
+    expect(member.request(1, 1, ping)).toEqual(['reply 1 xid=1 zxid=1 ping'])
   })
 
   test('an unknown session is refused once the log says so', () => {
@@ -94,7 +97,7 @@ describe('connecting', () => {
     member.do({ type: 'connection-lost', connection: 1 })
     member.connect(2, { session })
     member.commit()
-    expect(member.applyAll()).toEqual(['connected 2 100000000010001'])
+    expect(member.applyAll()).toEqual([`connected 2 ${FIRST_SESSION}`])
     expect(member.request(2, 1, create('/a'))).toEqual(['forward 2#1 create'])
   })
 
@@ -232,7 +235,7 @@ describe('watches', () => {
     ])
   })
 
-  test('only `exists` can watch a missing znode', () => {
+  test('getData and getChildren set no watch on a missing znode', () => {
     const { member } = openMember()
     member.request(1, 1, getData('/a', { watch: true }))
     member.request(1, 2, getChildren('/a', { watch: true }))
@@ -310,8 +313,8 @@ describe('watches', () => {
   })
 
   test('one watch too many ends the connection, set alone or by setWatches', () => {
-    const log: Log = []
-    const member = new QueueDriver(log, 1, new ConnectionWatchRegistry(1))
+    const watchesPerConnectionMax = 1
+    const member = new QueueDriver([], 1, new ConnectionWatchRegistry(watchesPerConnectionMax))
     member.open(1)
     expect(member.request(1, 1, exists('/a', { watch: true }))).toEqual(['reply 1 xid=1 zxid=1 NoNode'])
     expect(member.request(1, 2, exists('/b', { watch: true }))).toEqual([
@@ -326,7 +329,7 @@ describe('watches', () => {
     expect(member.request(2, 3, request)).toEqual(['reply 2 xid=3 zxid=2 ThrottledOp', 'close 2'])
   })
 
-  test('where all watches together take too much memory, the connection with most of them is closed', () => {
+  test('where all watches together take too much memory, the connection that uses the most is closed', () => {
     // The last limit allows 1,000 bytes of memory for all watches, which is enough for three of them.
     const member = new QueueDriver([], 1, new ConnectionWatchRegistry(100, 10_000, 1_000))
     member.open(1)
@@ -334,6 +337,7 @@ describe('watches', () => {
     member.request(1, 1, exists('/a', { watch: true }))
     member.request(1, 2, exists('/b', { watch: true }))
     expect(member.request(2, 1, exists('/c', { watch: true }))).toEqual(['reply 2 xid=1 zxid=2 NoNode'])
+    // Both connections now have two watches, and those of connection 2 take more bytes.
     expect(member.request(2, 2, exists('/long/path', { watch: true }))).toEqual([
       'reply 2 xid=2 zxid=2 NoNode',
       'close 2',
@@ -355,7 +359,7 @@ describe('watches', () => {
   test('an entry whose events were not sent violates WatchBeforeRead', () => {
     const { member } = openMember()
     member.tree.zxid += 1
-    expect(() => member.request(1, 1, exists('/'))).toThrow(InvariantViolation)
+    expect(() => member.request(1, 1, exists('/'))).toThrow('WatchBeforeRead')
   })
 })
 
@@ -451,19 +455,19 @@ describe('the end of a session', () => {
       'close 1',
     ])
     there.take()
-    expect(there.applyAll()).toEqual(['connected 1 100000000010001'])
+    expect(there.applyAll()).toEqual([`connected 1 ${FIRST_SESSION}`])
     expect([...there.tree.nodes.keys()]).toContain('/before')
     expect([...there.tree.nodes.keys()]).not.toContain('/after')
   })
 
-  test('two connections race for one session at one member: the newer wins, also in the wrong order', () => {
+  test('two connections race for one session at one member: the newer wins, even if it commits first', () => {
     const { member, session } = openMember()
     member.do({ type: 'connection-lost', connection: 1 })
     member.connect(2, { session })
     member.connect(3, { session })
     member.forwarded.reverse()
     member.commit()
-    expect(member.applyAll()).toEqual(['connected 3 100000000010001', 'close 2'])
+    expect(member.applyAll()).toEqual([`connected 3 ${FIRST_SESSION}`, 'close 2'])
   })
 })
 
@@ -489,14 +493,20 @@ describe('commands that get lost or come twice', () => {
     member.forwarded.push(...member.forwarded)
     member.take()
     member.commit()
-    expect(member.applyAll()).toEqual(['connected 1 100000000010001'])
+    expect(member.applyAll()).toEqual([`connected 1 ${FIRST_SESSION}`])
   })
+})
 
-  test('stop-serving and a restored snapshot close every connection', () => {
-    const { log, member } = openMember()
+describe('events that close every connection', () => {
+  test('the member stops serving', () => {
+    const { member } = openMember()
     member.open(2)
     member.take()
     expect(member.do({ type: 'stop-serving' })).toEqual(['close 1', 'close 2'])
+  })
+
+  test('the member restores a snapshot, and then accepts new connections', () => {
+    const { log, member } = openMember()
     const other = new QueueDriver(log, 2)
     other.connect(1)
     const tree = decodeTreeSnapshot(encodeTreeSnapshot(member.tree))
@@ -524,7 +534,8 @@ describe('bounds', () => {
 
   test('reading pauses while too many bytes wait', () => {
     const { member } = openMember()
-    member.request(1, 1, create('/a'), TREE_AND_CONNECTION_LIMITS.pendingBytesPause)
+    const requestBytes = TREE_AND_CONNECTION_LIMITS.pendingBytesPause
+    expect(member.request(1, 1, create('/a'), requestBytes)).toEqual(['forward 1#1 create', 'pause 1'])
     member.commit()
     expect(member.take()).toEqual([])
     expect(member.applyAll()).toEqual(['reply 1 xid=1 zxid=2 create /a', 'resume 1'])
@@ -537,8 +548,10 @@ describe('bounds', () => {
     member.take()
     expect(member.request(1, 0, ping)).toEqual(['close 1'])
   })
+})
 
-  test('sessions that were heard are reported once', () => {
+describe('signs of life', () => {
+  test('a session that has sent several requests is reported once', () => {
     const { member, session } = openMember()
     member.queue.takeTouched()
     expect(member.queue.takeTouched()).toEqual([])
