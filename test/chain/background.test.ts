@@ -1,6 +1,6 @@
 /**
  * Each step of background work has a budget in items and in bytes. The tests count what the store reads.
- * Keys with the hash tag `{t}` share one slot.
+ * Keys with the hash tag `{t}` share one slot. `a.hear(b)` delivers b's messages to a.
  */
 import { describe, expect, test } from 'vitest'
 import { collectionPartKeyPrefix, tombstoneKey } from '../../protocol/collections.ts'
@@ -20,6 +20,7 @@ const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
 
 /** Stores what a deleted set leaves behind: one part for each member, and a tombstone. */
 function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
+  // The key of a set's part has the letter `s`, four bytes of a hash, and the member.
   for (let i = 0; i < members; i++)
     head.seed(`${collectionPartKeyPrefix(asKey(key), asSeq(1))}s1234${i}`, NO_EXPIRY, value)
   head.seed(tombstoneKey(asKey(key), asSeq(1)))
@@ -40,6 +41,7 @@ describe.each([
     expect(Math.max(...head.entries.map(({ writes }) => writes.length))).toBeLessThanOrEqual(
       limits.backgroundItemsMax,
     )
+    // An entry may exceed the budget a little, by its last item and by its headers.
     expect(Math.max(...head.entries.map(entryBytes))).toBeLessThan(1.1 * limits.backgroundBytesMax)
   }
 
@@ -77,9 +79,11 @@ test('background work waits while its entries do not commit', () => {
 test('a key expires while the entries that delete a large collection wait', () => {
   const head = new LoneHead({ limits })
   seedDeadSet(head, 'set', COUNT)
-  head.seed('lock', 2000)
+  const expiresAtMs = 2000
+  head.seed('lock', expiresAtMs)
+  // These ticks commit nothing, so the deletion of the set reaches its limit of uncommitted steps.
   for (let tick = 0; tick < 20; tick++) head.run({ type: 'tick' })
-  head.setClock(2000)
+  head.setClock(expiresAtMs)
   head.run({ type: 'tick' })
   head.commit()
   expect(head.has('lock')).toBe(false)
@@ -91,10 +95,10 @@ test('a dead collection is deleted even if it sorts after many that are being co
   const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, SLOT]] } as const
   head.configure({ moving, slots: [[SLOT + 1, 16_383]] })
   for (let i = 0; i < 1100; i++) seedDeadSet(head, `{t}${i}`, 1)
+  // A longer key sorts later among the tombstones.
+  const candidates = Array.from({ length: 1000 }, (_, i) => `own and longer ${i}`)
   const own =
-    Array.from({ length: 1000 }, (_, i) => `own and longer ${i}`).find(
-      (key) => slotOfKey(asKey(key)) > SLOT,
-    ) ?? ''
+    candidates.find((key) => slotOfKey(asKey(key)) > SLOT) ?? expect.fail('no key is in an own slot')
   seedDeadSet(head, own, 1)
   head.tick()
   // Only the chain's own set is deleted: its one part and its tombstone.
@@ -106,6 +110,8 @@ test('idle client sessions are found and ended in small steps', () => {
   const head = new LoneHead({ limits })
   for (let i = 1; i <= COUNT; i++)
     head.store.putSnapshotSession({ session: asSessionId(i), owner: '', lastSeq: NO_SEQ, origins: [] })
+  expect(head.store.sessionCount).toBe(COUNT)
+  // At the first time, the head notes which sessions are idle. The second time is more than an hour later.
   for (const ms of [100_000, 10_000_000]) {
     head.setClock(ms)
     head.tick()
@@ -116,18 +122,19 @@ test('idle client sessions are found and ended in small steps', () => {
 
 test('the source of a move looks at a bounded part of its log for one page, also if other slots fill it', () => {
   const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: OTHER_SLOTS } as const
+  const keyBytes = 4000
   const [source, target] = [new LoneHead({ limits }), new LoneHead({ chain: 'c1' })]
   source.configure({ moving })
   target.configure({ moving, slots: [] })
   source.hear(target)
   const expiry = { type: 'keep' } as const
   for (let i = 0; i < 200; i++) {
-    const key = asKey(`{t}${i}`.padEnd(4000, '.'))
+    const key = asKey(`{t}${i}`.padEnd(keyBytes, '.'))
     source.write({ type: 'put', key, value: new Uint8Array(1), expiry, condition: null })
   }
   source.commit()
   target.hear(source)
   source.hear(target)
-  // Each entry has a key of 4,000 bytes, so the page for the target ends where the budget is used up.
-  expect(source.told).toMatchObject([{ upTo: { seq: limits.backgroundBytesMax / 4000 } }])
+  // No entry is for the moving slots, but the page for the target ends where their keys use up the budget.
+  expect(source.told).toMatchObject([{ upTo: { seq: limits.backgroundBytesMax / keyBytes } }])
 })

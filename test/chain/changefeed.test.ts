@@ -96,7 +96,10 @@ function soleMember(
       step(replica, { type: 'durable', position: replica.log.lastPosition, rewrites }, out)
       step(replica, { type: 'flush' }, out)
     },
-    /** Asks for the changes after the seq `after`, or from now on if it is null. Returns the request's id. */
+    /**
+     * Starts a watch: it asks for the changes after the seq `after`, or from now on if that is null. Returns the
+     * request's id. `epoch` is the epoch in which the client saw that entry, or 0 if it is unknown.
+     */
     changes(after: number | null, { prefix = '', limit = 100, waitMs = 1000, epoch = 0 } = {}): number {
       const position = after === null ? null : { epoch: asEpoch(epoch), seq: asSeq(after) }
       const command = {
@@ -127,7 +130,26 @@ function soleMember(
 
 const change = (seq: number, key: string, value: string) => ({ seq, key, value })
 
-describe('the change feed', () => {
+/** Returns a member that has committed a=x at seq 1, and b=y at seq 2. */
+function memberWithTwoChanges() {
+  const member = soleMember()
+  member.put('a', 'x')
+  member.put('b', 'y')
+  member.commit()
+  return member
+}
+
+/** Returns a member that has committed a=x at seq 1. Its write b=y at seq 2 is uncommitted. */
+function memberWithUncommittedChange({ hasLease = true } = {}) {
+  const member = soleMember()
+  member.put('a', 'x')
+  member.commit()
+  member.put('b', 'y')
+  if (hasLease) member.lease(1000)
+  return member
+}
+
+describe('the changefeed', () => {
   test('shows changes in order, and never before they are committed', () => {
     const member = soleMember()
     member.put('a', 'x')
@@ -136,17 +158,29 @@ describe('the change feed', () => {
     expect(member.answerTo(early)).toBeNull()
     member.commit()
     expect(member.answerTo(early)).toEqual({ changes: [change(1, 'a', 'x'), change(2, 'b', 'y')], next: 2 })
+  })
+
+  test('shows only the changes after the given position', () => {
+    const member = memberWithTwoChanges()
     expect(member.answerTo(member.changes(1))).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
-    member.lease(1_000) // the start of a watch is a strong read
+  })
+
+  test('starts at the last committed change if no position is given', () => {
+    const member = memberWithTwoChanges()
+    member.lease(1000) // the start of a watch is a strong read
     expect(member.answerTo(member.changes(null))).toEqual({ changes: [], next: 2 })
-    expect(member.answerTo(member.changes(0, { limit: 1 }))).toEqual({
-      changes: [change(1, 'a', 'x')],
-      next: 1,
-    })
-    expect(member.answerTo(member.changes(0, { prefix: 'b' }))).toEqual({
-      changes: [change(2, 'b', 'y')],
-      next: 2,
-    })
+  })
+
+  test('shows no more changes than the limit', () => {
+    const member = memberWithTwoChanges()
+    const request = member.changes(0, { limit: 1 })
+    expect(member.answerTo(request)).toEqual({ changes: [change(1, 'a', 'x')], next: 1 })
+  })
+
+  test('shows only the keys with the given prefix', () => {
+    const member = memberWithTwoChanges()
+    const request = member.changes(0, { prefix: 'b' })
+    expect(member.answerTo(request)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
   })
 
   test('does not wake a watch for changes of other keys', () => {
@@ -194,7 +228,9 @@ test('reads a bounded number of entries per iteration, and answers all watches t
     expect(entryAt.mock.calls.length).toBeLessThan(READS_PER_ITERATION_MAX)
   }
   expect(member.answerTo(recentWatch)).toEqual({ changes: [change(COUNT, 'a', '')], next: COUNT })
+  // The recent watch does not wait until each of the 100 older watches has read the log.
   expect(iterations).toBeLessThan(100)
+
   member.commit()
   member.clock(member.replica.limits.changesWaitMsMax)
   member.tick()
@@ -227,12 +263,13 @@ test('thousands of watches that are behind share one pass over the log, and each
   )
   for (let i = 0; i < 10; i++) member.commit()
   expect(member.replica.changefeed.waiting.active).toEqual([])
+  // One pass reads 20,000 entries. A pass for each watch would read about 2,000 times as many.
   expect(entryAt.mock.calls.length).toBeLessThan(50_000)
   const delivered = watches.flatMap((request) => member.answerTo(request)?.changes ?? [])
   expect(delivered).toEqual([change(15_001, 'p7:k', '')])
 })
 
-test('a long wait ends before the position that the client knows is trimmed', () => {
+test('a watch gets a new position before its wait is over, if the log is trimmed past its old position', () => {
   const member = soleMember({ retainedBytesMax: 3000 })
   const waiting = member.changes(0, { prefix: 'z', waitMs: 30_000 })
   for (let i = 0; i < 50; i++) member.put('a', 'x'.repeat(50))
@@ -259,50 +296,76 @@ test('tells a watch that times out its new position, and forgets a watch whose c
   expect(member.replica.changefeed.waiting.count).toBe(0)
 })
 
-test('fails a watch if its position is trimmed, too many watches wait, or the replica loses its session', () => {
-  const member = soleMember({ retainedBytesMax: 300, waitingReadsMax: 2 })
-  for (let i = 0; i < 10; i++) member.put('k', 'x'.repeat(50))
-  member.commit()
-  expect(member.answerTo(member.changes(0))).toEqual({ error: 'POSITION_LOST' })
-  expect(member.answerTo(member.changes(9))).toMatchObject({ changes: [{ seq: 10, key: 'k' }] })
+describe('a watch fails', () => {
+  test('if its position has been trimmed from the log', () => {
+    const member = soleMember({ retainedBytesMax: 300 })
+    for (let i = 0; i < 10; i++) member.put('k', 'x'.repeat(50))
+    member.commit()
+    expect(member.answerTo(member.changes(0))).toEqual({ error: 'POSITION_LOST' })
+    expect(member.answerTo(member.changes(9))).toMatchObject({ changes: [{ seq: 10, key: 'k' }] })
+  })
 
-  const waiting = [member.changes(10), member.changes(99)]
-  expect(member.answerTo(member.changes(10))).toEqual({ error: 'OVERLOADED' })
-  expect(member.answerTo(member.changes(10, { limit: 0 }))).toHaveProperty('error')
+  test('if too many watches wait', () => {
+    const member = soleMember({ waitingReadsMax: 2 })
+    const watches = [member.changes(0), member.changes(99), member.changes(0)]
+    expect(watches.map(member.answerTo)).toEqual([null, null, { error: 'OVERLOADED' }])
+  })
 
-  member.loseSession()
-  expect(waiting.map(member.answerTo)).toEqual([{ error: 'NOT_SERVING' }, { error: 'NOT_SERVING' }])
+  test('if its limit is 0', () => {
+    const member = soleMember()
+    expect(member.answerTo(member.changes(0, { limit: 0 }))).toEqual({ error: 'BAD_ARGUMENT' })
+  })
+
+  test('if the replica loses its session', () => {
+    const member = soleMember()
+    const [atEndOfLog, beyondLog] = [member.changes(0), member.changes(99)]
+    member.loseSession()
+    expect(member.answerTo(atEndOfLog)).toEqual({ error: 'NOT_SERVING' })
+    expect(member.answerTo(beyondLog)).toEqual({ error: 'NOT_SERVING' })
+  })
 })
 
-test('a watch fails with LOG_SET_BACK if a restore or a reset has removed its position from the log', () => {
-  const member = soleMember()
-  member.put('a', 'x')
-  member.commit()
-  member.put('b', 'y')
-  const withoutLease = member.changes(3)
-  member.lease(1000)
-  expect(member.answerTo(member.changes(3))).toEqual({ error: 'LOG_SET_BACK' })
-  const [committed, held] = [member.changes(1), member.changes(2)]
-  member.commit()
-  expect(member.answerTo(withoutLease)).toEqual({ error: 'LOG_SET_BACK' })
-  expect(member.answerTo(committed)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
-  expect(member.answerTo(held)).toBeNull()
+// A restore or a reset can remove entries that a client has already seen.
+describe('LOG_SET_BACK', () => {
+  test('is the answer to a position beyond the log', () => {
+    const member = memberWithUncommittedChange()
+    expect(member.answerTo(member.changes(3))).toEqual({ error: 'LOG_SET_BACK' })
+  })
 
-  // A client resumes the changefeed after seq 1, and names the epoch in which it saw that entry. If the log
-  // has an entry of another epoch at that seq, the client gets LOG_SET_BACK.
-  const sameEpoch = member.changes(1, { epoch: 1 })
-  const otherEpoch = member.changes(1, { epoch: 2 })
-  expect(member.answerTo(sameEpoch)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
-  expect(member.answerTo(otherEpoch)).toEqual({ error: 'LOG_SET_BACK' })
+  test('is sent only once the replica has a lease', () => {
+    const member = memberWithUncommittedChange({ hasLease: false })
+    const request = member.changes(3)
+    expect(member.answerTo(request)).toBeNull()
+    member.lease(1000)
+    member.commit()
+    expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
+  })
 
-  member.lease(2000)
-  member.clock(1000)
-  member.tick()
-  expect(member.answerTo(withoutLease)).toEqual({ error: 'LOG_SET_BACK' })
-  expect(member.answerTo(held)).toEqual({ changes: [], next: 2 })
+  test('is not the answer to a position in the log, even if its entry is uncommitted', () => {
+    const member = memberWithUncommittedChange()
+    const [afterCommitted, afterUncommitted] = [member.changes(1), member.changes(2)]
+    member.commit()
+    expect(member.answerTo(afterCommitted)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
+    expect(member.answerTo(afterUncommitted)).toBeNull()
+
+    // The watch times out while the lease is live.
+    member.lease(2000)
+    member.clock(1000)
+    member.tick()
+    expect(member.answerTo(afterUncommitted)).toEqual({ changes: [], next: 2 })
+  })
+
+  test('is the answer if the log has an entry of another epoch at the position', () => {
+    const member = memberWithTwoChanges()
+    member.lease(1000)
+    const sameEpoch = member.changes(1, { epoch: 1 })
+    const otherEpoch = member.changes(1, { epoch: 2 })
+    expect(member.answerTo(sameEpoch)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
+    expect(member.answerTo(otherEpoch)).toEqual({ error: 'LOG_SET_BACK' })
+  })
 })
 
-test('an idle replica skips no changes for a position beyond its log, while it waits for its lease', () => {
+test('a watch beyond the log fails when the lease comes, even if new entries have passed its position', () => {
   const member = soleMember()
   const request = member.changes(2)
   for (const key of ['a', 'b', 'c']) {
@@ -316,7 +379,7 @@ test('an idle replica skips no changes for a position beyond its log, while it w
   expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
 })
 
-test('if no lease comes and the log passes the position, the watch ends instead of being repeated', () => {
+test('a watch beyond the log fails at its timeout if new entries have passed its position and no lease came', () => {
   const member = soleMember()
   const request = member.changes(2)
   for (const key of ['a', 'b', 'c']) {
@@ -328,7 +391,7 @@ test('if no lease comes and the log passes the position, the watch ends instead 
   expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
 })
 
-test('a head that may have been removed sends the client elsewhere, if its own writes pass the position', () => {
+test('a head without a lease sends a watch elsewhere if only uncommitted entries have passed its position', () => {
   const member = soleMember()
   const request = member.changes(2, { epoch: 2 })
   for (const key of ['a', 'b', 'c']) member.put(key, 'x')

@@ -4,6 +4,7 @@
  * The commands are those of the scenario files. `cluster n1 + n2` starts the member n1 and the spare n2,
  * `tell` delivers the newest configuration, and `settle` delivers all messages. `as NAME` names a request. In
  * the output, `{a=-}` is an entry that deletes the key `a`, and `42@` is a value, followed by its version.
+ * `damage-row` corrupts a stored row, but the replica notices that only when it reads the row.
  */
 import { expect, test } from 'vitest'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
@@ -15,7 +16,7 @@ function run(world: ScenarioWorld, ...commands: string[]): string {
   return commands.map((command) => world.run(command)).join('\n')
 }
 
-test('the only copy deletes its other expired keys, and keeps the damaged one', () => {
+test('the only member deletes its other expired keys, and keeps the damaged one', () => {
   const world = new ScenarioWorld()
   run(world, 'cluster n1', ...['a', 'b', 'c'].map((key) => `write n1 put ${key} 1 ttl=50`), 'settle')
   expect(run(world, 'damage-row n1 item b', 'tick 100')).toContain('{a=- c=-}')
@@ -37,6 +38,11 @@ test('a head that another member can replace deletes nothing by itself once it i
   run(world, 'cluster n1 n2', 'write n1 put a 1', 'write n1 put b 1 ttl=50', 'settle')
   run(world, 'damage-store n1')
   expect(run(world, 'tick 100 n1')).not.toContain('persist')
+
+  // A healthy head deletes the expired key at that tick.
+  const healthy = new ScenarioWorld()
+  run(healthy, 'cluster n1 n2', 'write n1 put a 1', 'write n1 put b 1 ttl=50', 'settle')
+  expect(run(healthy, 'tick 100 n1')).toMatch(/persist.*\{b=-\}/)
 })
 
 test.each([
@@ -45,7 +51,7 @@ test.each([
   'read n2 a for=ann/7',
   'scan n2 *',
   'scan n2 * eventual',
-])('%s is sent elsewhere if it meets a damaged row', (read) => {
+])('%s is sent elsewhere if it reads a damaged row', (read) => {
   const world = new ScenarioWorld()
   run(world, 'cluster n1 n2', 'write n1 put a 1', 'settle', 'damage-row n2 item a')
   expect(run(world, `${read} as read`)).toContain('n2 answers read NOT_SERVING')
@@ -57,7 +63,7 @@ test('a put that keeps the expiry does not heal a damaged key, because that expi
   expect(run(world, 'write n1 put a 2 keep-ttl as put')).toContain('answers put DAMAGED')
 })
 
-test('a write that has met a damaged row happens once at the next head', () => {
+test('a write that a damaged row has stopped is applied exactly once by the next head', () => {
   const world = new ScenarioWorld()
   run(world, 'cluster n1 n2', 'write n1 open-session', 'write n1 put a 41', 'settle', 'damage-row n1 item a')
   // `from 1/1/1` gives each attempt the same session and request number, so the later ones are retries.
@@ -67,7 +73,7 @@ test('a write that has met a damaged row happens once at the next head', () => {
   expect(run(world, 'read n2 a')).toContain('42@')
 })
 
-test('a joiner that loses rows of two snapshots in a row finds itself damaged, and stops asking', () => {
+test('a joiner whose store drops the rows of two snapshots reports damage, and asks for no third one', () => {
   const world = new ScenarioWorld({
     core: (options) => {
       if (options.self === 'n2') options.store.putSnapshotItem = () => {}
@@ -111,20 +117,22 @@ test('a key that was damaged when it expired is deleted after its repair', () =>
   expect(run(world, 'tick 100')).toContain('{d=-}')
 })
 
-test('a scrub has the rows of all members repaired, and passes a row that is damaged at all of them', () => {
+test('a scrub repairs each row that has a healthy copy, and skips a row that is damaged at every member', () => {
   const world = chainWithRowRepair('cluster n1 n2 n3')
   run(world, 'damage-row n1 item a', 'damage-row n2 item c', 'order-scrub')
   run(world, ...['n1', 'n2', 'n3'].map((member) => `damage-row ${member} item b`))
-  const transcript = run(world, ...Array.from({ length: 12 }, () => ['tick 300', 'settle']).flat())
+  let transcript = ''
+  for (let round = 0; round < 12; round++) transcript += `${run(world, 'tick 300', 'settle')}\n`
   expect(transcript.match(/n\d has a repaired row: \w/g)).toEqual([
     'n1 has a repaired row: a',
     'n2 has a repaired row: c',
   ])
+  // The empty list means that the scrub has found no differences between the members.
   expect(transcript).toMatch(/scrub-ended epoch=2 \[\]/)
   expect(transcript).not.toContain('is damaged')
 })
 
-test('a join goes on when its sender has repaired the row that it has met', () => {
+test('a join continues once the sender of the snapshot has repaired a damaged row', () => {
   const world = chainWithRowRepair('cluster n1 n2 + n3 retainedBytesMax=1')
   const transcript = run(world, 'damage-row n2 item b', 'config n1 n2 joining n3', 'tell', 'settle')
   expect(transcript).toMatch(/n2 has a repaired row: b[\s\S]*n3 reports synced/)

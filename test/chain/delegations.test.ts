@@ -12,22 +12,26 @@ import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 
-const at = asMillis
+const NOW_MS = asMillis(0)
+const LEASE_END_MS = asMillis(1000)
+const NO_EXPIRY = asMillis(0)
+/** The value of `committableUpTo` if no entry waits. */
+const UNLIMITED = Number.MAX_SAFE_INTEGER
 const annsCall = (call: number) => ({ client: 'ann', call })
 const [a, b] = [asKey('a'), asKey('b')]
 
 test('an entry that replaces a dropped entry waits for the same caching clients', () => {
   const delegations = new DelegationTable()
-  delegations.add(a, annsCall(1), at(0), at(1000))
-  delegations.add(b, annsCall(2), at(0), at(1000))
+  delegations.add(a, annsCall(1), NOW_MS, LEASE_END_MS)
+  delegations.add(b, annsCall(2), NOW_MS, LEASE_END_MS)
   delegations.waitFor(a, asSeq(8))
   delegations.waitFor(b, asSeq(9))
   // Entries 8 and 9 are dropped from the log. A new entry takes seq 8, and writes `b` instead of `a`.
   delegations.waitFor(b, asSeq(8))
-  delegations.giveBack(a, annsCall(1), at(0))
+  delegations.giveBack(a, annsCall(1), NOW_MS)
   expect(delegations.committableUpTo).toBe(7)
-  delegations.giveBack(b, annsCall(2), at(0))
-  expect(delegations.committableUpTo).toBe(Number.MAX_SAFE_INTEGER)
+  delegations.giveBack(b, annsCall(2), NOW_MS)
+  expect(delegations.committableUpTo).toBe(UNLIMITED)
 })
 
 test('an entry that gives up slots waits for their delegations, because another chain will write their keys', () => {
@@ -37,8 +41,8 @@ test('an entry that gives up slots waits for their delegations, because another 
     incarnation: asIncarnation(1),
     store: new MemoryStore(),
   })
-  replica.delegations.add(a, annsCall(1), at(0), at(1000))
-  replica.delegations.add(b, annsCall(2), at(0), at(1000))
+  replica.delegations.add(a, annsCall(1), NOW_MS, LEASE_END_MS)
+  replica.delegations.add(b, annsCall(2), NOW_MS, LEASE_END_MS)
   const recalledKeys: string[] = []
   const out = { recall: (_, key) => recalledKeys.push(key) } as Partial<ReplicaOutbox> as ReplicaOutbox
   const slots = [[slotOfKey(a), slotOfKey(a)]] as const
@@ -48,7 +52,7 @@ test('an entry that gives up slots waits for their delegations, because another 
     slots,
     at: { epoch: asEpoch(1), seq: asSeq(1) },
   })
-  const write = { key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: at(0) }
+  const write = { key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NO_EXPIRY }
   recallDelegationsForEntry(
     replica,
     { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null },

@@ -76,6 +76,8 @@ describe('the expiry of a key is not blocked by many expired keys of a moving sl
     // for expiry again at each tick.
     target.run({ type: 'tick' })
     expect(target.store.read.items).toBeLessThan(20)
+
+    // Once it owns the slot, it deletes the expired keys.
     target.configure({ moved: MOVED })
     target.tick()
     expect(target.store.keyCount).toBe(0)
@@ -89,6 +91,7 @@ describe('the expiry of a key is not blocked by many expired keys of a moving sl
     source.run({ type: 'tick' })
     for (let i = 0; i < 4; i++) source.commit()
     expect(source.has('stays')).toBe(false)
+    // The key did not wait for the keys of the moved slot: most of them are still there.
     expect(source.store.keyCount).toBeGreaterThan(MANY / 2)
   })
 })
@@ -112,6 +115,8 @@ test('a key that expires while it is copied is deleted in both chains', () => {
 test('ExpiryByHead: an expired key of a slot that was given up is not shown, and its next owner deletes it', () => {
   const [source, target] = headsAfterHandover((head) => head.seed('{go}a', 2000))
   for (const head of [source, target]) head.setClock(2000)
+
+  // The source may no longer delete the key, so the read waits until the move ends.
   source.read(get('{go}a'))
   for (let i = 0; i < 3; i++) {
     target.hear(source)
@@ -121,6 +126,8 @@ test('ExpiryByHead: an expired key of a slot that was given up is not shown, and
   expect(source.has('{go}a')).toBe(true)
   source.configure({ moved: MOVED, slots: OTHER_SLOTS })
   expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }])
+
+  // The client asks the target, which now owns the slot.
   target.configure({ moved: MOVED, slots: MOVE.slots })
   target.read(get('{go}a'))
   target.commit()
@@ -131,6 +138,8 @@ test('keys that were given up expire when the move is taken back', () => {
   const [source] = headsAfterHandover((head) => head.seed('{go}a', 2000))
   source.setClock(3000)
   source.tick()
+  expect(source.has('{go}a')).toBe(true)
+  // The move ends, and the source still has all slots.
   source.configure({ moved: MOVED })
   source.tick()
   expect(source.has('{go}a')).toBe(false)
@@ -142,37 +151,39 @@ test('a key expires even if its time was over before its write committed', () =>
   head.write({ type: 'put', key: asKey('a'), value: new Uint8Array(1), expiry, condition: null })
   head.setClock(2000)
   head.tick(2)
-  expect(head.replies).toHaveLength(1)
+  expect(head.replies).toMatchObject([{ type: 'written' }])
   expect(head.has('a')).toBe(false)
 })
 
 describe('while very many keys have expired', () => {
-  const readsUndeclared: ProgramRunner = (_call, state) => ({
+  /** Replies with 1 if the key `ann/lock` exists, and otherwise with 0. */
+  const readsLock: ProgramRunner = (_call, state) => ({
     writes: [],
     reply: Uint8Array.of(state.newest(asKey('ann/lock')) === null ? 0 : 1),
   })
   const call = { type: 'call', keys: [asKey('ann/lock')], payload: new Uint8Array(1) } as const
 
   test.each([
-    ['a read', get('ann/lock', 'ann/name'), { values: [null, {}] }],
+    ['a read', get('ann/lock', 'ann/name'), { values: [null, { value: Uint8Array.of(0) }] }],
     ['a scan', scan('ann/', 10), { keys: ['ann/name'], more: false }],
     ['a program', call, { values: [{ value: Uint8Array.of(0) }] }],
   ])('ExpiryByHead: %s waits for the deletion of its own key only', (_name, command, answer) => {
-    const head = new LoneHead({ programRunner: readsUndeclared })
-    seedMany(head, 'mallory/', 500)
+    const head = new LoneHead({ programRunner: readsLock })
+    seedMany(head, 'bulk/', 500)
     head.seed('ann/lock', 501)
     head.seed('ann/name')
     head.read(command)
     expect(head.replies).toEqual([])
     head.commit()
     expect(head.replies).toMatchObject([answer])
+    // Only `ann/lock` was deleted.
     expect(head.store.keyCount).toBe(MANY + 1)
   })
 
-  test('a scan ends its page at the first expired key that it has not asked for', () => {
+  test('a scan ends its page early, and does not wait for the deletion of all expired keys in its range', () => {
     const head = new LoneHead()
     seedMany(head, 'k/', 500)
-    head.seed('k/0+')
+    head.seed('k/0+') // this live key sorts directly after `k/0`
     head.read(scan('k/', 10))
     head.commit()
     expect(head.replies).toMatchObject([{ keys: ['k/0+'], more: true }])
@@ -185,6 +196,7 @@ describe('while very many keys have expired', () => {
     head.read(get('z'))
     for (let i = 0; i < 3; i++) head.commit()
     expect(head.replies).toMatchObject([{ values: [null] }, { values: [null, null, null, null, null] }])
+    // Each entry deletes at most two keys. The key of the second read comes before the rest of the first read.
     expect(head.entries.map(({ writes }) => writes.map(({ key }) => key).join(''))).toEqual([
       'ab',
       'z',
@@ -195,7 +207,7 @@ describe('while very many keys have expired', () => {
 
   test('one tick deletes them all, and the key that follows them', () => {
     const head = new LoneHead()
-    seedMany(head, 'mallory/', 500)
+    seedMany(head, 'bulk/', 500)
     head.seed('ann/lock', 501)
     head.tick()
     expect(head.store.keyCount).toBe(0)

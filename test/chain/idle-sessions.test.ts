@@ -19,7 +19,7 @@ const START_MS = 1000
 /** Stops a test whose condition never holds. */
 const MINUTES_MAX = 300
 
-/** A head whose time passes in minutes. After `failOver`, it knows as little as any new head. */
+/** A head whose time passes in minutes. After `failOver`, it has lost its in-memory state, like a new head. */
 class AgingHead extends LoneHead {
   minutes = 0
   wallAheadMs = 0
@@ -43,6 +43,7 @@ class AgingHead extends LoneHead {
     this.commit()
   }
 
+  /** Lets another server be the head for one epoch. */
   failOver(): void {
     const other = { server: asServerId('n0'), incarnation: asIncarnation(1), serving: true, leaving: false }
     this.configure({ members: [other, ...(this.replica.config?.members ?? [])] })
@@ -71,19 +72,23 @@ class AgingHead extends LoneHead {
 test.each([
   ['one step', {}],
   ['many steps', { backgroundItemsMax: 1 }],
-])('an idle session expires after an hour of failovers, if a search takes %s', (_name, limits) => {
-  const head = new AgingHead({ limits })
-  const [idle, busy] = [head.openSession(), head.openSession()]
-  head.failOverUntil(
-    () => head.hasEnded(idle),
-    () => head.writeInSession(busy, head.minutes + 1),
-  )
-  expect(head.minutes).toBeGreaterThan(60)
-  expect(head.minutes).toBeLessThanOrEqual(64)
-  expect(head.hasEnded(busy)).toBe(false)
-})
+])(
+  'an idle session expires after an hour of failovers, if the search for idle sessions takes %s',
+  (_name, limits) => {
+    const head = new AgingHead({ limits })
+    const [idle, busy] = [head.openSession(), head.openSession()]
+    head.failOverUntil(
+      () => head.hasEnded(idle),
+      () => head.writeInSession(busy, head.minutes + 1),
+    )
+    // The session lasts its hour. The failovers may delay its end by two of their periods of two minutes.
+    expect(head.minutes).toBeGreaterThan(60)
+    expect(head.minutes).toBeLessThanOrEqual(64)
+    expect(head.hasEnded(busy)).toBe(false)
+  },
+)
 
-test('sessions that are left behind every minute do not pile up, and nothing remains at the end', () => {
+test('abandoned sessions do not accumulate, and the head stops writing once all have expired', () => {
   const head = new AgingHead()
   head.failOverUntil(
     () => head.minutes === 200,
@@ -94,11 +99,12 @@ test('sessions that are left behind every minute do not pile up, and nothing rem
   expect(head.store.sessionCount).toBeLessThan(66)
   expect(readTimeMarks(head.replica)?.origins.length).toBeLessThanOrEqual(61)
 
+  // No session is opened after minute 200, so all have expired by minute 270.
   head.failOverUntil(() => head.minutes === 270)
-  const entries = head.entries.length
+  const entryCount = head.entries.length
   head.failOverUntil(() => head.minutes === 280)
   expect(head.store.sessionCount).toBe(0)
-  expect(head.entries.length).toEqual(entries)
+  expect(head.entries).toHaveLength(entryCount)
 })
 
 test('a clock that jumps ahead does not end the session of a client that retries', () => {
@@ -106,8 +112,11 @@ test('a clock that jumps ahead does not end the session of a client that retries
   const [retrying, gone] = [head.openSession(), head.openSession()]
   head.writeInSession(retrying, 1)
   head.failOverUntil(() => head.minutes === 4)
+
+  // The next head's wall clock is a day ahead, so both sessions seem to have been idle for that long.
   head.wallAheadMs = 24 * 60 * MINUTE
   head.failOver()
+  // One client repeats its request 1 in the middle of each minute.
   for (let minute = 0; minute < 3; minute++) {
     head.passMinute()
     head.setClock(START_MS + head.minutes * MINUTE + MINUTE / 2)

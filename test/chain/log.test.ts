@@ -59,11 +59,13 @@ describe('a long log', () => {
     expect(log.has({ epoch: asEpoch(2), seq: asSeq(400) })).toBe(false)
   })
 
-  test('is trimmed to the bytes that it may keep, never above its commit', () => {
-    const bytesMax = entryBytes(entryOf(1)) * 1500
+  test('is trimmed to the bytes that it may keep', () => {
+    const bytesPerEntry = entryBytes(entryOf(1))
+    const bytesMax = 1500 * bytesPerEntry
     const log = logOf(5000, { committed: 4000, bytesMax })
     expect(log.commit.seq).toBe(4000)
-    expect(log.retainedBytes).toBeLessThanOrEqual(bytesMax + entryBytes(entryOf(1)) * 1000)
+    // The 1,000 uncommitted entries were added after the last trim.
+    expect(log.retainedBytes).toBeLessThanOrEqual(bytesMax + 1000 * bytesPerEntry)
     // At most about 1,500 of the 4,000 committed entries may remain.
     expect(log.base.seq).toBeGreaterThanOrEqual(2400)
     let bytes = 0
@@ -73,6 +75,10 @@ describe('a long log', () => {
       bytes += entry === null ? 0 : entryBytes(entry)
     }
     expect(log.retainedBytes).toBe(bytes)
+  })
+
+  test('keeps its uncommitted entries, however far it is trimmed', () => {
+    const log = logOf(5000, { committed: 4000 })
     log.trim(0)
     expect(log.base).toEqual(log.commit)
     expect(log.last).toBe(5000)
@@ -86,6 +92,10 @@ describe('a long log', () => {
     log.push(entryOf(2051), asMillis(0))
     expect(log.entryAt(asSeq(2051))).toEqual(entryOf(2051))
     expect(log.entryAt(asSeq(30))).toEqual(entryOf(30))
+  })
+
+  test('holds no entry after a reset', () => {
+    const log = logOf(2100, { committed: 2000 })
     log.reset({ epoch: asEpoch(9), seq: asSeq(70) })
     expect(log.last).toBe(70)
     expect(log.retainedBytes).toBe(0)
@@ -102,7 +112,7 @@ test('a large entry that the log has forgotten no longer takes memory', async ()
     expect(log.entryAt(asSeq(seq))?.seq).toEqual(seq)
     return new WeakRef(log.commitNext(seq).bytes.buffer)
   })
-  log.trim(1_500_000)
+  log.trim(1_500_000) // there is room for one entry
   await setImmediate()
   collectGarbage()
   expect(log.last).toBe(3)
@@ -194,6 +204,7 @@ test('the log agrees with a plain list of entries after random operations', () =
         const looksUp = lookupChoices.next().value
         if (looksUp) both.expectSameLookups()
       })
+      both.expectSameLookups()
     }),
     { numRuns: 60 },
   )

@@ -7,6 +7,7 @@ import { asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 
 const KEY = asKey('k')
 const CALL: ProgramCall = { type: 'call', keys: [KEY], payload: new Uint8Array() }
+const SEQ = asSeq(7)
 const put = (bytes: number): Mutation => ({
   type: 'put',
   key: KEY,
@@ -21,32 +22,33 @@ const put = (bytes: number): Mutation => ({
 const evaluateCall = (outcome: ProgramOutcome, { keepsResult = true } = {}) =>
   evaluateWriteCommand(CALL, {
     newest: () => null,
-    seq: asSeq(7),
+    seq: SEQ,
     wallMs: asMillis(0),
     limits: CHAIN_LIMITS,
     keepsResult,
     call: () => outcome,
   })
 
-test('the changes of a program become one entry', () => {
+test('the entry of a program holds its reply and its last write of each key', () => {
   const reply = new Uint8Array(3)
-  const small = evaluateCall({ writes: [put(1), put(2)], reply })
-  expect(small.writes.map(({ value }) => value?.length)).toEqual([2])
-  expect(small.result).toMatchObject({ type: 'read-back', version: 7, reads: [{ value: reply }] })
+  const evaluated = evaluateCall({ writes: [put(1), put(2)], reply })
+  expect(evaluated.writes.map(({ value }) => value?.length)).toEqual([2])
+  expect(evaluated.result).toMatchObject({ type: 'read-back', version: SEQ, reads: [{ value: reply }] })
 })
 
-test('the changes of a program are dropped if they do not fit into one entry', () => {
-  const reply = new Uint8Array(3)
-  const tooMuch = [
-    { writes: [put(CHAIN_LIMITS.valueBytesMax + 1)], reply },
-    { writes: [put(1)], reply: new Uint8Array(2 * CHAIN_LIMITS.valueBytesMax) },
-    { writes: Array(CHAIN_LIMITS.writesPerEntryMax + 1).fill(put(0)), reply },
-  ]
-  for (const outcome of tooMuch)
-    expect(evaluateCall(outcome)).toMatchObject({
-      writes: [],
-      result: { type: 'refused', code: 'TOO_LARGE' },
-    })
+test.each([
+  { excess: 'a value that is too large', writes: [put(CHAIN_LIMITS.valueBytesMax + 1)], replyBytes: 3 },
+  { excess: 'a reply that is too large', writes: [put(1)], replyBytes: 2 * CHAIN_LIMITS.valueBytesMax },
+  {
+    excess: 'too many writes',
+    writes: Array(CHAIN_LIMITS.writesPerEntryMax + 1).fill(put(0)),
+    replyBytes: 3,
+  },
+])('a program with $excess is refused, and changes nothing', ({ writes, replyBytes }) => {
+  expect(evaluateCall({ writes, reply: new Uint8Array(replyBytes) })).toMatchObject({
+    writes: [],
+    result: { type: 'refused', code: 'TOO_LARGE' },
+  })
 })
 
 test('a reply may be larger than the largest value if it is not stored in an entry', () => {
@@ -54,14 +56,16 @@ test('a reply may be larger than the largest value if it is not stored in an ent
   expect(evaluateCall({ writes: [], reply }, { keepsResult: false }).result.type).toBe('read-back')
 })
 
-test('a reply that an entry holds has room for the largest value, as GETSET through a proxy needs', () => {
-  const reply = new Uint8Array(CHAIN_LIMITS.valueBytesMax + '$8388608\r\n\r\n'.length + 1)
+test('a reply that is stored in an entry may hold the largest value with its Redis framing', () => {
+  // GETSET returns such a reply. One more byte gives the type of the program's answer.
+  const framing = `$${CHAIN_LIMITS.valueBytesMax}\r\n\r\n`
+  const reply = new Uint8Array(CHAIN_LIMITS.valueBytesMax + framing.length + 1)
   expect(evaluateCall({ writes: [], reply }).result.type).toBe('read-back')
 })
 
-test('a read cannot change anything', () => {
+test('a program that runs as a read is refused if it writes', () => {
   const reply = new Uint8Array(1)
-  const read = (writes: Mutation[]) => readOnlyProgramAnswer({ writes, reply }, asSeq(7), CHAIN_LIMITS)
-  expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: 7 })
+  const read = (writes: Mutation[]) => readOnlyProgramAnswer({ writes, reply }, SEQ, CHAIN_LIMITS)
+  expect(read([])).toMatchObject({ type: 'values', values: [{ value: reply }], at: SEQ })
   expect(read([put(1)])).toMatchObject({ type: 'failure', code: 'BAD_ARGUMENT' })
 })

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { walk } from '../support/chain-walk.ts'
 
 // SEED=552 STEPS=300 npx vitest run test/chain/random-walk.full.test.ts repeats one walk, with its trace.
+// WALKS=10 runs ten times as many walks.
 const replaySeed = process.env['SEED']
 const replaySteps = Number(process.env['STEPS'] ?? 300)
 const walkCountFactor = Number(process.env['WALKS'] ?? 1)
@@ -20,9 +21,9 @@ function walkMany(options: { firstSeed: number; count: number; steps: number }):
       totals.strongReads += clients.stats.strongReads
       totals.acknowledged += clients.stats.acknowledged
       totals.snapshots += snapshots
-    } catch {
+    } catch (cause) {
       walk({ ...settings, trace: true })
-      throw new Error(`seed ${settings.seed} fails only without a trace`)
+      throw new Error(`seed ${settings.seed} fails only without a trace`, { cause })
     }
   }
   return totals
@@ -39,14 +40,14 @@ describe.skipIf(replaySeed)(`random walks keep ${CHECKED_INVARIANTS}`, () => {
     expect(totals.strongReads).toBeGreaterThan(1000)
   })
 
-  test('with ServingNeverEmpty and HandoffBeforeServing kept by the manager', () => {
+  test('in walks with joins, where the manager also keeps ServingNeverEmpty and HandoffBeforeServing', () => {
     const totals = walkMany({ firstSeed: 10_001, count: 1200, steps: 300 })
     expect(totals.strongReads).toBeGreaterThan(5000)
     expect(totals.acknowledged).toBeGreaterThan(5000)
     expect(totals.snapshots).toBeGreaterThan(250)
   })
 
-  test('in long walks, in which every server restarts many times', () => {
+  test('in long walks', () => {
     const totals = walkMany({ firstSeed: 100_001, count: 300, steps: 1200 })
     expect(totals.acknowledged).toBeGreaterThan(5000)
   })
@@ -54,7 +55,9 @@ describe.skipIf(replaySeed)(`random walks keep ${CHECKED_INVARIANTS}`, () => {
 
 test('the same seed gives the same walk', () => {
   const traceOf = () => walk({ seed: 77, steps: 400, trace: true }).world.trace?.join('\n')
-  expect(traceOf()).toBe(traceOf())
+  const first = traceOf()
+  expect(first).toContain('n1 starts')
+  expect(traceOf()).toBe(first)
 })
 
 if (replaySeed) {

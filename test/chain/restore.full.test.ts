@@ -51,7 +51,7 @@ function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
 }
 
 describe('recovery', () => {
-  test('a replica’s log never changes without a record: replayed, the records give the same log', () => {
+  test('replaying a replica’s records gives its current log, at any moment of a random walk', () => {
     let iterations = 0
     const onIteration = (server: ChainServer) => {
       const { replica } = server
@@ -71,9 +71,9 @@ describe('recovery', () => {
     expect(iterations).toBeGreaterThan(10_000)
   })
 
-  test('any torn log with any state of the store gives a state that was committed once, or no copy', () => {
-    let empty = 0
-    let whole = 0
+  test('any prefix of the log with any state of the store restores a committed state, or an empty replica', () => {
+    let emptyCount = 0
+    let nonEmptyCount = 0
     for (let seed = 4001; seed <= 4200; seed++) {
       const rng = new Rng(seed)
       const { world, clients } = walk({ seed, steps: 250 })
@@ -84,8 +84,8 @@ describe('recovery', () => {
         for (let i = 0; i < 12; i++) {
           const records = log.records.slice(0, rng.below(log.records.length + 1))
           const { replica, added } = restored(records, store.copyOf(rng.below(store.stateCount)))
-          if (replica.log.last === 0) empty++
-          else whole++
+          if (replica.log.last === 0) emptyCount++
+          else nonEmptyCount++
           expectCommittedState(replica, clients)
           // Add the records that the recovery wrote to the log. A second recovery must give the same result.
           const second = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
@@ -94,8 +94,9 @@ describe('recovery', () => {
         }
       }
     }
-    expect(empty).toBeGreaterThan(100)
-    expect(whole).toBeGreaterThan(1000)
+    // Both outcomes must have occurred often.
+    expect(emptyCount).toBeGreaterThan(100)
+    expect(nonEmptyCount).toBeGreaterThan(1000)
   })
 
   test('a trimmed log is restored if it begins right after the last entry that the store has applied', () => {
@@ -117,7 +118,7 @@ describe('recovery', () => {
     expect(added).toEqual([{ type: 'reset', to: { epoch: 0, seq: 0 } }])
   })
 
-  test('dirty entries come back dirty (trap 10), up to where the log was torn', () => {
+  test('entries after the last commit record come back dirty (trap 10)', () => {
     const records: WriteAheadLogRecord[] = [1, 2, 3].map(entryRecord)
     const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
     const { replica } = restored([...records.slice(0, 2), commit, ...records.slice(2)], new MemoryStore())
@@ -149,34 +150,41 @@ describe('an entry that cannot be read', () => {
     expect(describeDecodeFailure(replica)).toBe('cannot read entry 2 of its own log: expected a time')
   })
 
-  test('makes its replica ask for a copy of everything, or go on alone where an operator says so', () => {
+  describe('in the log of n1', () => {
     const self = { server: asServerId('n1'), incarnation: asIncarnation(99) }
     const other = { server: asServerId('n2'), incarnation: asIncarnation(1), serving: true, leaving: false }
     const config = { chain: CHAIN, epoch: asEpoch(2), members: [other], joining: self, slots: [] }
-    const { replica, out, sent } = restored(
-      [member, entryRecord(1), unreadable(2), entryRecord(3)],
-      new MemoryStore(),
-    )
-    step(replica, { type: 'config', config }, out)
-    // `transfer: -1` asks for a snapshot.
-    expect(sent).toMatchObject([{ type: 'link-request', transfer: -1 }])
-    const alone = { ...self, serving: true, leaving: false }
-    step(
-      replica,
-      { type: 'config', config: { ...config, epoch: asEpoch(3), members: [alone], joining: null } },
-      out,
-    )
-    expect(replica.serving).toBe(true)
-    expect(describeDecodeFailure(replica)).toBeNull()
-    expect(replica.log.commit.seq).toBe(3)
+
+    function joinerWithUnreadableEntry() {
+      const joiner = restored([member, entryRecord(1), unreadable(2), entryRecord(3)], new MemoryStore())
+      step(joiner.replica, { type: 'config', config }, joiner.out)
+      return joiner
+    }
+
+    test('makes n1 ask for a snapshot when it joins', () => {
+      // `transfer: -1` asks for a snapshot.
+      expect(joinerWithUnreadableEntry().sent).toMatchObject([{ type: 'link-request', transfer: -1 }])
+    })
+
+    test('is skipped if an operator makes n1 the only member', () => {
+      const { replica, out } = joinerWithUnreadableEntry()
+      const members = [{ ...self, serving: true, leaving: false }]
+      step(replica, { type: 'config', config: { ...config, epoch: asEpoch(3), members, joining: null } }, out)
+      expect(replica.serving).toBe(true)
+      expect(describeDecodeFailure(replica)).toBeNull()
+      expect(replica.log.commit.seq).toBe(3)
+    })
   })
 
-  test('does not matter if the store has applied it, or the log was rewritten since', () => {
+  test('does not matter if the store has applied it', () => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
     const { replica } = restored([entryRecord(1), unreadable(2), entryRecord(3)], store)
     expect(describeDecodeFailure(replica)).toBeNull()
     expect(replica.log.last).toBe(3)
+  })
+
+  test('does not matter if it was truncated and written again', () => {
     const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(1) } }
     const rewritten = [entryRecord(1), unreadable(2), truncate, entryRecord(2)]
     expect(describeDecodeFailure(restored(rewritten, new MemoryStore()).replica)).toBeNull()
@@ -217,6 +225,7 @@ function entryRecord(seq: number): WriteAheadLogRecord {
   return { type: 'entries', entries: EntryBatch.of([entry]) }
 }
 
+/** Checks that the replica holds the keys and versions that the chain had at the replica's commit. */
 function expectCommittedState(replica: Replica, { committed }: Clients): void {
   const { log, store, incoming } = replica
   const { seq, epoch } = log.commit

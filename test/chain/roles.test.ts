@@ -16,8 +16,14 @@ import {
   type ServerId,
 } from '../../protocol/ids.ts'
 import { type ChainServer, ChainWorld, type Effect } from '../support/chain-world.ts'
+import { announceConfig, deliverMessages, publishChange, settle } from './settle-world.ts'
 
-/** The roles of a replica. A new role, event or message does not compile until the tables below cover it. */
+/**
+ * The roles of a replica. A new role, event or message does not compile until the tables below cover it.
+ *
+ * An `outsider` is in no configuration. A `joiner` copies the data and is not a member yet. A `waiting` member
+ * does not serve yet. `only` is a chain's single member. A `retired` member has lost its coordinator session.
+ */
 type Role = 'outsider' | 'joiner' | 'waiting' | 'head' | 'middle' | 'tail' | 'only' | 'retired'
 type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessage['type']
 /**
@@ -26,6 +32,12 @@ type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessa
  */
 type Expected = string
 
+interface ServerInWorld {
+  readonly world: ChainWorld
+  readonly server: ChainServer
+}
+
+/** The index in `world.servers` of the server that has each role. */
 const SERVER_INDEX: Record<Role, number> = {
   outsider: 3,
   joiner: 3,
@@ -37,30 +49,11 @@ const SERVER_INDEX: Record<Role, number> = {
   retired: 1,
 }
 
-/** These bounds are generous: a chain of this size falls silent much earlier. */
-const SETTLE_ROUNDS = 30
-const MESSAGES_PER_ROUND = 99
-
-function deliverMessages(world: ChainWorld): void {
-  for (const link of world.busyLinks()) link.to.iterate(world.take(link, MESSAGES_PER_ROUND))
-}
-
-/** Delivers all messages, and completes all disk writes. */
-function settle(world: ChainWorld): void {
-  for (let round = 0; round < SETTLE_ROUNDS; round++) {
-    deliverMessages(world)
-    for (const server of world.servers) {
-      world.sync(server)
-      while (server.synced.length > 0) world.tellSynced(server)
-    }
-  }
-}
-
 /**
  * Creates four servers, and returns the one that has the given role. Unless the role is `only`, n1, n2 and n3
  * form the chain, entry 1 is committed, and entry 2 is dirty at every member.
  */
-function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
+function serverInRole(role: Role): ServerInWorld {
   const only = role === 'only'
   const world = new ChainWorld({ seed: 1, servers: 4, members: only ? 1 : 3 })
   const server = (index: number) => world.servers[index] as ChainServer
@@ -76,21 +69,16 @@ function worldOf(role: Role): { world: ChainWorld; server: ChainServer } {
       { type: 'write', request: world.nextRequest(), owner: NON_USER_SESSION_OWNER, identity: null, command },
     ])
   }
-  const publish = (change: Partial<typeof world.config>) =>
-    world.publish({ ...world.config, ...change, epoch: asEpoch(world.config.epoch + 1) })
-  for (const each of world.servers) world.tellConfig(each)
-  settle(world)
+  announceConfig(world)
   put(1)
   settle(world)
   if (role === 'joiner' || role === 'waiting') {
-    publish({ joining: { server: asServerId('n4'), incarnation: asIncarnation(1) } })
-    for (const each of world.servers) world.tellConfig(each)
-    settle(world)
+    publishChange(world, { joining: { server: asServerId('n4'), incarnation: asIncarnation(1) } })
+    announceConfig(world)
   }
-  // A waiting replica has become a member, but does not serve yet.
   if (role === 'waiting') {
     const member = { server: asServerId('n4'), incarnation: asIncarnation(1), serving: false, leaving: false }
-    publish({ joining: null, members: [...world.config.members, member] })
+    publishChange(world, { joining: null, members: [...world.config.members, member] })
     world.tellConfig(server(3))
   }
   put(2)
@@ -114,7 +102,7 @@ const SLOT_MESSAGE_FIELDS = {
   rowCount: null,
 } as const
 
-const SCRUB = {
+const SCRUB_PROGRESS = {
   order: null,
   isRunning: false,
   cursor: null,
@@ -125,10 +113,7 @@ const SCRUB = {
 }
 
 /** Builds a typical event of this type for the server. */
-function eventOf(
-  type: EventType,
-  { world, server }: { world: ChainWorld; server: ChainServer },
-): ReplicaEvent {
+function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEvent {
   const { replica } = server
   if (replica === null || replica.config === null) throw new Error('the replica has no configuration')
   const { config, log } = replica
@@ -279,7 +264,7 @@ function eventOf(
         request: 1,
         at: { epoch, seq: asSeq(9) },
         range,
-        progress: SCRUB,
+        progress: SCRUB_PROGRESS,
       })
     }
     case 'scrub-reply':
@@ -291,7 +276,7 @@ function eventOf(
     case 'row-reply':
       return message(asServerId('n1'), { type, epoch, row: asKey('a'), at: asSeq(1), copy: null })
     case 'scrub-ended':
-      return message(asServerId('n1'), { type, epoch, progress: SCRUB })
+      return message(asServerId('n1'), { type, epoch, progress: SCRUB_PROGRESS })
     case 'config-request':
       return message(predecessor, { type, epoch: asEpoch(0) })
     // The next messages belong to a move of slots between two chains. In this test, no such move is in
@@ -320,7 +305,7 @@ function eventOf(
  * `persist:entries` is a log record, `answer:values` is a reply to a client, and `report:member` is a report
  * to the manager. `row` reports the state of one damaged row, and `damage` reports a damaged store.
  */
-function summary(effect: Effect): string {
+function describeEffect(effect: Effect): string {
   switch (effect.type) {
     case 'persist':
       return `persist:${effect.record.type}`
@@ -341,11 +326,10 @@ function summary(effect: Effect): string {
   }
 }
 
-function outcome(role: Role, type: EventType): Expected {
-  const { world, server } = worldOf(role)
+/** Delivers one event, and returns its effects in the notation of the tables. */
+function effectsOf(event: ReplicaEvent, { world, server }: ServerInWorld): Expected {
   const effects: string[] = []
-  const event = eventOf(type, { world, server })
-  world.onEffect = (_, effect) => effects.push(summary(effect))
+  world.onEffect = (_, effect) => effects.push(describeEffect(effect))
   server.iterate([event])
   return effects.length === 0 ? '-' : effects.join(' ')
 }
@@ -689,9 +673,11 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
 describe('every role answers every event', () => {
   for (const [role, row] of Object.entries(TABLE) as [Role, Record<EventType, Expected>][]) {
     test(role, () => {
-      const actual = Object.fromEntries(
-        Object.keys(row).map((type) => [type, outcome(role, type as EventType)]),
-      )
+      const actual: Partial<Record<EventType, Expected>> = {}
+      for (const type of Object.keys(row) as EventType[]) {
+        const subject = serverInRole(role)
+        actual[type] = effectsOf(eventOf(type, subject), subject)
+      }
       expect(actual).toEqual(row)
     })
   }
@@ -720,25 +706,24 @@ const FENCED_MESSAGES: readonly ChainMessage['type'][] = [
   'row-reply',
 ]
 
-test('EpochFence: a message of an older epoch changes nothing, and is answered with the newer configuration', () => {
-  for (const role of ['head', 'middle', 'tail', 'joiner', 'waiting'] as const) {
+describe('EpochFence: a message of an older epoch changes nothing, and is answered with the newer configuration', () => {
+  test.each(['head', 'middle', 'tail', 'joiner', 'waiting'] as const)('%s', (role) => {
     for (const type of FENCED_MESSAGES) {
-      const { world, server } = worldOf(role)
-      const event = eventOf(type, { world, server })
-      if (event.type !== 'message' || server.replica === null)
-        throw new Error('expected a message to a server that is up')
-      const before = stateOf(server)
-      const effects: string[] = []
-      world.onEffect = (_, effect) => effects.push(summary(effect))
-      server.iterate([{ ...event, message: { ...event.message, epoch: asEpoch(0) } as ChainMessage }])
-      expect(effects, `${role}, ${type}`).toEqual([`config:${event.from}`])
-      expect(stateOf(server)).toEqual(before)
+      const subject = serverInRole(role)
+      const event = eventOf(type, subject)
+      if (event.type !== 'message') throw new Error(`${type} is not a message`)
+      const stale = { ...event, message: { ...event.message, epoch: asEpoch(0) } as ChainMessage }
+      const before = stateOf(subject.server)
+
+      expect(effectsOf(stale, subject), type).toBe(`config:${event.from}`)
+      expect(stateOf(subject.server), type).toEqual(before)
     }
-  }
+  })
 })
 
+/** Copies the parts of a replica's state that a message could change. */
 function stateOf({ replica }: ChainServer): unknown {
-  if (replica === null) return null
+  if (replica === null) throw new Error('the server is down')
   const { log, upstreamDurable, walDurable, serving, queries, barriers, reportState } = replica
   const upstream = { ...replica.upstream }
   return structuredClone({

@@ -13,6 +13,11 @@ import { ScenarioWorld } from '../support/scenario-world.ts'
 const CORE = scenarioFiles('test/chain/scenarios/core')
 const EXTENSIONS = scenarioFiles('test/chain/scenarios/extensions')
 
+test('both folders hold scenarios', () => {
+  expect(CORE).not.toEqual([])
+  expect(EXTENSIONS).not.toEqual([])
+})
+
 // `REWRITE=1 npx vitest run test/chain/scenarios.test.ts` writes the current behaviour into the scenario
 // files. Review the diff like code.
 for (const file of [...CORE, ...EXTENSIONS]) {

@@ -1,7 +1,7 @@
 /**
  * A scrub compares the stored rows of a chain's members in the background. A `ScrubbedChain` has 40 keys, of
- * which every fourth has an expiry, and one client session. One step reads eight rows. The key `keyAt(5)` has
- * version 7. The first automatic scrub begins after 300 seconds.
+ * which every fourth has an expiry, and one client session. One step reads eight rows. The first
+ * automatic scrub begins after 300 seconds. `chain.tick(ms)` lets that much time pass.
  */
 import { describe, expect, test } from 'vitest'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
@@ -21,6 +21,13 @@ const SAMPLE_MS = 8_000
 const HOUR_MS = 3_600_000
 const JUST_BEFORE_FIRST_SCRUB_MS = 299_000
 const WITH_LOCAL_READS = true
+const ROWS_PER_STEP = 8
+/** The rows are the keys, their entries in the expiry index, and the session. */
+const ROW_COUNT = KEYS + KEYS / 4 + 1
+/** Entry 1 opens the session, and entry 2 writes key 0. */
+const VERSION_OF_KEY_5 = 7
+/** In a chain of three, the head sends the request of a step, and the middle member forwards it. */
+const REQUESTS_PER_STEP = 2
 
 const differenceTexts = ({ progress }: ScrubbedChain) => progress?.differences.map(({ text }) => text)
 
@@ -38,6 +45,7 @@ describe.each([
       if (rng.chance(0.5)) chain.put(rng.below(2 * KEYS))
       else chain.write({ type: 'delete', key: keyAt(rng.below(2 * KEYS)), condition: null })
     })
+    expect(writesLeft).toBeLessThan(150)
     expect(chain.damaged).toEqual(new Map())
     expect(differenceTexts(chain)).toEqual([])
   })
@@ -46,8 +54,7 @@ describe.each([
     const chain = new ScrubbedChain(3, protocol)
     const last = chain.head.replica?.log.last
     chain.scrub()
-    // The rows are the keys, their entries in the expiry index, and the session.
-    expect(chain.progress).toMatchObject({ rows: KEYS + KEYS / 4 + 1, isRunning: false })
+    expect(chain.progress).toMatchObject({ rows: ROW_COUNT, isRunning: false })
     expect(chain.store('n3').meta.scrub).toEqual(chain.progress)
     expect(chain.head.replica?.log.last).toBe(last)
   })
@@ -68,10 +75,10 @@ describe.each([
     for (const server of stale) chain.store(server).tamperWithRow(keyAt(5), 'stale')
     chain.scrub()
     expect([...chain.damaged.keys()].sort()).toEqual(stale)
-    for (const server of stale) expect(chain.store(server).get(keyAt(5))?.version).toBe(7)
+    for (const server of stale) expect(chain.store(server).get(keyAt(5))?.version).toBe(VERSION_OF_KEY_5)
   })
 
-  test.each([1, 2, 3])('of %i members, one that lacks a row knows it by its count', (members) => {
+  test.each([1, 2, 3])('of %i members, the one that lacks a row notices it from its row count', (members) => {
     const chain = new ScrubbedChain(members, protocol)
     chain.store(`n${members}`).tamperWithRow(keyAt(KEYS - 1), 'missing')
     chain.scrub()
@@ -95,10 +102,11 @@ test('the row digest is the same as in the last release, so that members of both
   digest.addNumber(7)
   digest.addText('key')
   digest.addBytes(Uint8Array.from({ length: 12 }, (_, i) => 250 - i).subarray(1))
+  // This value was recorded with the last release.
   expect(digest.value).toBe(3425991720941111)
 })
 
-test('a stale session is found', () => {
+test('a member whose client session differs from the majority’s is found', () => {
   const chain = new ScrubbedChain(3)
   const record = { session: asSessionId(1), owner: NON_USER_SESSION_OWNER, lastSeq: asSeq(9), origins: [] }
   for (const server of ['n1', 'n3']) chain.store(server).putSnapshotSession(record)
@@ -112,30 +120,32 @@ test('a member with many more rows is found in a bounded number of steps', () =>
   for (let i = 0; i < 400; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
   chain.scrub()
   expect([...chain.damaged.keys()]).toEqual(['n2'])
-  // Each of the 256 listed rows takes two steps, and the other rows take one.
-  expect(chain.requestCount / 2).toBeLessThan(700)
+  // Each of the 256 listed rows takes two steps, and the other rows take one: 2 * 256 + 144 = 656, and a few
+  // steps for the healthy rows.
+  expect(chain.requestCount / REQUESTS_PER_STEP).toBeLessThan(700)
 })
 
 test('a step ends with the row that reaches the limit on bytes', () => {
   const chain = new ScrubbedChain(3, {}, { scrubBytesMax: 20, scrubDelayMs: 1000 })
   chain.tick(1000)
+  // A row has a key of 3 bytes and a value of 10, so the second row reaches the limit.
   expect(chain.progress).toMatchObject({ rows: 2 })
 })
 
-test('a scrub begins by itself, goes on at a new head, and rests for a day', () => {
+test('a scrub begins by itself, is continued by a new head, and is repeated after a day', () => {
   const chain = new ScrubbedChain(3)
   chain.tick(JUST_BEFORE_FIRST_SCRUB_MS)
   expect(chain.requestCount).toBe(0)
   for (let i = 0; i < 4; i++) chain.tick(1000)
   const { beganAtWallMs } = chain.progress ?? {}
-  expect(chain.progress).toMatchObject({ isRunning: true, rows: 32 })
+  expect(chain.progress).toMatchObject({ isRunning: true, rows: 4 * ROWS_PER_STEP })
 
   chain.dropHead()
   chain.tick(400)
-  expect(chain.progress).toMatchObject({ beganAtWallMs, rows: 32 })
+  expect(chain.progress).toMatchObject({ beganAtWallMs, rows: 4 * ROWS_PER_STEP })
   for (let i = 0; i < 10; i++) chain.tick(400)
   // The session has been silent for minutes, so there is one more row: that of the time marks.
-  expect(chain.progress).toMatchObject({ beganAtWallMs, isRunning: false, rows: 52 })
+  expect(chain.progress).toMatchObject({ beganAtWallMs, isRunning: false, rows: ROW_COUNT + 1 })
 
   const { requestCount } = chain
   chain.tick(23 * HOUR_MS)
@@ -146,7 +156,9 @@ test('a scrub begins by itself, goes on at a new head, and rests for a day', () 
 })
 
 /**
- * Runs the daily scrub. n3 is away during its steps from `from` to `to`. @returns the number of all steps.
+ * Runs the daily scrub, which takes one step per second. n3 does not serve from second `from` to second `to`.
+ *
+ * @returns the number of all steps.
  */
 function runDailyScrub(chain: ScrubbedChain, absence?: { from: number; to: number }): number {
   const { world } = chain
@@ -168,11 +180,11 @@ function runDailyScrub(chain: ScrubbedChain, absence?: { from: number; to: numbe
 const STEPS_WITHOUT_ABSENCE = runDailyScrub(new ScrubbedChain(3))
 
 test.each([
-  ['at its beginning', { from: 0, to: 2 }, 2],
-  ['in its middle', { from: 2, to: 4 }, 2],
-  ['until after its end', { from: 3, to: 30 }, STEPS_WITHOUT_ABSENCE - 3],
-  ['during all of it', { from: 0, to: 30 }, STEPS_WITHOUT_ABSENCE],
-])('a scrub repeats only the ranges that a member has missed %s', (_, absence, repeated) => {
+  { when: 'at its beginning', absence: { from: 0, to: 2 }, repeated: 2 },
+  { when: 'in its middle', absence: { from: 2, to: 4 }, repeated: 2 },
+  { when: 'until after its end', absence: { from: 3, to: 30 }, repeated: STEPS_WITHOUT_ABSENCE - 3 },
+  { when: 'during all of it', absence: { from: 0, to: 30 }, repeated: STEPS_WITHOUT_ABSENCE },
+])('a scrub repeats only the ranges that a member has missed $when', ({ absence, repeated }) => {
   const chain = new ScrubbedChain(3)
   expect(runDailyScrub(chain, absence)).toBe(STEPS_WITHOUT_ABSENCE + repeated)
   expect(chain.progress).toMatchObject({ isRunning: false, readers: ['n1', 'n2', 'n3'], gaps: [] })
@@ -181,15 +193,12 @@ test.each([
 test.each([
   ['stale', 'outvoted'],
   ['missing', 'should have 40 rows'],
-] as const)(
-  'a %s row in a missed range is found, and all rows are counted before a verdict',
-  (how, reason) => {
-    const chain = new ScrubbedChain(3)
-    chain.store('n3').tamperWithRow(keyAt(20), how)
-    runDailyScrub(chain, { from: 2, to: 4 })
-    expect([...chain.damaged]).toEqual([['n3', expect.stringContaining(reason)]])
-  },
-)
+] as const)('a %s row is found in a range that its member has missed', (how, reason) => {
+  const chain = new ScrubbedChain(3)
+  chain.store('n3').tamperWithRow(keyAt(20), how)
+  runDailyScrub(chain, { from: 2, to: 4 })
+  expect([...chain.damaged]).toEqual([['n3', expect.stringContaining(reason)]])
+})
 
 describe.each([
   ['large values', 27_000],
@@ -244,10 +253,13 @@ describe.each([
 
 test('the head of a large chain takes several steps per tick, so that its scrub ends in time', () => {
   const chain = new ScrubbedChain(3, {}, { scrubBytesMax: 40, scrubDelayMs: 1000, scrubPauseMs: 60_000 })
-  // A row counts as 37 bytes, so this size demands about ten rows a second.
-  Object.assign(chain.store('n1'), { storedBytes: 370 * 12 * 3600 })
+  // The store claims a size that needs ten rows a second, if all items are to be read in half a day.
+  const rowsPerSecond = 10
+  const rowBytes = 13 + ROW_OVERHEAD_BYTES // a key has 3 bytes, and a value has 10
+  Object.assign(chain.store('n1'), { storedBytes: rowsPerSecond * rowBytes * 12 * 3600 })
+  // The scrub begins after one second, and then runs for two.
   for (let i = 0; i < 3; i++) chain.tick(1000)
-  expect(chain.progress).toMatchObject({ isRunning: true, rows: 20 })
+  expect(chain.progress).toMatchObject({ isRunning: true, rows: 2 * rowsPerSecond })
 })
 
 test('a stale row with another expiry time is replaced only after all keys are compared', () => {
@@ -259,9 +271,11 @@ test('a stale row with another expiry time is replaced only after all keys are c
     version: asSeq(1),
     expiresAtWallMs: FAR_WALL_MS,
   })
+  const versionsDuringComparison = new Set<number | undefined>()
   chain.scrub(() => {
-    if (chain.progress?.cursor?.table === 'items') expect(store.get(keyAt(5))?.version).toBe(1)
+    if (chain.progress?.cursor?.table === 'items') versionsDuringComparison.add(store.get(keyAt(5))?.version)
   })
-  expect(store.get(keyAt(5))?.version).toBe(7)
+  expect([...versionsDuringComparison]).toEqual([1])
+  expect(store.get(keyAt(5))?.version).toBe(VERSION_OF_KEY_5)
   expect([...chain.damaged.keys()]).toEqual(['n2'])
 })

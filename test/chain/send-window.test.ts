@@ -1,3 +1,4 @@
+/** Tests that a member never sends a joining server more unacknowledged data than their link can queue. */
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
@@ -135,7 +136,7 @@ function soleMember() {
   return { replica, sent, out, put, commitAll, link }
 }
 
-test('unconfirmed bytes stay far below the limit of a link when large entries follow many small ones', () => {
+test('unacknowledged bytes stay far below the limit of a link when large entries follow many small ones', () => {
   const { replica, sent, out, put, link } = soleMember()
   for (let i = 0; i < 5000; i++) put(`small/${i}`, 1)
   link(EMPTY, NO_TRANSFER)
@@ -148,7 +149,7 @@ test('unconfirmed bytes stay far below the limit of a link when large entries fo
   expect(bytesOf(sent)).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
 })
 
-test('entries and snapshot pages together stay below the limit of a link, and confirmations release the rest', () => {
+test('entries and snapshot pages together stay below the limit of a link, and acks release the rest', () => {
   const { replica, sent, out, put, commitAll, link } = soleMember()
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()
@@ -242,41 +243,45 @@ function sendThroughCodec(messages: readonly ChainMessage[]): ChainMessage[] {
   return arrived
 }
 
-const large = { value: new Uint8Array(VALUE_BYTES), version: asSeq(1), expiresAtWallMs: asMillis(0) }
+const LARGEST_VALUE = { value: new Uint8Array(VALUE_BYTES), version: asSeq(1), expiresAtWallMs: asMillis(0) }
 
 test.each([
-  ['three values of 8 MiB', new Array(3).fill(readBack([large]))],
+  ['three values of 8 MiB', new Array(3).fill(readBack([LARGEST_VALUE]))],
   ['700 reads of 1,024 absent keys', new Array(700).fill(readBack(new Array(1024).fill(null)))],
   ['20,000 small results', new Array(20_000).fill({ type: 'written', version: asSeq(1), number: 7 })],
-])('a snapshot brings four client sessions that keep %s each', (_, results: WriteResult[]) => {
-  const { replica, sent, out, put, commitAll, link } = soleMember()
-  put('key', 1)
-  commitAll()
-  addSessions(replica.store, { sessions: 4, results })
-  link(NOT_IN_LOG, NEEDS_SNAPSHOT)
+])(
+  'a snapshot stays below the limit of a link with four client sessions that keep %s each',
+  (_, results: WriteResult[]) => {
+    const { replica, sent, out, put, commitAll, link } = soleMember()
+    put('key', 1)
+    commitAll()
+    addSessions(replica.store, { sessions: 4, results })
+    link(NOT_IN_LOG, NEEDS_SNAPSHOT)
 
-  const copy = new MemoryStore()
-  let done = false
-  for (let iteration = 0; iteration < 5000 && !done; iteration++) {
-    const messages = sent.splice(0)
-    const bytes = messages.reduce((sum, message) => sum + peerMessageBytes(message), 0)
-    expect(bytes).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
-    for (const message of sendThroughCodec(messages)) {
-      if (message.type !== 'snapshot-page') continue
-      for (const part of message.sessions)
-        copy.putSnapshotSession(mergeSnapshotSession(copy.session(part.session), part))
-      done = message.done
-      step(replica, pageAck(message.page), out)
+    const copy = new MemoryStore()
+    let done = false
+    for (let iteration = 0; iteration < 5000 && !done; iteration++) {
+      const messages = sent.splice(0)
+      const bytes = messages.reduce((sum, message) => sum + peerMessageBytes(message), 0)
+      expect(bytes).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
+      for (const message of sendThroughCodec(messages)) {
+        if (message.type !== 'snapshot-page') continue
+        for (const part of message.sessions)
+          copy.putSnapshotSession(mergeSnapshotSession(copy.session(part.session), part))
+        done = message.done
+        step(replica, pageAck(message.page), out)
+      }
+      step(replica, { type: 'flush' }, out)
     }
-    step(replica, { type: 'flush' }, out)
-  }
 
-  expect(done).toBe(true)
-  for (let session = 1; session <= 4; session++) {
-    const [copied, original] = [copy, replica.store].map((store) => store.session(asSessionId(session)))
-    expect(copied?.origins.map(({ origin }) => origin.requestNumber)).toEqual(
-      original?.origins.map(({ origin }) => origin.requestNumber),
-    )
-    expect(copied?.lastSeq).toBe(original?.lastSeq)
-  }
-})
+    expect(done).toBe(true)
+    for (let session = 1; session <= 4; session++) {
+      const [copied, original] = [copy, replica.store].map((store) => store.session(asSessionId(session)))
+      expect(copied?.origins).toHaveLength(results.length)
+      expect(copied?.origins.map(({ origin }) => origin.requestNumber)).toEqual(
+        original?.origins.map(({ origin }) => origin.requestNumber),
+      )
+      expect(copied?.lastSeq).toBe(original?.lastSeq)
+    }
+  },
+)

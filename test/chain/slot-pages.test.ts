@@ -4,6 +4,9 @@
  *
  * Keys with the hash tag `{k}` are in a slot that moves.
  * `slots.completeMove` is set at the target once it has all data of the move.
+ *
+ * The source is the head of the chain that gives up the slots, and the target is the head of the chain that gets
+ * them. The first argument of `configure` is the epoch.
  */
 import { expect, test, vi } from 'vitest'
 import { trimLogToBytes } from '../../chain/commit.ts'
@@ -35,6 +38,7 @@ import { progressWithTie } from './scrubbed-chain.ts'
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOfKey(key)]] }
 
+/** A page of the copy has this many keys, and so has one step of their deletion. */
 const KEYS_PER_STEP = 512
 
 const clockAt = (ms: number): ReplicaEvent => ({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
@@ -83,7 +87,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     iterate,
     configure,
     /** Runs one iteration of the replica's event loop, but does not report its new entries as durable. */
-    withoutDisk(event: ReplicaEvent) {
+    iterateWithoutSync(event: ReplicaEvent) {
       step(replica, event, out)
       step(replica, { type: 'flush' }, out)
     },
@@ -102,6 +106,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
       iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys }, options, holder })
       return replies[0]
     },
+    /** Writes one entry for each increment. */
     increment(times: number, counter = key) {
       const command = { type: 'increment', key: counter, by: 1 } as const
       for (let i = 0; i < times; i++)
@@ -127,28 +132,33 @@ test('a copy completes even if the writes between two pages exceed the usual log
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
 })
 
-test('a head asks for more keys when the last ones have committed, and for more changes at once', () => {
+test('the target asks for the next page of keys only after a commit, but for the next page of changes at once', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
-  const queriesAfterPage = () => {
+  const requestsAfterPage = () => {
     source.receiveFrom(target)
     for (const message of source.toOtherChain.splice(0))
-      target.withoutDisk({ type: 'message', from: self, message })
+      target.iterateWithoutSync({ type: 'message', from: self, message })
     return target.toOtherChain.length
   }
+
+  // The first page holds the stored keys.
   source.increment(1)
-  expect(queriesAfterPage()).toBe(0)
+  expect(requestsAfterPage()).toBe(0)
   target.iterate({ type: 'tick' })
   expect(target.toOtherChain).toHaveLength(1)
+
+  // The next page holds changes from the source's log.
   source.increment(3000) // more than fits into one page
-  expect(queriesAfterPage()).toBe(1)
+  expect(requestsAfterPage()).toBe(1)
 })
 
 test('the entries that a head keeps for a silent target chain are bounded, and freed when the move ends', () => {
   const source = createHead(MOVE.from, { retainedBytesMax: 1, uncopiedBytesMax: 1000 })
   source.receiveFrom(createHead(MOVE.to))
   source.increment(300)
+  // The log uses most of the sum of both limits, and no more.
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
-  expect(source.replica.log.retainedBytes).toBeLessThanOrEqual(1001)
+  expect(source.replica.log.retainedBytes).toBeLessThanOrEqual(1 + 1000)
   source.configure(2, { moved: { number: 1, with: MOVE.to } })
   source.increment(1)
   expect(source.replica.log.retainedBytes).toBe(0)
@@ -181,14 +191,14 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
   expect(target.replica.log.last - last).toBe(4)
   expect(target.replica.store.get(key)).toEqual(source.replica.store.get(key))
   expect(source.replica.store.get(SLOT_HANDOVER_KEY)).toBeNull()
-  expect(source.replica.lastReport?.caughtUp).toBe(1)
+  expect(source.replica.lastReport?.caughtUp).toBe(MOVE.number)
 
   source.iterate(clockAt(5000))
   source.iterate({ type: 'tick' })
   expect(source.replica.lastReport?.caughtUp).toBeUndefined() // the other head has fallen silent
 })
 
-test('the new head reports the bytes that it has copied, but not after each page', () => {
+test('the target reports the bytes that it has copied, but not after each page', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   for (let i = 1000; i < 3000; i++) source.increment(1, asKey(`{k}${i}`))
   const reportedAt = (ms: number) => {
@@ -198,14 +208,19 @@ test('the new head reports the bytes that it has copied, but not after each page
     target.iterate({ type: 'tick' })
     return target.replica.lastReport?.copied?.bytes
   }
-  // A page has 512 keys. Each key has 7 bytes, and its value has one.
-  expect([1000, 2000, 3000, 4000].map(reportedAt)).toEqual([undefined, 1024 * 8, 1024 * 8, 2000 * 8])
+  const pageBytes = KEYS_PER_STEP * 8 // each key has 7 bytes, and its value has one
+  // One page arrives each second, but the target reports only every two seconds (`moveReportMs`).
+  expect(reportedAt(1000)).toBeUndefined()
+  expect(reportedAt(2000)).toBe(2 * pageBytes)
+  expect(reportedAt(3000)).toBe(2 * pageBytes)
+  expect(reportedAt(4000)).toBe(2000 * 8)
 })
 
 test('a late page of a move that was taken back does not count for the next move', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
   source.receiveFrom(target)
+  expect(source.toOtherChain).toMatchObject([{ type: 'slots-page', items: [{ key }] }])
   target.configure(3, {
     moved: { number: 1, with: MOVE.from },
     moving: { ...MOVE, number: 2, slots: [[0, 0]] },
@@ -230,7 +245,7 @@ function headsAfterHandover(limits: Partial<ChainLimits> = {}) {
   return { source, target, roundTrip }
 }
 
-test('the old chain deletes 512 keys at a time, and waits for ticks only while clients write', () => {
+test('the source deletes 512 keys at a time, and waits for ticks only while clients write', () => {
   const { replica, iterate, configure, increment } = createHead(MOVE.from)
   const own = asKey('{other}') // this key sorts after the other keys
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
@@ -243,7 +258,8 @@ test('the old chain deletes 512 keys at a time, and waits for ticks only while c
   // batch, and that entry commits in the next iteration.
   expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(2000 - KEYS_PER_STEP)
   expect(leftAfter(() => iterate({ type: 'flush' }))).toBe(2000 - 2 * KEYS_PER_STEP)
-  expect(leftAfter(() => increment(5, own))).toBe(2001 - 3 * KEYS_PER_STEP)
+  // A client now writes a key of its own, so only one more batch is deleted before the next tick.
+  expect(leftAfter(() => increment(5, own))).toBe(2000 + 1 - 3 * KEYS_PER_STEP)
   expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(1)
 })
 
@@ -255,6 +271,7 @@ test('a head that yields deletes no moved keys, because it must have no dirty en
   iterate({ type: 'tick' })
   configure(3, { ...moved, yielding: true })
   iterate({ type: 'tick' })
+  // The second batch was in the log before the head began to yield. No third batch follows.
   expect(replica.store.keyCount).toEqual(2000 - 2 * KEYS_PER_STEP)
   expect(replica.lastReport?.state).toBe('yielded')
 })
@@ -271,7 +288,7 @@ test('without sync, both chains report a move only when their stores are on the 
 const TARGET_OWNS_SLOTS = { slots: MOVE.slots, moved: { number: 1, with: MOVE.from } }
 
 test.each(['strong', 'eventual'] as const)(
-  'a %s read of slots that were given up asks the new chain',
+  'a %s read of slots that were given up asks the target',
   (type) => {
     const { source, roundTrip } = headsAfterHandover()
     expect(source.read([key], type)).toBeUndefined()
@@ -289,25 +306,28 @@ test.each<[string, (target: Head) => void]>([
     ({ configure }) =>
       configure(2, { moving: MOVE, members: [{ server: self, incarnation, serving: true, leaving: true }] }),
   ],
-])('a member of the new chain does not say that the slots are unwritten if it %s', (_, change) => {
+])('the target does not let the source answer a read if the target %s', (_, change) => {
   const { source, target, roundTrip } = headsAfterHandover()
   change(target)
   source.read([key])
+  expect(source.toOtherChain).toContainEqual(expect.objectContaining({ type: 'slots-query' }))
   roundTrip()
   expect(source.replies).toEqual([])
 })
 
-test('an answer of the new chain counts neither for a read that came after its query, nor in another epoch', () => {
+test('an answer of the target counts neither for a read that came after its query, nor in another epoch', () => {
   const { source, target } = headsAfterHandover()
   source.read([key])
   target.receiveFrom(source)
+
+  // The answer to query 1 is in flight when the second read arrives, so it releases only the first read.
   source.read([key])
   source.receiveFrom(target)
-  source.iterate({
-    type: 'message',
-    from: self,
-    message: { type: 'slots-unwritten', epoch: asEpoch(0), query: 2 },
-  })
+  expect(source.replies).toHaveLength(1)
+
+  // The second read waits for query 2. An answer from an older epoch does not release it.
+  const staleAnswer = { type: 'slots-unwritten', epoch: asEpoch(0), query: 2 } as const
+  source.iterate({ type: 'message', from: self, message: staleAnswer })
   expect(source.replies).toHaveLength(1)
 })
 
@@ -323,6 +343,7 @@ test('a query that was lost is repeated at a tick, and its answer counts althoug
 
 test('a read whose query is under way is not redirected with the writes that have waited for too long', () => {
   const { source, target } = headsAfterHandover()
+  // A write waits from time 0, and a read from 1,400 ms. At 2,200 ms, only the write has waited for too long.
   source.increment(1)
   source.iterate(clockAt(1400))
   source.iterate({ type: 'lease', untilMs: asMillis(5000) })
@@ -334,7 +355,7 @@ test('a read whose query is under way is not redirected with the writes that hav
   expect(source.replies).toMatchObject([{ code: 'WRONG_CHAIN' }, { values: [{ version: 1 }] }])
 })
 
-test('reads that wait for the new chain count towards the limit of waiting reads', () => {
+test('reads that wait for the target count towards the limit of waiting reads', () => {
   const { source } = headsAfterHandover({ waitingReadsMax: 2 })
   const answers = Array.from({ length: 3 }, () => source.read([key]))
   expect(answers).toMatchObject([undefined, undefined, { code: 'OVERLOADED' }])
@@ -352,7 +373,7 @@ test('a read of slots that were given up reports the seq before the handover, an
   expect(source.replies[0]).not.toHaveProperty('delegation')
 })
 
-test('requests that reach the new chain early wait until it learns that it owns the slots', () => {
+test('requests that reach the target early wait until it learns that it owns the slots', () => {
   const { target } = headsAfterHandover()
   target.increment(1)
   target.read([key])
@@ -383,9 +404,11 @@ test('entries that a successor dropped before it heard of a move are resent with
   const options = { consistency: { type: 'strong' }, atLeast: last.seq } as const
   iterate({ type: 'read', request: asRequestId(2), command: { type: 'get', keys: [key] }, options })
 
+  // The successor is still in epoch 2, so it has dropped the entry and the version query.
   sent.length = 0
   iterate({ type: 'message', from, message: { type: 'config-request', epoch } })
   expect(sent.splice(0)).toEqual(['config'])
+  // Now it has reached epoch 3.
   iterate({ type: 'message', from, message: { type: 'config-request', epoch: asEpoch(3) } })
   expect(sent).toEqual(['version-query', 'append'])
 })
@@ -421,7 +444,7 @@ function sourceWithKeys(count: number) {
   return { source, target, keys }
 }
 
-test('a move waits at a damaged row, and goes on when that is overwritten', () => {
+test('a move waits at a damaged row, and continues once the row is repaired', () => {
   const { source, target } = sourceWithKeys(3)
   source.store.damageRow('item', asKey('{k}0001'))
   exchange(source, target)
@@ -429,7 +452,7 @@ test('a move waits at a damaged row, and goes on when that is overwritten', () =
   source.store.mend()
   exchange(source, target)
   expect(target.store.keyCount).toBe(3)
-  expect(target.replica.slots.completeMove?.move).toBe(1)
+  expect(target.replica.slots.completeMove?.move).toBe(MOVE.number)
 })
 
 test('a target that meets a damaged row asks for the page again after a while, and not at once', () => {
@@ -444,7 +467,7 @@ test('a target that meets a damaged row asks for the page again after a while, a
   expect(target.toOtherChain).toEqual([])
   target.store.mend()
   exchange(source, target)
-  expect(target.replica.slots.completeMove?.move).toBe(1)
+  expect(target.replica.slots.completeMove?.move).toBe(MOVE.number)
   expect(target.store.get(damaged)).toEqual(source.store.get(damaged))
 })
 
@@ -462,14 +485,14 @@ test('a copy begins again if an earlier head of the source has skipped a row', (
   source.store.damageRow('skipped', asKey('{k}0001'))
   source.receiveFrom(target)
   target.receiveFrom(source)
-  // The first page of 512 keys lacks the skipped row.
-  expect(target.store.keyCount).toBe(511)
+  // The first page lacks the skipped row.
+  expect(target.store.keyCount).toBe(KEYS_PER_STEP - 1)
   // The next head has a whole store, and has counted nothing yet.
   source.store.mend()
   source.replica.recounts.clear()
   exchange(source, target, 30)
   expect(target.store.keyCount).toBe(1200)
-  expect(target.replica.slots.completeMove?.move).toBe(1)
+  expect(target.replica.slots.completeMove?.move).toBe(MOVE.number)
   expect([...source.damage, ...target.damage]).toEqual([])
 })
 
@@ -493,7 +516,7 @@ test('a target that has lost a copied row does not report a negative number of k
   expect(countOwnedKeys(target.replica)).toBeNull()
 })
 
-test('a move begins again if a key that it has copied differs, and does not pass that key', () => {
+test('a move discards its copy and does not finish if the source’s members disagree about a copied key', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
   source.receiveFrom(target)

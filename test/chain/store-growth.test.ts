@@ -1,15 +1,15 @@
 /** Tests which Redis commands a head accepts while a disk is full. */
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { setOwnSpaceLimit } from '../../chain/extensions/space/space-limits.ts'
 import { asKey, asServerId } from '../../protocol/ids.ts'
 import { RedisHead } from '../support/redis-head.ts'
 
-const names = (count: number) => Array.from({ length: count }, (_, i) => `member-${i}`)
+const memberNames = (count: number) => Array.from({ length: count }, (_, i) => `member-${i}`)
 
-/** Whether the request changes a store whose collections have this many members. */
-function isAccepted(memberCount: number, ...requests: string[]): boolean {
+/** Sends the requests as one transaction while the disk is full. Returns whether the store has changed. */
+function isAccepted(requests: readonly string[], { memberCount = 3 } = {}): boolean {
   const head = new RedisHead()
-  const members = names(memberCount)
+  const members = memberNames(memberCount)
   head.send(
     ['set', 'text', 'value'],
     ['hset', 'hash', ...members.flatMap((name) => [name, 'value'])],
@@ -51,20 +51,23 @@ const GROWING = [
   'copy text new',
 ]
 
-test.for([3, 200])(
-  'a full disk allows only commands that add no data, with collections of %i members',
-  (count) => {
-    expect(SHRINKING.filter((request) => !isAccepted(count, request))).toEqual([])
-    expect(GROWING.filter((request) => isAccepted(count, request))).toEqual([])
-  },
-)
+// A small collection is stored in one row, and a large one has a row for each part.
+describe.each([3, 200])('with a full disk and collections of %i members', (memberCount) => {
+  test.each(SHRINKING)('`%s` is accepted, because it adds no data', (request) => {
+    expect(isAccepted([request], { memberCount })).toBe(true)
+  })
 
-test('a large trim is accepted, although it first writes a record and deletes the parts later', () => {
-  expect(isAccepted(3000, 'ltrim list 1 1')).toBe(true)
+  test.each(GROWING)('`%s` is refused', (request) => {
+    expect(isAccepted([request], { memberCount })).toBe(false)
+  })
 })
 
-test('a transaction is accepted if it frees more bytes than it adds', () => {
-  expect(isAccepted(3, 'del text', 'set new v')).toBe(true)
-  expect(isAccepted(3, 'del text', `set new ${'v'.repeat(100)}`)).toBe(false)
-  expect(isAccepted(3, 'lpop list', `set new ${'v'.repeat(10_000)}`)).toBe(false)
+test('a large trim is accepted, although it first writes a record and deletes the parts later', () => {
+  expect(isAccepted(['ltrim list 1 1'], { memberCount: 3000 })).toBe(true)
+})
+
+test('a transaction is accepted only if it frees more bytes than it adds', () => {
+  expect(isAccepted(['del text', 'set new v'])).toBe(true)
+  expect(isAccepted(['del text', `set new ${'v'.repeat(100)}`])).toBe(false)
+  expect(isAccepted(['lpop list', `set new ${'v'.repeat(10_000)}`])).toBe(false)
 })

@@ -12,18 +12,20 @@ import { checkNoLeakedCollectionParts } from '../../workbench/sim/rules/collecti
 import { RedisHead } from '../support/redis-head.ts'
 
 const limits = { backgroundItemsMax: 100 }
+const NO_EXPIRY = 0
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
 
 /** Returns a head whose list `k` had 1,500 items. A committed trim has left the first one. */
-function afterTrim(...more: readonly string[][]): RedisHead {
+function afterTrim(...requestsBeforeTrim: readonly string[][]): RedisHead {
   const head = new RedisHead(limits)
-  head.send(['RPUSH', 'k', ...numbers(1500)], ...more)
+  head.send(['RPUSH', 'k', ...numbers(1500)], ...requestsBeforeTrim)
   head.send(['LTRIM', 'k', '0', '0'])
   head.commit()
   expect(head.keysIn(TRIM_RECORD_KEY_PREFIX)).toHaveLength(1)
   return head
 }
 
+/** Runs all background steps. Then checks the list's items, and that the trim has left nothing behind. */
 function expectFinished(head: RedisHead, key: string, items: readonly string[]): void {
   head.finishBackgroundWork()
   expect(head.send(['LRANGE', key, '0', '-1'])).toEqual([items])
@@ -42,24 +44,30 @@ test('TrimUnseen: a step spares the parts that an uncommitted push uses again', 
 
 test('TrimUnseen: the steps are small, and leave the version of the key alone', () => {
   const head = afterTrim()
-  const [before, from] = [head.store.get(asKey('k')), head.entries.length]
+  const before = head.store.get(asKey('k'))
+  const entryCountBefore = head.entries.length
   head.finishBackgroundWork()
   expect(head.store.get(asKey('k'))).toEqual(before)
-  expect(Math.max(...head.entries.slice(from).map(({ writes }) => writes.length))).toBeLessThan(200)
+  const writesPerStep = head.entries.slice(entryCountBefore).map(({ writes }) => writes.length)
+  expect(writesPerStep.length).toBeGreaterThan(1)
+  expect(Math.max(...writesPerStep)).toBeLessThan(2 * limits.backgroundItemsMax)
+  // Only the part with the remaining item is left.
   expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(1)
 })
 
-test('a head that knows only the store finishes the trim', () => {
+test('a new head finishes a trim that the old head has begun', () => {
   const [old, head] = [afterTrim(), new RedisHead(limits)]
   old.run({ type: 'tick' })
   old.commit()
   for (const { key, value } of old.store.scan({ prefix: asKey(''), after: null, limit: 100 }))
-    head.seed(key, 0, value)
+    head.seed(key, NO_EXPIRY, value)
+  expect(head.keysIn(TRIM_RECORD_KEY_PREFIX)).toHaveLength(1)
   expectFinished(head, 'k', ['0'])
 })
 
 test('a second trim and a rename leave no part behind', () => {
   const head = afterTrim()
+  // LPUSH reverses its items, so the list ends with the new '0' and the old '0'.
   head.send(['LPUSH', 'k', ...numbers(1500)], ['LTRIM', 'k', '-2', '-1'])
   head.send(['COPY', 'k', 'copy'], ['RENAME', 'k', 'renamed'], ['RPUSH', 'k', 'new'])
   expectFinished(head, 'renamed', ['0', '0'])
@@ -86,6 +94,8 @@ test('the trim moves with its slot, and only the owner works on it', () => {
   target.tick()
   expect(target.keysIn(RESERVED_KEYS_START)).toEqual(copied)
   expect(target.keysIn(TRIM_RECORD_KEY_PREFIX)).toHaveLength(1)
+
+  // The target now owns all slots.
   target.configure({})
   expectFinished(target, 'k', ['0'])
 })
@@ -95,8 +105,10 @@ test('the changefeed deletes every trimmed item, even if a transaction pushes an
   head.send(['RPUSH', 'k', ...numbers(200)], ['RPOP', 'k', '200'])
   expectFinished(head, 'k', ['0'])
   const mirror = new Set<string>()
-  for (const { key, value } of head.entries.flatMap(({ writes }) => writesForChangefeed(writes)))
+  for (const { key, value } of head.entries.flatMap(({ writes }) => writesForChangefeed(writes))) {
     if (value === null) mirror.delete(key)
     else mirror.add(key)
+  }
+  // A client that has applied all changes holds only the one remaining item.
   expect(mirror.size).toBe(1)
 })

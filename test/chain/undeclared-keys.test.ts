@@ -28,24 +28,24 @@ import { slotOfKey, subtractRanges } from '../../protocol/slots.ts'
 
 const [chain, incarnation, epoch] = [asChainId('c0'), asIncarnation(1), asEpoch(1)]
 const [n1, n2, declared, other] = [asServerId('n1'), asServerId('n2'), asKey('declared'), asKey('other')]
-const ALL = [[0, 16_383]] as const
+const ALL_SLOTS = [[0, 16_383]] as const
 const MOVE: SlotMove = {
   number: 1,
   from: chain,
   to: asChainId('c1'),
   slots: [[slotOfKey(other), slotOfKey(other)]],
 }
-const NEVER = { type: 'set', atWallMs: asMillis(0) } as const
+const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
 
 /**
  * A fake runner of scripts (programs). A script's text is just the name of a key, and the script returns that
- * key's value. If the text begins with `+`, the script also sets the key.
+ * key's old value, or `none`. If the text begins with `+`, the script also sets the key to `set`.
  */
 const programRunner: ProgramRunner = ({ payload }, state) => {
   const text = Buffer.from(payload).toString('latin1')
   const key = asKey(text.replace('+', ''))
   state.undeclared?.use(key)
-  const put = { type: 'put', key, value: Buffer.from('set'), expiry: NEVER } as const
+  const put = { type: 'put', key, value: Buffer.from('set'), expiry: NO_EXPIRY } as const
   return { writes: text.startsWith('+') ? [put] : [], reply: state.newest(key)?.value ?? Buffer.from('none') }
 }
 const programCall = (text: string): ProgramCall => ({
@@ -83,7 +83,7 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     return replies.splice(0)
   }
   const members = servers.map((server) => ({ server, incarnation, serving: true, leaving: false }))
-  const config = { chain, epoch, members, joining: null, slots: ALL, ...more }
+  const config = { chain, epoch, members, joining: null, slots: ALL_SLOTS, ...more }
   handle({ type: 'config', config })
   handle({ type: 'lease', untilMs: asMillis(1e9) })
   const request = asRequestId(1)
@@ -98,7 +98,7 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     giveUpSlots: () => {
       const at = replica.log.lastPosition
       const value = Buffer.from(JSON.stringify({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at }))
-      const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NEVER.atWallMs }]
+      const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NO_EXPIRY.atWallMs }]
       appendAtHead(replica, { origin: null, writes, sessions: null }, out)
       handle({ type: 'flush' })
     },
@@ -108,31 +108,33 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
 test('a read of an undeclared key that is dirty is discarded, and repeated when the tail has answered', () => {
   const head = headOf([n1, n2])
   expect(head.read(getCall(other))).toEqual(['none'])
-  head.write({ type: 'put', key: other, value: Buffer.from('new'), expiry: NEVER, condition: null })
+  head.write({ type: 'put', key: other, value: Buffer.from('new'), expiry: NO_EXPIRY, condition: null })
 
   // The tail has committed the new value and returned it to a client, but the ack is still in flight.
   expect(head.read(getCall(other))).toEqual([])
   expect(head.sent.at(-1)).toMatchObject({ type: 'version-query', query: 1 })
   const commit = head.replica.log.last
   // Further writes of the key do not make the read wait again.
-  head.write({ type: 'put', key: other, value: Buffer.from('newer'), expiry: NEVER, condition: null })
+  head.write({ type: 'put', key: other, value: Buffer.from('newer'), expiry: NO_EXPIRY, condition: null })
   const message = { type: 'version-reply', epoch, query: 1, commit } as const
   expect(head.handle({ type: 'message', from: n2, message }).at(-1)).toBe('new')
 })
 
-test('a run that has used a key of another chain, or a reserved key, is refused and leaves no entry', () => {
-  const head = headOf([n1], { slots: subtractRanges(ALL, MOVE.slots) })
+test('a program that has used a key of another chain, or a reserved key, is refused and leaves no entry', () => {
+  const head = headOf([n1], { slots: subtractRanges(ALL_SLOTS, MOVE.slots) })
   const { last } = head.replica.log
   expect(head.read(getCall(other))).toEqual(['CROSS_CHAIN'])
   expect(head.write(setCall(other))).toEqual(['CROSS_CHAIN'])
   expect(head.read(getCall(SLOT_HANDOVER_KEY))).toEqual(['BAD_ARGUMENT'])
   expect(head.write(setCall(SLOT_HANDOVER_KEY))).toEqual(['BAD_ARGUMENT'])
   expect(head.replica.log.last).toBe(last)
+
+  // An undeclared key of the head's own chain is allowed.
   expect(head.write(setCall('own'))).toEqual(['none'])
   expect(head.read(getCall('own'))).toEqual(['set'])
 })
 
-test('a run that has used a slot that was given up waits for the end of the move, and leaves no entry', () => {
+test('a program that has used a slot that was given up waits for the end of the move, and leaves no entry', () => {
   const head = headOf([n1], { moving: MOVE })
   expect(head.write(setCall(other))).toEqual(['none'])
 
@@ -144,7 +146,7 @@ test('a run that has used a slot that was given up waits for the end of the move
 
   const { moving: _, ...before } = head.config
   const moved = { number: MOVE.number, with: MOVE.to }
-  const config = { ...before, epoch: asEpoch(2), slots: subtractRanges(ALL, MOVE.slots), moved }
+  const config = { ...before, epoch: asEpoch(2), slots: subtractRanges(ALL_SLOTS, MOVE.slots), moved }
   expect(head.handle({ type: 'config', config })).toEqual(['WRONG_CHAIN', 'WRONG_CHAIN'])
   // The head still has a stale copy of the moved key, and must not return it.
   expect(head.read(getCall(other))).toEqual(['CROSS_CHAIN'])

@@ -5,18 +5,13 @@ import { step } from '../../chain/step.ts'
 import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import { asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
 import { ChainWorld } from '../support/chain-world.ts'
-
-/** These bounds are generous: a chain of this size falls silent much earlier. */
-const SETTLE_ROUNDS = 30
-const MESSAGES_PER_ROUND = 99
+import { announceConfig } from './settle-world.ts'
 
 const WANTED_REQUEST = 2
 
 function headOfLinkedChain() {
   const world = new ChainWorld({ seed: 1, servers: 3, members: 3 })
-  for (const server of world.servers) world.tellConfig(server)
-  for (let round = 0; round < SETTLE_ROUNDS; round++)
-    for (const link of world.busyLinks()) link.to.iterate(world.take(link, MESSAGES_PER_ROUND))
+  announceConfig(world)
   const head = world.servers[0]?.replica
   if (!head) throw new Error('the world has no head')
   return head

@@ -16,12 +16,14 @@ test('the status counts a read that waits for a version which its client has see
 
 test('writes that wait for the next configuration do not use up the limit of waiting reads', () => {
   const head = new LoneHead({ limits: { waitingReadsMax: 1 } })
+  // A head that yields its role holds all new writes until the next configuration.
   head.configure({ yielding: true })
   head.write({ type: 'delete', key, condition: null })
   head.read({ type: 'get', keys: [key] })
   expect(head.replies).toMatchObject([{ type: 'values' }])
   expect(blockingWriteCount(head.replica)).toBe(1)
 
+  // The write now enters the log, and waits only for its commit.
   head.configure({})
   expect(blockingWriteCount(head.replica)).toBe(0)
   expect(waitingRequestCount(head.replica)).toBe(1)

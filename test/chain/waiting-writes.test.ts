@@ -4,6 +4,7 @@ import { asKey, asRequestId } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const LARGE_BYTES = 2000
+const SMALL_BYTES = 1
 
 const newHead = () => new LoneHead({ limits: { dirtyEntriesMax: 32, largeWriteBytes: 100 } })
 
@@ -26,11 +27,13 @@ function beginYielding(head: LoneHead): void {
   head.configure({ yielding: true })
 }
 
+/** The head may have one byte of uncommitted data, and request 100 uses it up. */
 function fillSpaceWindow(head: LoneHead): void {
   head.run({ type: 'space', limit: { server: head.replica.self, level: 'ample', windowBytes: 1 } })
   put(head, 100)
 }
 
+/** Two uncommitted large writes make the next large write wait. */
 function fillLargeWriteWindow(head: LoneHead): void {
   put(head, 100)
   put(head, 101)
@@ -91,11 +94,11 @@ test('large writes at their bound neither delay a small write, nor keep one from
   const head = newHead()
   fillLargeWriteWindow(head)
   for (let request = 1; request <= 4; request++) put(head, request)
-  put(head, 5, 1)
+  put(head, 5, SMALL_BYTES)
   expect(loggedKeys(head)).toEqual(['100', '101', '5'])
 
   beginYielding(head)
-  put(head, 6, 1)
+  put(head, 6, SMALL_BYTES)
   expect(waitReasons(head).at(-1)).toBe('yielding-head')
   expect(head.replies).toEqual([])
 })
