@@ -1,5 +1,5 @@
 /** Writes backups onto file systems that fill up, or have no hard links. */
-import fs, { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import fs, { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { syncBuiltinESMExports } from 'node:module'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -7,6 +7,7 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { openBackup, readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
 import { BackupWriter } from '../../cli/backup/backup-writer.ts'
 
+/** The simulated file system. A write beyond `bytes` fails. */
 const disk = { bytes: 0, hasLinks: true, mayRename: true }
 
 function useFaultyDisk(): void {
@@ -40,6 +41,7 @@ afterEach(() => {
   rmSync(directory, { recursive: true })
 })
 
+/** Writes an empty backup, and returns its size. `meanwhile` runs before the backup gets its final name. */
 async function backUp(meanwhile = () => {}): Promise<number> {
   const writer = new BackupWriter(file)
   try {
@@ -52,10 +54,12 @@ async function backUp(meanwhile = () => {}): Promise<number> {
   }
 }
 
+/** Rejects unless the file is a complete backup. */
 const verify = async (path: string) => readAndVerifyBackup(await openBackup(path))
 
 test('wherever the disk fills, the backup fails and leaves no file', async () => {
   const bytes = await backUp()
+  expect(bytes).toBe(statSync(file).size)
   rmSync(file)
   for (let room = 0; room < bytes; room++) {
     disk.bytes = room
@@ -68,12 +72,15 @@ test('wherever the disk fills, the backup fails and leaves no file', async () =>
   await verify(file)
 })
 
-test('a mount without hard links gets the backup, and no file is replaced', async () => {
+test('a backup is written to a file system without hard links', async () => {
   disk.hasLinks = false
   await backUp()
   expect(readdirSync(directory)).toEqual(['b'])
   await verify(file)
-  rmSync(file)
+})
+
+test('without hard links, a backup does not replace a file that has appeared meanwhile', async () => {
+  disk.hasLinks = false
   await expect(backUp(() => writeFileSync(file, 'mine'))).rejects.toThrow(/by another program/)
   expect(readFileSync(file, 'utf8')).toBe('mine')
 })

@@ -52,31 +52,36 @@ test('a malformed history exits with status 2 and the position of the error', as
 })
 
 test.each([
-  ['no file', ['check', 'no-such-file'], 'there is no such file'],
+  ['a file that does not exist', ['check', 'no-such-file'], 'there is no such file'],
   ['a folder', ['check', tmpdir()], 'is a directory'],
-  ['another model', ['check', LINEARIZABLE, '--model', 'znodes'], 'cannot be checked as znodes'],
+  [
+    'a model that does not fit the history',
+    ['check', LINEARIZABLE, '--model', 'znodes'],
+    'cannot be checked as znodes',
+  ],
   [
     'one page for two histories',
     ['check', LINEARIZABLE, NOT_LINEARIZABLE, '--html', 'x.html'],
     '--html shows one history',
   ],
-  ['no time', ['check', LINEARIZABLE, '--timeout', 'soon'], '--timeout "soon"'],
-  ['no files', ['check'], 'Missing arguments'],
+  ['a timeout that is not a duration', ['check', LINEARIZABLE, '--timeout', 'soon'], '--timeout "soon"'],
+  ['a call without files', ['check'], 'Missing arguments'],
 ])('the command exits with status 2 for %s', async (_, args, message) => {
   const { status, stderr } = await catenary(args)
   expect(stderr).toContain(message)
   expect(status).toBe(2)
 })
 
-test('with several files, the worst verdict decides the exit status', async () => {
+test('with several files, status 1 (not linearizable) outranks status 2 (unreadable), and that outranks 0', async () => {
   expect((await catenary(['check', LINEARIZABLE, 'no-such-file'])).status).toBe(2)
   expect((await catenary(['check', 'no-such-file', NOT_LINEARIZABLE, LINEARIZABLE])).status).toBe(1)
 })
 
 test('a check that reaches a limit exits with status 3, and names the limit', async () => {
   const header = '{"format":"catenary-history","version":1,"model":"register"}\n'
-  // Fourteen concurrent writes have too many possible orders to try within a millisecond.
-  const events = Array.from({ length: 14 }, (_, op) => [
+  // No write explains the read, so the checker must try all orders of the concurrent writes. There are so many
+  // that no machine could do that before the timeout.
+  const events = Array.from({ length: 24 }, (_, op) => [
     { type: 'invoke', op, process: `p${op}`, time: 0, input: { f: 'write', value: op } },
     { type: 'ok', op, time: 10, output: {} },
   ]).flat()

@@ -76,25 +76,31 @@ describe('status', () => {
   })
 
   test('shows how far a chain is from its wanted number of members', () => {
-    const statusWithFactor = (replicationFactor: number, revision: number): ServerStatus => {
-      const cluster = { ...CLUSTER, replicationFactor, revision }
+    const statusWith = (options: { replicationFactor: number; revision: number }): ServerStatus => {
+      const cluster = { ...CLUSTER, ...options }
       return { server: 'n6', status: statusOfServer('n6', { replicas: [replica({})], cluster }), error: null }
     }
     const line = (...statuses: ServerStatus[]) =>
       collectReportedChains(statuses).map(formatChainStatusLine)[0]
-    expect(line(statusWithFactor(3, 1), statusWithFactor(5, 2))).toMatch(
-      /<- n4 joining; 1 of 5 members serve$/,
-    )
-    expect(line(statusWithFactor(1, 3), statusWithFactor(5, 2))).toMatch(/<- n4 joining$/)
+    // The options with the highest revision count.
+    const wantsFive = statusWith({ replicationFactor: 5, revision: 2 })
+    const older = statusWith({ replicationFactor: 3, revision: 1 })
+    const newer = statusWith({ replicationFactor: 1, revision: 3 })
+    expect(line(older, wantsFive)).toMatch(/<- n4 joining; 1 of 5 members serve$/)
+    expect(line(newer, wantsFive)).toMatch(/<- n4 joining$/)
   })
 
   test('shows a row for every replica in chain order, and for every server without a replica', () => {
-    const rows = formatReplicaTable(collectReportedChains(servers), servers)
+    const [header = [], ...body] = formatReplicaTable(collectReportedChains(servers), servers)
       .split('\n')
       .filter((line) => line.startsWith('│'))
-      .slice(1)
       .map((line) => line.split('│').map((cell) => cell.trim()))
-      .map((cells) => ({ server: cells[2], lag: cells[7], remarks: cells[12] }))
+    const rows = body.map((cells) => ({
+      server: cells[header.indexOf('server')],
+      lag: cells[header.indexOf('lag')],
+      remarks: cells[header.indexOf('remarks')],
+    }))
+    // n1 has 6 of the head's 10 entries.
     expect(rows).toEqual([
       { server: 'n2', lag: '0', remarks: 'suspects n3' },
       { server: 'n1', lag: '4', remarks: 'not serving' },
@@ -150,12 +156,10 @@ describe('status', () => {
   test('lists chains, replicas and servers as JSON', () => {
     const json = JSON.parse(JSON.stringify(clusterStatusToJson(collectReportedChains(servers), servers)))
     expect(json.chains[0]).toMatchObject({ chain: 'c0', epoch: 4, joining: { server: 'n4' } })
-    expect(
-      json.chains[0].replicas.map((row: { server: string; lag: number }) => [row.server, row.lag]),
-    ).toEqual([
-      ['n2', 0],
-      ['n1', 4],
-      ['n4', 0],
+    expect(json.chains[0].replicas).toMatchObject([
+      { server: 'n2', lag: 0 },
+      { server: 'n1', lag: 4 },
+      { server: 'n4', lag: 0 },
     ])
     expect(json.servers[2]).toMatchObject({ server: 'n3', answers: false, error: 'no reply' })
   })
@@ -166,13 +170,9 @@ describe('status', () => {
   })
 })
 
-const registration = (
-  server: string,
-  holds: ServerRegistration['holds'] = {},
-  incarnation = 1,
-): ServerRegistration => ({
+const registration = (server: string, holds: ServerRegistration['holds'] = {}): ServerRegistration => ({
   server: asServerId(server),
-  incarnation: asIncarnation(incarnation),
+  incarnation: asIncarnation(1),
   host: '127.0.0.1',
   port: 7001,
   httpPort: 8001,
@@ -287,14 +287,14 @@ describe('settings', () => {
       { ...registration('n1'), durability: 'sync' as const, sessionTimeoutMs: 2000 },
       { ...registration('n2'), durability: 'memory' as const, sessionTimeoutMs: 5000 },
     ]
-    const now = metadataOf([member('n1'), member('n2')], servers)
-    expect(describePendingDurabilityChange(now)).toBe('n2 has memory, not sync yet')
-    expect(formatClusterSettings(now)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
+    const metadata = metadataOf([member('n1'), member('n2')], servers)
+    expect(describePendingDurabilityChange(metadata)).toBe('n2 has memory, not sync yet')
+    expect(formatClusterSettings(metadata)).toMatch(/session-timeout .*2000 ms .*n2 keeps its own 5000 ms/)
     expect(describePendingDurabilityChange(metadataOf([member('n1')], servers.slice(0, 1)))).toBeNull()
   })
 
   test('says why a server has another session timeout', () => {
-    const now = metadataOf(
+    const metadata = metadataOf(
       [member('n1')],
       [
         { ...registration('n1'), sessionTimeoutMs: 4000, followedTimeoutMs: 2000 },
@@ -302,7 +302,7 @@ describe('settings', () => {
         { ...registration('n3'), sessionTimeoutMs: 6000 },
       ],
     )
-    expect(describeSessionTimeoutMismatches(now)).toBe(
+    expect(describeSessionTimeoutMismatches(metadata)).toBe(
       'n1 was granted 4000 ms; n2 has 5000 ms until its next start; n3 keeps its own 6000 ms',
     )
   })
@@ -324,23 +324,29 @@ describe('settings', () => {
 })
 
 describe('rebalance', () => {
-  test('shows the moves that the manager would make', () => {
-    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
-    const crowded = metadataOf([member('n1'), member('n2')], servers)
-    expect(formatRebalancePlan(crowded)).toMatch(/^nothing to move/)
-    const zones = servers.map((server, i) => ({ ...server, zone: i < 2 ? 'a' : 'b' }))
-    const plan = formatRebalancePlan(metadataOf([member('n1'), member('n2')], zones))
+  const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
+  /** n1 and n2 are in zone a, and n3 is in zone b. */
+  const serversInZones = servers.map((server, i) => ({ ...server, zone: i < 2 ? 'a' : 'b' }))
+
+  test('shows no move in a balanced cluster', () => {
+    expect(formatRebalancePlan(metadataOf([member('n1'), member('n2')], servers))).toMatch(/^nothing to move/)
+  })
+
+  test('shows a move that spreads a chain over more zones', () => {
+    const plan = formatRebalancePlan(metadataOf([member('n1'), member('n2')], serversInZones))
     expect(plan).toBe('1. n3 joins c0, and n1 leaves it: then its members use more zones')
-    const short = formatRebalancePlan(metadataOf([member('n1')], servers.slice(0, 1)))
-    expect(short).toMatch(/^nothing is moved until all chains are healthy: c0: n1 \(2 are wanted\)/)
+  })
+
+  test('shows no move while a chain lacks members', () => {
+    const plan = formatRebalancePlan(metadataOf([member('n1')], [registration('n1')]))
+    expect(plan).toMatch(/^nothing is moved until all chains are healthy: c0: n1 \(2 are wanted\)/)
   })
 
   test('shows no move to a server that is on probation', () => {
-    const servers = ['n1', 'n2', 'n3'].map((id, i) => ({ ...registration(id), zone: i < 2 ? 'a' : 'b' }))
     const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '', lengthMs: 10_000 }
     const planOf = ({ isOver }: { isOver: boolean }) =>
       formatRebalancePlan({
-        ...metadataOf([member('n1'), member('n2')], servers),
+        ...metadataOf([member('n1'), member('n2')], serversInZones),
         probations: [{ ...demotion, cause: 'slow', isOver }],
       })
     expect(planOf({ isOver: false })).toMatch(/^nothing to move/)
@@ -348,7 +354,6 @@ describe('rebalance', () => {
   })
 
   test('moves a head without a spare', () => {
-    const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
     const planOf = (...chains: string[][]) => {
       const { options, ...rest } = metadataOf([], servers)
       return formatRebalancePlan({
@@ -372,29 +377,30 @@ describe('rebalance', () => {
 
 describe('reset', () => {
   const chain = asChainId('c0')
-  const holding = (server: string, epoch: number, last: number, incarnation = 1) =>
-    registration(server, { [chain]: { epoch: asEpoch(epoch), last, commit: last - 1 } }, incarnation)
-  const lost = metadataOf([member('n1')], [registration('n4'), holding('n2', 4, 90), holding('n3', 5, 80)])
+  const holding = (server: string, { epoch, last }: { epoch: number; last: number }) =>
+    registration(server, { [chain]: { epoch: asEpoch(epoch), last, commit: last - 1 } })
+  const n3 = holding('n3', { epoch: 5, last: 80 })
+  /** The only member, n1, is gone. n2 has a longer log than n3, but from an older epoch. */
+  const lost = metadataOf([member('n1')], [registration('n4'), holding('n2', { epoch: 4, last: 90 }), n3])
+  const znode = lost.chains[0] ?? expect.fail('there is no chain')
+  const resetToN3 = { server: asServerId('n3'), incarnation: asIncarnation(1) }
 
   test('lists the copies of the servers, newest first, and the servers that do not answer', () => {
-    const [znode] = lost.chains
-    if (znode === undefined) throw new Error('no chain')
     const text = formatChainResetCandidates(lost, znode)
-    const positions = ['n3', 'n2', 'n4', 'n1'].map((server) => text.indexOf(`│ ${server} `))
-    expect(positions).toEqual([...positions].sort((a, b) => a - b))
+    expect(text.match(/(?<=^│ )n\d/gm)).toEqual(['n3', 'n2', 'n4', 'n1'])
     expect(text).toMatch(/n4 .*has no data of this chain/)
     expect(text).toMatch(/n1 .*not registered: its data is unknown/)
   })
 
-  test('foresees what the manager will do', () => {
-    const [znode] = lost.chains
-    if (znode === undefined) throw new Error('no chain')
-    const order = { server: asServerId('n3'), incarnation: asIncarnation(1) }
-    expect(predictChainReset(lost, znode, order)).toMatchObject({
+  test('predicts the configuration that the manager will publish', () => {
+    expect(predictChainReset(lost, znode, resetToN3)).toMatchObject({
       config: { epoch: 6, members: [{ server: 'n3' }] },
     })
-    const alive = metadataOf([member('n1')], [holding('n1', 5, 100), holding('n3', 5, 80)])
-    expect(predictChainReset(alive, znode, order)).toMatchObject({
+  })
+
+  test('predicts that the manager refuses while a member is alive', () => {
+    const alive = metadataOf([member('n1')], [holding('n1', { epoch: 5, last: 100 }), n3])
+    expect(predictChainReset(alive, znode, resetToN3)).toMatchObject({
       refused: expect.stringContaining('n1 is alive'),
     })
   })
@@ -402,25 +408,21 @@ describe('reset', () => {
 
 describe('znode watch', () => {
   // `czxid` is the zxid of the znode's creation, and `mzxid` is that of its last change.
-  const znode = (czxid: number, mzxid: number) => ({
+  const znode = (zxids: { czxid: number; mzxid: number }) => ({
     data: new Uint8Array(),
-    stat: { czxid, mzxid, version: mzxid } as Stat,
+    stat: { ...zxids, version: zxids.mzxid } as Stat,
   })
 
   test('reports changes of the data', () => {
     const describer = new ZnodeDataChangeDescriber()
-    const types = [null, null, znode(1, 1), znode(1, 1), znode(1, 2), znode(5, 5), null].map((next) =>
-      describer.next(next).map(({ type }) => type),
-    )
-    expect(types).toEqual([
-      ['absent'],
-      [],
-      ['created'],
-      [],
-      ['data-changed'],
-      ['deleted', 'created'],
-      ['deleted'],
-    ])
+    const changesAt = (next: ReturnType<typeof znode> | null) => describer.next(next).map(({ type }) => type)
+    expect(changesAt(null)).toEqual(['absent'])
+    expect(changesAt(null)).toEqual([])
+    expect(changesAt(znode({ czxid: 1, mzxid: 1 }))).toEqual(['created'])
+    expect(changesAt(znode({ czxid: 1, mzxid: 1 }))).toEqual([])
+    expect(changesAt(znode({ czxid: 1, mzxid: 2 }))).toEqual(['data-changed'])
+    expect(changesAt(znode({ czxid: 5, mzxid: 5 }))).toEqual(['deleted', 'created'])
+    expect(changesAt(null)).toEqual(['deleted'])
   })
 
   test('reports changes of the children', () => {

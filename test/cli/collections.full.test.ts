@@ -44,9 +44,10 @@ async function storeKeysOfEveryType(): Promise<void> {
   await client.put('x:plain', 'p')
 }
 
-test('export writes collections, and import takes them back', async () => {
+test('export writes collections, and import restores them', async () => {
   await storeKeysOfEveryType()
 
+  // There are seven keys. The large hash takes three lines.
   const exported = await run(['export', '-', '--prefix', 'x:'])
   expect(exported).toMatchObject({ status: 0, stderr: expect.stringContaining('exported 7 records') })
   const lines = exported.stdout.trim().split('\n')
@@ -76,6 +77,7 @@ test('export writes collections, and import takes them back', async () => {
   expect(recordOf('x:some').members.toSorted()).toEqual(['a', 'b'])
   expect(recordOf('x:sorted').scores).toEqual({ a: '1.5', b: '-inf' })
 
+  // The import must restore a deleted key, and replace keys that now have other types.
   await client.delete('x:large')
   await client.put('x:small', 'something else')
   await client.hash('x:plain').replace({ something: 'else' })
@@ -84,12 +86,12 @@ test('export writes collections, and import takes them back', async () => {
   expect((await run(['export', '-', '--prefix', 'x:'])).stdout).toBe(exported.stdout)
 })
 
-test('scan, get and watch show that a key holds a hash', async () => {
+test('watch shows the changes of a hash, as text and as JSON', async () => {
   const watched = run(['watch', 'y:', '--from-seq', '1', '--limit', '5'])
   const json = run(['watch', 'y:', '--from-seq', '1', '--limit', '5', '--json'])
   await client.hash('y:h').set({ a: '1' })
   await client.expire('y:h', { inMs: 1_000_000 })
-  await client.hash('y:h').delete('a')
+  await client.hash('y:h').delete('a') // this was the last field, so the key is deleted, too
   await client.hash('y:h').set({ b: '2' })
 
   // The first two columns, the chain and the seq, are left out.
@@ -115,15 +117,22 @@ test('scan, get and watch show that a key holds a hash', async () => {
     { key: 'y:h', type: 'hash', field: 'b', value: '2' },
   ])
   expect(objects[1]).not.toHaveProperty('value')
+})
 
-  expect((await run(['scan', '--prefix', 'y:'])).stdout).toBe('y:h\t(hash)\n')
-  const scanned = await run(['scan', '--prefix', 'y:', '--json'])
-  expect(JSON.parse(scanned.stdout)).toMatchObject({ key: 'y:h', type: 'hash' })
+test('scan and get say that a key holds a hash', async () => {
+  await client.hash('shown:h').set({ a: '1' })
+  expect((await run(['scan', '--prefix', 'shown:'])).stdout).toBe('shown:h\t(hash)\n')
+  expect((await run(['get', 'shown:h'])).stderr).toContain('the key holds a hash')
+})
+
+test('import refuses the JSON of a scan, because it names a hash without its fields', async () => {
+  await client.hash('scanned:h').set({ a: '1' })
+  const scanned = await run(['scan', '--prefix', 'scanned:', '--json'])
+  expect(JSON.parse(scanned.stdout)).toMatchObject({ key: 'scanned:h', type: 'hash' })
   expect(await run(['import', '-'], scanned.stdout)).toMatchObject({
     status: 1,
     stderr: expect.stringContaining('a hash has "fields", such as'),
   })
-  expect((await run(['get', 'y:h'])).stderr).toContain('the key holds a hash')
 })
 
 test('watch shows a member of a sorted set with its score', async () => {
@@ -132,8 +141,9 @@ test('watch shows a member of a sorted set with its score', async () => {
   expect(JSON.parse((await added).stdout)).toMatchObject({ type: 'zset', field: 'a', value: '2' })
 })
 
-test('import takes back a sorted set with a long key, which the store repeats for each member', async () => {
+test('import restores a sorted set with a long key, which the store repeats for each member', async () => {
   const key = 'long:'.repeat(800)
+  // Each call adds 300 members. All 600 would be too large for one write.
   const add = "for i = ARGV[1], ARGV[1] + 299 do redis.call('ZADD', KEYS[1], i, i) end"
   for (const first of ['0', '300']) await client.script(add, { keys: [key], args: [first] })
   const { stdout } = await run(['export', '-', '--prefix', 'long:'])

@@ -22,8 +22,8 @@ afterEach(() => {
   rmSync(home, { recursive: true })
 })
 
-/** Merges the options as yargs does. */
-function settings(flags: Options, variables: Options = {}) {
+/** Resolves the settings from flags and environment variables, which it merges as yargs does. */
+function settings({ flags = {}, variables = {} }: { flags?: Options; variables?: Options } = {}) {
   process.argv = ['node', 'catenary', ...Object.entries(flags).map(([name, value]) => `--${name}=${value}`)]
   for (const [name, value] of Object.entries(variables))
     vi.stubEnv(`CATENARY_${name.toUpperCase().replaceAll('-', '_')}`, value)
@@ -36,6 +36,7 @@ function settings(flags: Options, variables: Options = {}) {
   })
 }
 
+/** Writes the profile that `catenary login` would leave. */
 const logIn = () =>
   writeProfile({
     url: 'catenarys://ann:pw@saved/main?cert=/a.pem&key=/a.key&clusterId=one',
@@ -45,21 +46,32 @@ const logIn = () =>
     ticket: null,
   })
 
-test('flags come before the environment, that before the profile, and that before the default', () => {
-  expect(settings({})).toMatchObject({ servers: ['127.0.0.1:7001'], origin: 'the default' })
+test('without flags, variables and profile, the default server is used', () => {
+  expect(settings()).toMatchObject({ servers: ['127.0.0.1:7001'], origin: 'the default' })
+})
+
+test('the profile comes before the default, and an empty variable is ignored', () => {
   logIn()
-  expect(settings({}, { url: '' })).toMatchObject({
+  expect(settings({ variables: { url: '' } })).toMatchObject({
     servers: ['saved:7001', 'other:7001'],
     cluster: 'main',
     clusterId: 'one',
     user: 'ann',
     password: 'pw',
   })
-  expect(settings({}, { url: 'catenary://a' })).toMatchObject({ servers: ['a:7001'], origin: 'CATENARY_URL' })
-  expect(settings({ url: 'catenary://[::1]' }, { servers: 'a:1', coordinator: 'a:2' })).toMatchObject({
-    servers: ['[::1]:7001'],
-    coordinators: [],
-  })
+})
+
+test('the environment comes before the profile', () => {
+  logIn()
+  const variables = { url: 'catenary://a' }
+  expect(settings({ variables })).toMatchObject({ servers: ['a:7001'], origin: 'CATENARY_URL' })
+})
+
+test('flags come before the environment and the profile', () => {
+  logIn()
+  const flags = { url: 'catenary://[::1]' }
+  const variables = { servers: 'a:1', coordinator: 'a:2' }
+  expect(settings({ flags, variables })).toMatchObject({ servers: ['[::1]:7001'], coordinators: [] })
 })
 
 test.each<Options>([
@@ -70,31 +82,40 @@ test.each<Options>([
 ])('no login of the profile or of CATENARY_URL goes to %o', (flags) => {
   logIn()
   for (const variables of [{}, { url: 'catenary://bob:pw@a' }])
-    expect(JSON.stringify(settings(flags, variables))).not.toMatch(/ann|bob|pw|saved|a\.key|other/)
+    expect(JSON.stringify(settings({ flags, variables }))).not.toMatch(/ann|bob|pw|saved|a\.key|other/)
 })
 
-test('a stronger login replaces that of the URL', () => {
+test('a login in the flags replaces that of the profile', () => {
   logIn()
-  expect(settings({ 'secret-file': 's' })).not.toHaveProperty('user')
-  expect(settings({ user: 'bob' })).toMatchObject({ user: 'bob', secretFile: null })
-  expect(settings({ user: 'bob' })).not.toHaveProperty('password')
-  expect(settings({ url: 'catenary://bob:pw@b' }, { 'secret-file': 's' })).toMatchObject({ secretFile: null })
+  expect(settings({ flags: { 'secret-file': 's' } })).not.toHaveProperty('user')
+  const asBob = settings({ flags: { user: 'bob' } })
+  expect(asBob).toMatchObject({ user: 'bob', secretFile: null })
+  expect(asBob).not.toHaveProperty('password')
 })
 
-test.each<[Options, Options, RegExp]>([
-  [{ url: 'catenary://a', servers: 'b:1' }, {}, /--url and --servers/],
-  [{}, { url: 'catenary://a', servers: 'b:1' }, /CATENARY_URL and CATENARY_SERVERS/],
-  [{ url: 'catenary://a', transport: 'nats://b' }, {}, /--url and --transport/],
-  [{ url: 'catenary://a/x', cluster: 'y' }, {}, /--cluster contradicts/],
-  [{ url: 'catenary://ann:pw@a', user: 'bob' }, {}, /--user contradicts/],
-  [{ url: 'catenary://ann:pw@a', 'password-file': 'f' }, {}, /--password-file contradicts/],
-])('%o with the variables %o is refused', (flags, variables, says) => {
-  expect(() => settings(flags, variables)).toThrow(says)
+test('a login in --url replaces the secret file of the environment', () => {
+  logIn()
+  const flags = { url: 'catenary://bob:pw@b' }
+  expect(settings({ flags, variables: { 'secret-file': 's' } })).toMatchObject({
+    user: 'bob',
+    secretFile: null,
+  })
+})
+
+test.each<{ flags?: Options; variables?: Options; error: RegExp }>([
+  { flags: { url: 'catenary://a', servers: 'b:1' }, error: /--url and --servers/ },
+  { variables: { url: 'catenary://a', servers: 'b:1' }, error: /CATENARY_URL and CATENARY_SERVERS/ },
+  { flags: { url: 'catenary://a', transport: 'nats://b' }, error: /--url and --transport/ },
+  { flags: { url: 'catenary://a/x', cluster: 'y' }, error: /--cluster contradicts/ },
+  { flags: { url: 'catenary://ann:pw@a', user: 'bob' }, error: /--user contradicts/ },
+  { flags: { url: 'catenary://ann:pw@a', 'password-file': 'f' }, error: /--password-file contradicts/ },
+])('contradictory options are refused with $error', ({ flags = {}, variables = {}, error }) => {
+  expect(() => settings({ flags, variables })).toThrow(error)
 })
 
 test('a corrupt profile is an error, and not a reason to use another store', () => {
   logIn()
   writeFileSync(profilePath(), '{"url":')
-  expect(() => settings({})).toThrow(/is not a profile/)
-  expect(settings({ url: 'catenary://a' }).servers).toEqual(['a:7001'])
+  expect(() => settings()).toThrow(/is not a profile/)
+  expect(settings({ flags: { url: 'catenary://a' } }).servers).toEqual(['a:7001'])
 })

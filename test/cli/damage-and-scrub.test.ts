@@ -96,6 +96,7 @@ describe('health', () => {
   })
 })
 
+// The second argument of `onStatuses` is the time of the poll, in ms. `order` names the scrub that was ordered.
 describe('catenary scrub', () => {
   const follow = (before = serversWith({})) =>
     new ScrubFollower({ order: 'mine', chains: ['c0'], before, stallTimeoutMs: 1000 })
@@ -115,6 +116,7 @@ describe('catenary scrub', () => {
   })
 
   test('names a server that does not answer, and waits for one that is out of its chain', () => {
+    /** n1 to n3 have finished the scrub. n4 has data of the chain but is no member, and n5 is down. */
     const withOthers = (scrub: object): ServerStatus[] => {
       const replicas = [replicaFields({ epoch: 4, holdsData: true, scrub: { ...ENDED, ...scrub } })]
       return [
@@ -123,22 +125,25 @@ describe('catenary scrub', () => {
         { server: 'n5', error: new Error('no answer'), status: null },
       ]
     }
-    const [answered, silent] = [follow(), follow()]
-    for (const follower of [answered, silent]) follower.onStatuses(withOthers({}), 0)
-    expect(answered.isOver).toBe(false)
+    const [finished, stalled] = [follow(), follow()]
+    for (const follower of [finished, stalled]) follower.onStatuses(withOthers({}), 0)
+    expect(finished.isOver).toBe(false)
 
-    answered.onStatuses(withOthers({ order: 'mine' }), 1)
-    expect(answered.skipped.join('\n')).toMatch(
+    // In one case, n4 finishes its own check.
+    finished.onStatuses(withOthers({ order: 'mine' }), 1)
+    expect(finished.skipped.join('\n')).toMatch(
       /^n4 is out of c0, and has checked only.*\nn5 does not answer/,
     )
 
-    silent.onStatuses(withOthers({}), 1000)
-    expect(silent.findings).toEqual([])
-    expect(silent.skipped[0]).toMatch(/^n4 .* was skipped/)
+    // In the other case, n4 has not begun when the stall timeout ends.
+    stalled.onStatuses(withOthers({}), 1000)
+    expect(stalled.findings).toEqual([])
+    expect(stalled.skipped[0]).toMatch(/^n4 .* was skipped/)
   })
 
   test('gives up only if the scrub makes no progress', () => {
     const follower = follow()
+    // The count of rows grows at each poll. Then it stays the same for the whole stall timeout.
     for (const atMs of [0, 900, 1800])
       follower.onStatuses(serversWith({ order: 'mine', isRunning: true, rows: atMs }), atMs)
     expect(follower.isOver).toBe(false)

@@ -57,7 +57,7 @@ test('a healthy cluster has no problems', () => {
   expect(text).toMatch(/all is well$/)
 })
 
-test('the worst late holder of all servers is named', () => {
+test('the client that has most often returned cached keys late is named', () => {
   const late = (name: string, lateCount: number) => ({
     lateHolder: { name, user: 'app', address: '10.0.0.9:4000', lateCount, longestWaitMs: 480 },
   })
@@ -153,7 +153,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
   [
     'a replica that lags',
     clusterState([serverStatus('n1', {}, { last: 50_000 }), ...healthyServers.slice(1)]),
-    /^n2 lacks 49991 entries of c0/,
+    new RegExp(`^n2 lacks ${50_000 - 9} entries of c0`),
   ],
   [
     'a certificate that expires',
@@ -172,7 +172,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
     ]),
     /^c0 is down$/,
   ],
-])('%s is reported with a remedy', (_, state, problem) => {
+])('%s is reported', (_, state, problem) => {
   expect(describeHealthProblems(state)).toContainEqual(expect.stringMatching(problem))
 })
 
@@ -184,10 +184,14 @@ test('a move of slots that goes well is shown, and is not a problem', () => {
 })
 
 test('a node that is down is reported as one problem, in lines of at most 100 columns', () => {
-  const two = { epoch: 5, members: servingMembers('n1', 'n2') }
+  const twoMembers = { epoch: 5, members: servingMembers('n1', 'n2') }
   const notes = [{ chain: 'c0', reason: 'c0 is 1 short of 3 members; there is no spare' }]
   const state = clusterState(
-    [serverStatus('n1', { managerNotes: { zxid: 1, notes } }, two), serverStatus('n2', {}, two), dead],
+    [
+      serverStatus('n1', { managerNotes: { zxid: 1, notes } }, twoMembers),
+      serverStatus('n2', {}, twoMembers),
+      dead,
+    ],
     {
       coordinators: [
         coordinator(),
@@ -204,10 +208,12 @@ test('a node that is down is reported as one problem, in lines of at most 100 co
 })
 
 test('a short chain is one problem, with the reason of the manager', () => {
-  const one = { epoch: 5, members: servingMembers('n1') }
+  const oneMember = { epoch: 5, members: servingMembers('n1') }
   const notes = [{ chain: 'c0', reason: 'c0 is 2 short of 3 members; there is no spare server' }]
   expect(
-    describeHealthProblems(clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } }, one)])),
+    describeHealthProblems(
+      clusterState([serverStatus('n1', { managerNotes: { zxid: 1, notes } }, oneMember)]),
+    ),
   ).toEqual([`${notes[0]?.reason}. It is not redundant: if this lasts, start another server`])
 })
 
@@ -220,9 +226,11 @@ const N3 = { name: 'n3', number: 3, host: 'old', coordinator: 'a:2181', isRemove
 
 test('a drained node is named as the cause of a short chain, and is otherwise no problem', () => {
   const more = { metadata: metadataWithN3({}, ['n3']), nodes: [N3] }
-  const two = { epoch: 5, members: servingMembers('n1', 'n2') }
+  const twoMembers = { epoch: 5, members: servingMembers('n1', 'n2') }
   expect(
-    describeHealthProblems(clusterState([serverStatus('n1', {}, two), serverStatus('n2', {}, two)], more)),
+    describeHealthProblems(
+      clusterState([serverStatus('n1', {}, twoMembers), serverStatus('n2', {}, twoMembers)], more),
+    ),
   ).toEqual(['n3 is drained: undo that by `catenary chain add n3`, or finish by `catenary node remove n3`'])
   const others = { epoch: 5, members: servingMembers('n1', 'n2', 'n4') }
   expect(describeHealthProblems(clusterState([serverStatus('n1', {}, others)], more))).toEqual([])
@@ -261,26 +269,36 @@ test('a machine that is cut off is told so before any advice to recover', () => 
     clusterState([serverStatus('n1', { cutOff })], { coordinators: [coordinator({ serves: false })] }),
   )
   expect(problems.slice(0, 2)).toEqual([cutOff, expect.stringContaining('check the network')])
-  expect(problems.lastIndexOf(cutOff)).toBe(0)
+  expect(problems.filter((problem) => problem === cutOff)).toHaveLength(1)
 })
 
 test('a refused clone is not reported once the server has moved to its machine', () => {
   const clones = [{ server: 'n3', host: 'new', original: 'first', atWallMs: Date.now() }]
-  const count = (more: Partial<CollectedClusterState>) =>
-    describeHealthProblems(clusterState(healthyServers, { clones, ...more })).length
-  expect(count({ metadata: metadataWithN3({ host: 'old', copyId: 'first' }) })).toBe(1)
-  expect(count({ metadata: metadataWithN3({ host: 'new', copyId: 'first' }) })).toBe(1) // both at one address
-  expect(count({ metadata: metadataWithN3({ host: 'new', copyId: 'second' }) })).toBe(0)
-  expect(count({ nodes: [{ ...N3, host: 'new' }] })).toBe(0) // while it restarts there
+  // A copy of n3's data was started on the host `new`, and was refused because the original still ran.
+  const problemsWith = (more: Partial<CollectedClusterState>) =>
+    describeHealthProblems(clusterState(healthyServers, { clones, ...more }))
+  const reported = [expect.stringContaining('n3')]
+
+  // The original is still registered, on its old host or at the clone's address.
+  expect(problemsWith({ metadata: metadataWithN3({ host: 'old', copyId: 'first' }) })).toEqual(reported)
+  expect(problemsWith({ metadata: metadataWithN3({ host: 'new', copyId: 'first' }) })).toEqual(reported)
+  // The copy has taken over, or is restarting on its host.
+  expect(problemsWith({ metadata: metadataWithN3({ host: 'new', copyId: 'second' }) })).toEqual([])
+  expect(problemsWith({ nodes: [{ ...N3, host: 'new' }] })).toEqual([])
 })
 
-test('a clock that disagrees with the others is named, whatever the time is on this machine', () => {
-  const clocks = (...times: number[]) =>
+test('a clock that disagrees with the others is named', () => {
+  /** Returns the problems if the wall clocks of n1, n2 and so on show these times, in ms. */
+  const problemsWithClocks = (...times: number[]) =>
     describeHealthProblems(clusterState(times.map((wallMs, i) => serverStatus(`n${i + 1}`, { wallMs }))))
   const yearMs = 365 * 86_400_000
-  expect(clocks(0, 5000, 1000)).toEqual([])
-  expect(clocks(yearMs, 0, 0)).toEqual([expect.stringMatching(/^the clock of n1 is 365 days ahead/)])
-  expect(clocks(Date.now() - 60_000, Date.now())).toEqual([
+  expect(problemsWithClocks(0, 5000, 1000)).toEqual([])
+  expect(problemsWithClocks(yearMs, 0, 0)).toEqual([
+    expect.stringMatching(/^the clock of n1 is 365 days ahead/),
+  ])
+  // Two servers have no majority, so the clock that is nearer to this machine's counts as right.
+  const nowMs = Date.now()
+  expect(problemsWithClocks(nowMs - 60_000, nowMs)).toEqual([
     expect.stringMatching(/^the clock of n1 is 60 s behind/),
   ])
 })

@@ -1,12 +1,15 @@
 import { expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { connect } from '../../client/index.ts'
-import { catenary, eachOf } from './run-catenary.ts'
+import { catenary, type Ended, eachOf } from './run-catenary.ts'
 
+/** Every part of each password contains this text, so that a partly hidden password is noticed, too. */
+const PASSWORD_PART = 's3c'
 const URLS = [
   'catenary://ann:s3cret@127.0.0.1:1',
   'catenarys://ann:s3c, "s3c"@s3c/s3c@127.0.0.1:1,127.0.0.1:2',
 ]
+/** Commands that fail. The word `URL` stands for one of the URLs. */
 const MISPLACED = [
   'health URL',
   'health --servers URL',
@@ -22,16 +25,23 @@ const MISPLACED = [
   'URL',
 ]
 
+function expectFailureWithoutPassword({ status, stdout, stderr }: Ended, what: string): void {
+  expect.soft(status, what).not.toBe(0)
+  expect.soft(stdout + stderr, what).not.toBe('')
+  expect.soft(stdout + stderr, what).not.toContain(PASSWORD_PART)
+}
+
 test.for(URLS)('no command prints the password of a URL in a wrong place: %s', async (url) => {
   await eachOf(MISPLACED, async (line) => {
-    const { status, stdout, stderr } = await catenary(
-      line.split(' ').map((word) => (word === 'URL' ? url : word)),
-    )
-    expect.soft(status, line).not.toBe(0)
-    expect.soft(stdout + stderr, line).not.toContain('s3c')
+    const args = line.split(' ').map((word) => (word === 'URL' ? url : word))
+    expectFailureWithoutPassword(await catenary(args), line)
   })
-  expect((await catenary(['health', url.replace(/^.*?\/\//, '')])).stderr).not.toContain('s3c')
-  expect((await catenary(['health'], { env: { CATENARY_SERVERS: url } })).stderr).not.toContain('s3c')
+  const withoutScheme = url.replace(/^.*?\/\//, '')
+  expectFailureWithoutPassword(await catenary(['health', withoutScheme]), 'a URL without its scheme')
+  expectFailureWithoutPassword(
+    await catenary(['health'], { env: { CATENARY_SERVERS: url } }),
+    'CATENARY_SERVERS',
+  )
 })
 
 test.for(URLS)('no error of the client has the password of a URL in a wrong place: %s', async (url) => {
@@ -45,9 +55,9 @@ test.for(URLS)('no error of the client has the password of a URL in a wrong plac
   ]
   for (const mistake of mistakes) {
     const error = await mistake().then(
-      () => expect.unreachable(),
+      () => expect.unreachable(`${mistake} was accepted`),
       (thrown: Error) => thrown,
     )
-    expect.soft(error.stack, String(mistake)).not.toContain('s3c')
+    expect.soft(error.stack, String(mistake)).not.toContain(PASSWORD_PART)
   }
 })

@@ -52,9 +52,9 @@ afterAll(async () => {
 })
 
 const env = () => ({ CATENARY_SERVERS: `127.0.0.1:${solo.server.address?.port}` })
-const start = (...args: string[]) => startCatenary(['import', ...args], { env: env() })
-const run = (...args: string[]) => start(...args).ended
-const runOn = (input: Buffer, ...args: string[]) =>
+const startImport = (...args: string[]) => startCatenary(['import', ...args], { env: env() })
+const runImport = (...args: string[]) => startImport(...args).ended
+const importFromStdin = (input: Buffer, ...args: string[]) =>
   startCatenary(['import', '-', ...args], { env: env(), input }).ended
 
 /** Runs lines of the shell, in which `catenary` is the built program. */
@@ -146,6 +146,7 @@ describe('import', () => {
     ['redis-8.8', [VECTORS, ...ARRAYS]],
     ['valkey-9.1', []],
   ])('stores a file of %s, and names all that cannot be stored here', async (name, more) => {
+    // The real Redis gets the keys of the file that can be stored, and serves as the expected state.
     await fill(real.port, [
       'HSET small-persisted a 1',
       'HSET large-persisted a 1 b 2 c 3 d 4 e 5',
@@ -153,8 +154,9 @@ describe('import', () => {
       'HSET large-expired a 1 c 3 d 4 e 5',
       'RPUSH plain-nodes a b c d e "an item in a node of its own" f',
     ])
-    const ended = await run(fixture(`${name}.rdb`))
+    const ended = await runImport(fixture(`${name}.rdb`))
     expect(leftOutIn(ended)).toEqual([...LEFT_OUT, ...more].sort())
+    // Four keys of `LEFT_OUT` are in database 0. The other counts are those of the fixture's script.
     expect(ended.stderr).toContain(`database 0: 30 to store, 1 expired, ${4 + more.length} cannot be stored`)
     expect(ended.status).toBe(1)
     expect(await stateAt(solo.listener.port)).toEqual(await stateAt(real.port))
@@ -163,7 +165,7 @@ describe('import', () => {
   test.each(['redis-8.8', 'valkey-9.1'])(
     'reads a member of a cluster of %s from standard input',
     async (name) => {
-      expect(await runOn(readFileSync(fixture(`${name}-cluster.rdb`)))).toMatchObject({ status: 0 })
+      expect(await importFromStdin(readFileSync(fixture(`${name}-cluster.rdb`)))).toMatchObject({ status: 0 })
       expect(await ours.get('a')).toBe('1')
       expect(await ours.get('b')).toBe('2')
     },
@@ -177,12 +179,13 @@ describe('import', () => {
 
   test('--db 1 fills database 1, and leaves database 0 alone', async () => {
     await ours.set('string', 'stays')
-    const ended = await run(fixture('redis-8.8.rdb'), '--db', '1', '--skip-bad')
+    const ended = await runImport(fixture('redis-8.8.rdb'), '--db', '1', '--skip-bad')
     expect(ended).toMatchObject({
       status: 0,
       stderr: expect.stringContaining('database 15: 1 not selected'),
     })
     const state = await stateAt(solo.listener.port)
+    // Database 1 of the file has three keys, and the name of one is empty.
     expect(Object.keys(state).sort()).toEqual(['0 string', '1 ', '1 redis-db-2/list', '1 string'])
     expect(state['0 string']?.contents).toEqual(['stays'])
     expect(state['1 string']?.contents).toEqual(['of database 1'])
@@ -210,26 +213,26 @@ describe('import', () => {
     await redis.set('root', Buffer.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f, 0]))
     await ours.rpush('in5', 'old')
 
-    const ended = await runOn(await saveRdbFile())
+    const ended = await importFromStdin(await saveRdbFile())
     expect(leftOutIn(ended)).toHaveLength(10)
     expect(ended.stderr).toContain('everything else is stored')
     const keys = (await ours.keys('*')).map((key) => key.slice(0, 3))
     expect(keys.sort()).toEqual(['in0', 'in1', 'in2', 'in3', 'in4', 'in5', 'inx'])
   })
 
-  test('stores nothing of a file whose last key is unknown, even though its checksum is right', async () => {
+  test('stores nothing of a file whose last key has an unknown type, even though its checksum is right', async () => {
     const bytes = readFileSync(fixture('redis-8.8.rdb'))
     // Replace the end marker and the checksum (9 bytes) by a key "a" of the unknown type 99, and a new end
     // marker.
     const payload = Buffer.concat([bytes.subarray(0, -9), Buffer.from([99, 1, 97, 0xff])])
-    const ended = await runOn(Buffer.concat([payload, new Crc64().add(payload).bytes]))
+    const ended = await importFromStdin(Buffer.concat([payload, new Crc64().add(payload).bytes]))
     expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('nothing was stored: type 99') })
     expect(await stateAt(solo.listener.port)).toEqual({})
   })
 
   test('refuses an empty dump.rdb, as a failed transfer leaves it', async () => {
     writeFileSync(file, '')
-    expect(await run(file)).toMatchObject({ status: 1, stderr: expect.stringContaining('cut off') })
+    expect(await runImport(file)).toMatchObject({ status: 1, stderr: expect.stringContaining('cut off') })
   })
 
   test('goes on where it was interrupted, also within a list', async () => {
@@ -237,7 +240,7 @@ describe('import', () => {
     for (const list of lists) await redis.rpush(list, ...MEMBERS)
     writeFileSync(file, await saveRdbFile())
 
-    const running = start(file, '--outstanding', '1')
+    const running = startImport(file, '--outstanding', '1')
     await vi.waitFor(async () => expect(await ours.dbsize()).toBeGreaterThan(3), { timeout: 60_000 })
     running.interrupt()
     const { status, stderr } = await running.ended
@@ -246,7 +249,7 @@ describe('import', () => {
 
     const [, next = ''] = /continue with --from-line (\d+)/.exec(stderr) ?? []
     expect(Number(next)).toBeLessThanOrEqual(lists.length)
-    expect(await run(file, '--from-line', next)).toMatchObject({ status: 0 })
+    expect(await runImport(file, '--from-line', next)).toMatchObject({ status: 0 })
     expect(await ours.dbsize()).toBe(lists.length)
     for (const list of lists) expect(await ours.llen(list)).toBe(MEMBERS.length)
   })

@@ -11,6 +11,7 @@ test('catenary lab grade fails a skeleton with a hint', async () => {
     '120s',
   ])
   expect(skeleton.status).toBe(1)
+  // The unfinished functions of a skeleton throw an error with these words.
   expect(skeleton.stdout).toContain('your turn')
 })
 
@@ -32,6 +33,7 @@ test('catenary lab grade treats a missing file as a usage error', async () => {
   expect(missing.stderr).toContain('there is no file')
 })
 
+/** Grades a solution with this source text. */
 const grade = (text: string) =>
   catenary(['lab', 'grade', handIn('a.mjs', text), '--json', '--timeout', '120s'])
 
@@ -52,6 +54,7 @@ test('catenary lab grade --json prints properties, points, and the output of eac
   expect(status).toBe(1)
   expect(points).toBe(0)
   expect(pointsMax).toBe(100)
+  // Lab 4 checks eight properties. The student's functions first run in the third and fourth step.
   expect(properties).toHaveLength(8)
   expect(properties[0].steps).toMatchObject([
     { printed: [] },
@@ -75,6 +78,10 @@ test('catenary lab treats a malformed address as a usage error', async () => {
   const badAddress = await catenary(['lab', '--connect', 'nobody'])
   expect(badAddress.status).toBe(2)
   expect(badAddress.stderr).toContain('host:port')
-  const port = await catenary(['lab', '--port', '70000'])
-  expect(port.status).toBe(2)
+})
+
+test('catenary lab treats a port that is out of range as a usage error', async () => {
+  const badPort = await catenary(['lab', '--port', '70000'])
+  expect(badPort.status).toBe(2)
+  expect(badPort.stderr).toContain('--port')
 })

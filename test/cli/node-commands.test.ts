@@ -6,30 +6,33 @@ import { checkOtherCopies } from '../../server/node/remove-node.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { statusOfServer } from '../support/statuses.ts'
 
-test('node remove does not advise to wait for a copy from a node that is down', () => {
+test('node remove of the only member advises another node if the member runs, and a reset if it is down', () => {
   const config = { chain: 'c0', members: [{ server: 'n1', incarnation: 1, serving: true }], joining: null }
-  const removeWith = (running: string) => () =>
+  const removeN1 = ({ running }: { running: string }) =>
     checkOtherCopies(
       { servers: new Map([[running, {}]]), chains: [{ chain: 'c0', config }] } as unknown as ClusterMetadata,
       'n1',
     )
-  expect(removeWith('n1')).toThrow('start another node')
-  expect(removeWith('n2')).toThrow('catenary chain reset')
+  expect(() => removeN1({ running: 'n1' })).toThrow('start another node')
+  expect(() => removeN1({ running: 'n2' })).toThrow('catenary chain reset')
 })
 
 test('node list does not say that a restarted server serves a chain that has not taken it back', () => {
   const config = { chain: 'c0', members: [{ server: 'n1', incarnation: 1, serving: true }], joining: null }
-  const treeWith = (incarnation: number) =>
+  const metadataWith = ({ incarnation }: { incarnation: number }) =>
     ({ servers: new Map([['n1', { incarnation }]]), chains: [{ config }] }) as unknown as ClusterMetadata
-  expect(describeServer(treeWith(1), 'n1')).toBe('serves c0')
-  expect(describeServer(treeWith(2), 'n1')).toBe('restarted, not serving yet')
+  expect(describeServer(metadataWith({ incarnation: 1 }), 'n1')).toBe('serves c0')
+  expect(describeServer(metadataWith({ incarnation: 2 }), 'n1')).toBe('restarted, not serving yet')
 })
 
-test('a node asks for three running nodes only if fewer run', () => {
+test('a node that is not redundant asks for three running nodes only if fewer run', () => {
   const text = (...registered: string[]) =>
     redundancyText(statusOfServer('n1', { cluster: CLUSTER }), { rows: [], roster: [] }, registered)
   expect(text('n1', 'n2')).toContain('it needs three running nodes')
   expect(text('n1', 'n2', 'n3')).toContain('see `catenary health`')
+})
+
+test('a node says so if the cluster is set to keep one copy', () => {
   const single = statusOfServer('n1', { cluster: { ...CLUSTER, replicationFactor: 1 } })
   expect(redundancyText(single, { rows: [], roster: [] }, ['n1'])).toContain('is set to keep one copy')
 })

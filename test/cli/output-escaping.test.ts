@@ -6,6 +6,7 @@ import { formatTable, printJson } from '../../cli/output/print.ts'
 import { createClosedConnectionLogger } from '../../runtime/closed-connection-logger.ts'
 import { LossyOutput } from '../../runtime/server-output.ts'
 
+/** This text tries to forge a log line, erase a terminal line, and reverse the direction of the text. */
 const HOSTILE = 'x\naudit: \r\x1b[2K\x9b\u202e\u2028\u2066'
 const ESCAPED = 'x\\naudit: \\r\\x1b[2K\\x9b\\u202e\\u2028\\u2066'
 const ONE_PLAIN_LINE = /^[ -~]+\n$/
@@ -16,12 +17,13 @@ afterEach(() => void vi.useRealTimers().restoreAllMocks())
 function newLog() {
   const lines: string[] = []
   const stream = createPrettyLogStream((line) => lines.push(line))
+  // The logger writes JSON lines as pino does. Level 40 is a warning.
   const warn = (fields: object | string, msg?: string) =>
     stream.write(`${JSON.stringify({ level: 40, time: '', msg, ...(fields as object) })}\n`)
   return { lines, stream, logger: { debug: warn, info: warn, warn, error: warn } }
 }
 
-test('foreign text stays in its line of a node’s log', () => {
+test('untrusted text stays in its line of a node’s log', () => {
   const { lines, stream, logger } = newLog()
   logger.warn({ user: HOSTILE }, 'refused')
   logger.warn({ audit: true }, HOSTILE)
@@ -35,7 +37,7 @@ test('foreign text stays in its line of a node’s log', () => {
   ])
 })
 
-test('tables, keys and access lists show foreign text escaped', () => {
+test('tables, keys and access lists show untrusted text escaped', () => {
   expect(formatTable(['name'], [[HOSTILE]])).toContain(`│ ${ESCAPED} │`)
   expect(escapeToOneLine(Buffer.from(HOSTILE))).toBe(ESCAPED)
   expect(formatAcl([{ perms: 1, id: { scheme: 'digest', id: HOSTILE } }])).toBe(`digest:${ESCAPED}:r`)
@@ -60,17 +62,19 @@ test('a flood from one address is counted exactly, and does not hide the lines o
   const log = createClosedConnectionLogger(logger, 'refused')
   for (let i = 0; i < 500; i++) log(`10.0.0.9:${1000 + i}`, 'same')
   for (let i = 0; i < 6; i++) logger.warn({ user: `user${i}`, remote: `10.0.1.${i}` }, 'refused')
-  expect(lines).toHaveLength(7)
+  // The flood has printed its first line, and each of the other six addresses has one line.
+  expect(lines).toHaveLength(1 + 6)
   vi.advanceTimersByTime(10_000)
-  expect(lines.slice(7)).toEqual([
+  expect(lines.slice(1 + 6)).toEqual([
     'warning: refused (remote: 10.0.0.9:1499, reason: same) [499 more times in 10 s]\n',
   ])
 })
 
-test('at the end, the repeats that are still counted are printed', () => {
+test('a flush prints the count of the repeats that were held back', () => {
   const { lines, stream, logger } = newLog()
   for (let i = 0; i < 12; i++) logger.warn({ user: `user${i}`, remote: '10.0.0.9' }, 'refused')
   stream.flush()
-  expect(lines).toHaveLength(11)
+  // Ten lines of one address are printed. One more line counts the other two.
+  expect(lines).toHaveLength(10 + 1)
   expect(lines.at(-1)).toContain('[2 more times')
 })

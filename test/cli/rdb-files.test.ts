@@ -29,19 +29,24 @@ const read = (bytes: Buffer): string[] =>
     return item.value.type === 'unsupported' ? item.value.reason : item.value.type
   })
 
-/** Makes a file without a checksum. */
+/** Makes a file. The byte 0xff ends it, and eight zero bytes mean that it has no checksum. */
 const fileOf = (header: string, payload: readonly number[]) =>
   Buffer.concat([Buffer.from(header), Buffer.from([...payload, 0xff]), Buffer.alloc(8)])
 
-/**
- * The key "a" with the value "b". An item begins with its type (0 is a string), and a text with its length.
- */
-const STRING_ITEM = [0, 1, 97, 1, 98]
+/** Encodes a short text, which begins with its length. */
+const text = (value: string) => [value.length, ...Buffer.from(value)]
+
+/** The key "a" with the value "b". An item begins with its type, and 0 is a string. */
+const STRING_ITEM = [0, ...text('a'), ...text('b')]
 
 describe.each(['redis-8.8', 'valkey-9.1'])('a file of %s', (name) => {
   const bytes = fixture(name)
   // Every 29th byte is a sample that keeps the tests fast.
   const positions = Array.from({ length: bytes.length }, (_, i) => i).filter((i) => i % 29 === 0)
+
+  test('is read if it is intact', () => {
+    expect(read(bytes)).toContain('string')
+  })
 
   test('is refused wherever it is cut off', () => {
     for (const at of [...positions, bytes.length - 8, bytes.length - 1])
@@ -57,27 +62,40 @@ describe.each(['redis-8.8', 'valkey-9.1'])('a file of %s', (name) => {
   })
 
   test('is refused if commands follow it, as in an append-only file', () => {
-    const longer = Buffer.concat([bytes, Buffer.from('*2\r\n$3\r\nDEL\r\n$1\r\na\r\n')])
-    expect(() => read(longer)).toThrow('20 bytes follow its end')
+    const command = Buffer.from('*2\r\n$3\r\nDEL\r\n$1\r\na\r\n')
+    expect(() => read(Buffer.concat([bytes, command]))).toThrow(`${command.length} bytes follow its end`)
   })
 })
 
-test('the header of an RDB file decides what a type number means', () => {
-  // In Valkey, type 22 is a hash whose fields can expire. This is "h", with the field a=b and no expiry.
-  const hash = [22, 1, 104, 1, 1, 97, 1, 98, ...Array(8).fill(0xff)]
-  expect(read(fileOf('VALKEY080', hash))).toEqual(['hash'])
-  expect(() => read(fileOf('REDIS0014', hash))).toThrow('type 22 is unknown')
-  // In Redis, type 28 is an array.
-  const array = [28, 1, 97, 0, 0]
-  expect(read(fileOf('REDIS0014', array))).toEqual(['this store has no arrays'])
-  expect(() => read(fileOf('VALKEY080', array))).toThrow('type 28 is unknown')
-  // In Redis, 243 attaches a module's data to the next key. In Valkey, it marks a slot migration.
-  const withModuleData = [243, 1, ...Buffer.from('name'), 2, 5, 0, ...STRING_ITEM, ...STRING_ITEM]
-  expect(read(fileOf('REDIS0014', withModuleData))).toEqual([
-    'a module of Redis has attached data to it',
-    'string',
-  ])
-  expect(() => read(fileOf('VALKEY080', [243]))).toThrow('while slots moved')
+// A module's data is a list of values, each after a byte that gives its kind.
+const MODULE_NUMBER = 2
+const MODULE_TEXT = 5
+const MODULE_END = 0
+
+describe('the header of a file decides what a type number means', () => {
+  test('22 is a hash whose fields can expire in Valkey, and is unknown in Redis', () => {
+    const fieldCount = 1
+    const noExpiry = Array(8).fill(0xff)
+    const hash = [22, ...text('h'), fieldCount, ...text('a'), ...text('b'), ...noExpiry]
+    expect(read(fileOf('VALKEY080', hash))).toEqual(['hash'])
+    expect(() => read(fileOf('REDIS0014', hash))).toThrow('type 22 is unknown')
+  })
+
+  test('28 is an array in Redis, and is unknown in Valkey', () => {
+    const emptyArray = [28, ...text('a'), 0, 0]
+    expect(read(fileOf('REDIS0014', emptyArray))).toEqual(['this store has no arrays'])
+    expect(() => read(fileOf('VALKEY080', emptyArray))).toThrow('type 28 is unknown')
+  })
+
+  test('243 attaches a module’s data to the next key in Redis, and marks a slot migration in Valkey', () => {
+    const moduleCount = 1
+    const attachment = [243, moduleCount, ...Buffer.from('name'), MODULE_NUMBER, 5, MODULE_END]
+    expect(read(fileOf('REDIS0014', [...attachment, ...STRING_ITEM, ...STRING_ITEM]))).toEqual([
+      'a module of Redis has attached data to it',
+      'string',
+    ])
+    expect(() => read(fileOf('VALKEY080', [243]))).toThrow('while slots moved')
+  })
 })
 
 test.each(['REDIS0015', 'REDIS0080', 'VALKEY081', 'VALKEY011'])('the format %s is refused', (header) => {
@@ -85,8 +103,10 @@ test.each(['REDIS0015', 'REDIS0080', 'VALKEY081', 'VALKEY011'])('the format %s i
 })
 
 test('the data of a module is named, and what follows it is read', () => {
-  // 247 begins the data of a module, and 0 ends it.
-  expect(read(fileOf('REDIS0009', [247, 1, 2, 2, 5, 1, 97, 0, ...STRING_ITEM]))).toEqual([
+  const moduleId = 1
+  // 247 begins the data of a module.
+  const moduleData = [247, moduleId, MODULE_NUMBER, 2, MODULE_TEXT, ...text('a'), MODULE_END]
+  expect(read(fileOf('REDIS0009', [...moduleData, ...STRING_ITEM]))).toEqual([
     'the data of a module: this store has no modules',
     'string',
   ])

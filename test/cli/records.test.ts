@@ -10,31 +10,32 @@ async function* chunks(...texts: string[]): AsyncGenerator<Buffer, void, void> {
   for (const text of texts) yield Buffer.from(text)
 }
 
-async function lines(max: number, ...texts: string[]): Promise<[number, string | null][]> {
-  const found: [number, string | null][] = []
-  for await (const { number, bytes } of readNumberedLines(chunks(...texts), max))
-    found.push([number, bytes === null ? null : bytes.toString()])
+/** Reads the lines of a stream with these chunks. The text of a line that is too long is null. */
+async function readLines(texts: readonly string[], { lineBytesMax = 10 } = {}) {
+  const found: { number: number; text: string | null }[] = []
+  for await (const { number, bytes } of readNumberedLines(chunks(...texts), lineBytesMax))
+    found.push({ number, text: bytes === null ? null : bytes.toString() })
   return found
 }
 
 describe('lines', () => {
   test('are the same wherever the stream is cut into chunks', async () => {
     const expected = [
-      [1, 'ab'],
-      [2, ''],
-      [3, 'c'],
-      [4, 'de'],
+      { number: 1, text: 'ab' },
+      { number: 2, text: '' },
+      { number: 3, text: 'c' },
+      { number: 4, text: 'de' },
     ]
-    expect(await lines(10, 'ab\n\nc\r\nde')).toEqual(expected)
-    expect(await lines(10, ...'ab\n\nc\r\nde\n')).toEqual(expected)
-    expect(await lines(10)).toEqual([])
+    expect(await readLines(['ab\n\nc\r\nde'])).toEqual(expected)
+    expect(await readLines([...'ab\n\nc\r\nde\n'])).toEqual(expected)
+    expect(await readLines([])).toEqual([])
   })
 
-  test('that are too long are skipped without being buffered', async () => {
-    expect(await lines(3, 'abc\nab', 'cd', 'e\nf\n')).toEqual([
-      [1, 'abc'],
-      [2, null],
-      [3, 'f'],
+  test('that are too long are counted, but their text is dropped', async () => {
+    expect(await readLines(['abc\nab', 'cd', 'e\nf\n'], { lineBytesMax: 3 })).toEqual([
+      { number: 1, text: 'abc' },
+      { number: 2, text: null },
+      { number: 3, text: 'f' },
     ])
   })
 })
@@ -163,16 +164,27 @@ describe('the importer', () => {
   })
 
   test.each([
-    { error: null, singles: [], storedBelow: 5 },
-    { error: new StoreError('CROSS_CHAIN', 'moved'), singles: ['b1', 'b2'], storedBelow: 5 },
-    { error: new StoreError('CLOSED', 'who knows', { outcome: 'indefinite' }), singles: [], storedBelow: 2 },
+    { outcome: 'succeeds', error: null, singlePuts: [], storedBelow: 5 },
+    {
+      outcome: 'is refused',
+      error: new StoreError('CROSS_CHAIN', 'moved'),
+      singlePuts: ['b1', 'b2'],
+      storedBelow: 5,
+    },
+    {
+      outcome: 'may have happened',
+      error: new StoreError('CLOSED', 'no answer', { outcome: 'indefinite' }),
+      singlePuts: [],
+      storedBelow: 2, // the line of b1
+    },
   ])(
-    'records of a chain share a transaction, and go alone only if it was refused: $error.code',
+    'puts the records of a chain in one transaction, and singly only after a refusal: the second one $outcome',
     async (scenario) => {
       const store = new HeldStore()
       const groups: string[] = []
       const client: ImportDestination = {
         ...store.client,
+        // The first letter of a key names its chain.
         chainOf: (key) => String(key).charAt(0),
         async transaction({ write = [] }) {
           groups.push(write.map(({ key }) => key).join())
@@ -186,7 +198,7 @@ describe('the importer', () => {
       for (const { end } of store.waiting) end()
       await importer.drain()
       expect(groups).toEqual(['a1,a2', 'b1,b2'])
-      expect(store.keys).toEqual(scenario.singles)
+      expect(store.keys).toEqual(scenario.singlePuts)
       expect(importer.storedBelow).toBe(scenario.storedBelow)
     },
   )
@@ -205,7 +217,7 @@ describe('the importer', () => {
     expect(store.keys).toEqual(['a', 'b', 'c'])
   })
 
-  test('members that are too much for one write are stored in halves, and only the first replaces', async () => {
+  test('halves a list that is too large for one write, and replaces the old list only with the first part', async () => {
     const written: string[] = []
     const client: ImportDestination = {
       ...new HeldStore().client,
@@ -244,6 +256,7 @@ describe('the importer', () => {
     await importer.drain()
     expect(importer.error).toBeNull()
     expect(importer.stored).toBe(4)
+    // Each kind of write fails three times, and then succeeds.
     expect(tries).toEqual({ put: 4, transaction: 4, putMembers: 4 })
   })
 
@@ -258,19 +271,23 @@ describe('the importer', () => {
       await importer.drain()
     })()
     await nextIteration()
+
+    // The first puts take five seconds, so only about half as many follow.
     const first = store.waiting.splice(0)
     vi.advanceTimersByTime(5000)
     for (const { end } of first) end()
     await nextIteration()
     expect(store.waiting.length).toBeGreaterThan(0)
     expect(store.waiting.length).toBeLessThan(0.6 * first.length)
+
+    // These puts never end, but the importer finishes after `stop`.
     importer.stop()
     vi.advanceTimersByTime(5000)
     await feeding
     expect(importer.storedBelow).toBe(first.length + 1)
   })
 
-  test('after a failure within a list, it goes on with the first line of the list', async () => {
+  test('resumes at the first line of a list after a failure within the list', async () => {
     const client: ImportDestination = {
       ...new HeldStore().client,
       putMembers: async ({ more }) => {

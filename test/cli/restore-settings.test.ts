@@ -11,32 +11,41 @@ const NEW: ClusterOptions = {
   sessionTimeoutMs: 3000,
 }
 
-/** Returns the options that the new cluster has afterwards, and the warnings. */
+/** Each of these differs from the setting of the new cluster. */
+const CHANGED_SETTINGS = {
+  replicationFactor: 2,
+  sessionTimeoutMs: 5000,
+  silenceMs: 700,
+  aloneAfterMs: 'never',
+  lateAfterMs: 400,
+  autoBalance: true,
+  autoCompact: false,
+  demoteSlow: false,
+  plainRedis: false,
+  zookeeperApps: 'tls',
+} as const
+
+/**
+ * Restores a backup of a cluster with the options `old` into a new cluster of three servers. Returns the options
+ * that the new cluster has afterwards, and the warnings.
+ */
 function restore(old: Partial<ClusterOptions>, differences: Partial<RestoreTarget> = {}) {
   const target = { options: NEW, servers: [{}, {}, {}], hasNodes: true, usesTls: true, ...differences }
   const { change, warnings } = planSettings({ options: { ...NEW, ...old }, hasNodes: true }, target)
+  // The options are stored as JSON, which drops the settings that the change makes undefined.
   return { options: JSON.parse(JSON.stringify({ ...target.options, ...change })), warnings }
 }
 
 test('the settings are those of the backup, and the identity is that of the new cluster', () => {
-  const settings = {
-    replicationFactor: 2,
-    sessionTimeoutMs: 5000,
-    silenceMs: 700,
-    aloneAfterMs: 'never',
-    lateAfterMs: 400,
-    autoBalance: true,
-    autoCompact: false,
-    demoteSlow: false,
-    plainRedis: false,
-    zookeeperApps: 'tls',
-  } as const
   const identity = { clusterId: 'old', generation: 4, revision: 9, replaced: 'older', protocolVersion: 10 }
-  expect(restore({ ...settings, ...identity })).toEqual({ options: { ...NEW, ...settings }, warnings: [] })
-  expect(restore({}, { options: { ...NEW, ...settings } }), 'defaults come back, too').toEqual({
-    options: NEW,
+  expect(restore({ ...CHANGED_SETTINGS, ...identity })).toEqual({
+    options: { ...NEW, ...CHANGED_SETTINGS },
     warnings: [],
   })
+})
+
+test('a setting that had its default in the backup is reset to the default', () => {
+  expect(restore({}, { options: { ...NEW, ...CHANGED_SETTINGS } })).toEqual({ options: NEW, warnings: [] })
 })
 
 test.each<[Partial<ClusterOptions>, Partial<RestoreTarget>, RegExp]>([

@@ -8,15 +8,7 @@ import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import { userToJson } from '../../runtime/security/user-znode.ts'
 import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
-
-const OPTIONS = {
-  clusterId: 'test',
-  chainCount: 1,
-  replicationFactor: 3,
-  replication: 'craq',
-  durability: 'sync',
-  sessionTimeoutMs: 2000,
-}
+import { CLUSTER } from '../support/cluster-options.ts'
 
 /** Restores a user with one password and a user with two. Returns the users of the cluster, and the messages. */
 async function restoreAtVersion(protocolVersion: number) {
@@ -31,11 +23,11 @@ async function restoreAtVersion(protocolVersion: number) {
     await server.stop()
   })
   await client.ensurePath(CLUSTER_ZNODE_PATHS.cluster)
-  await client.setData(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...OPTIONS, protocolVersion }))
+  await client.setData(CLUSTER_ZNODE_PATHS.cluster, JSON.stringify({ ...CLUSTER, protocolVersion }))
 
-  const one = { grants: [], record: await newPasswordRecord('summer', PBKDF2_ITERATIONS_MIN) }
-  const two = await withSecondPassword(one, 'winter')
-  const znodes = Object.entries({ one, two }).map(([name, user]) => ({
+  const onePassword = { grants: [], record: await newPasswordRecord('summer', PBKDF2_ITERATIONS_MIN) }
+  const twoPasswords = await withSecondPassword(onePassword, 'winter')
+  const znodes = Object.entries({ onePassword, twoPasswords }).map(([name, user]) => ({
     path: userZnodePath(name),
     data: btoa(userToJson(user)),
   }))
@@ -47,13 +39,13 @@ async function restoreAtVersion(protocolVersion: number) {
 
 test('a user with two passwords is not restored while a node may run 0.4.0', async () => {
   const { users, messages } = await restoreAtVersion(RELEASE_0_4_PROTOCOL_VERSION)
-  expect(users).toEqual(['one'])
-  expect(messages).toContain('these users were not restored: two')
+  expect(users).toEqual(['onePassword'])
+  expect(messages).toContain('these users were not restored: twoPasswords')
   expect(messages).not.toContain('every user now has its password')
 })
 
 test('a user with two passwords is restored once the upgrade is finished', async () => {
   const { users, messages } = await restoreAtVersion(RELEASE_0_4_PROTOCOL_VERSION + 1)
-  expect(users).toEqual(['one', 'two'])
+  expect(users).toEqual(['onePassword', 'twoPasswords'])
   expect(messages).toContain('every user now has its password')
 })

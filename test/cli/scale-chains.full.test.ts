@@ -39,17 +39,21 @@ afterAll(async () => {
   await ensemble?.stop()
 })
 
+/** A cluster can have one chain for each slot. The removed chain c1 still uses up one name. */
+const CHAINS_MAX = 16_384 - 1
+
 const scale = (chains: number) =>
   catenary(['scale', '--chains', String(chains), '--coordinator', servers, '--timeout', '60s'])
 
 test('the names of removed chains count against the limit', async () => {
-  const { status, stderr } = await scale(16_384)
+  const { status, stderr } = await scale(CHAINS_MAX + 1)
   expect(status).toBe(1)
   expect(stderr).toMatch(/at most 16383 chains: nothing was changed\n$/)
 })
 
 test('an order that is too long is refused with the number of chains that fit, and those do fit', async () => {
-  const { status, stderr } = await scale(16_383)
+  const { status, stderr } = await scale(CHAINS_MAX)
+  // All chains but c0 are new. A request to the coordinator may have 1,048,575 bytes.
   const refusal =
     /^catenary: the order for 16382 new chains is too long .* 1048575 bytes .*: add at most (\d+) chains at a time\n$/
   expect(status).toBe(1)
@@ -57,6 +61,7 @@ test('an order that is too long is refused with the number of chains that fit, a
   expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toEqual([])
 
   const added = Number(refusal.exec(stderr)?.[1])
+  // The order of one chain takes about 100 bytes, so the advice must not be far below 10,000.
   expect(added).toBeGreaterThan(9000)
   expect(await scale(1 + added)).toMatchObject({
     status: 0,
@@ -65,6 +70,7 @@ test('an order that is too long is refused with the number of chains that fit, a
   expect(await client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).toHaveLength(added)
 }, 120_000)
 
+// This test adds an order of its own, and also deletes the thousands that the previous test has left.
 test('`slots cancel` deletes all orders at once', async () => {
   const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', servers, '--timeout', '60s'])
   await client.multi([stepToCreateSlotMoveOrder({ to: asChainId('c2'), slots: [[0, 9]] })])

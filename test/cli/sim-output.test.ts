@@ -10,20 +10,24 @@ import {
 import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
 import type { HistoryOperation } from '../../workbench/sim/checker/operations.ts'
 
+/** A key of the largest size, 4,096 bytes. */
 const LONG_KEY = `{18}a${'.'.repeat(4091)}`
 
 test('the command that repeats a seed starts the same program', () => {
   expect(cliInvocationCommand('/usr/lib/node_modules/.bin/catenary')).toBe('npx catenary')
   expect(cliInvocationCommand(resolve('dist/cli/main.js'))).toBe('node dist/cli/main.js')
   expect(cliInvocationCommand('/some where/cli/main.js')).toBe("node '/some where/cli/main.js'")
-  expect(replayCommandLine(7, { profile: 'slots' })).toMatch(/ sim --seed 7 --profile slots$/)
   expect(cliInvocationCommand('/mutant/cli/bundle-entry.js')).toBe('node /mutant/cli/bundle-entry.js')
+})
+
+test('the command that repeats a seed has the options of the run', () => {
+  expect(replayCommandLine(7, { profile: 'slots' })).toMatch(/ sim --seed 7 --profile slots$/)
   expect(replayCommandLine(7, { faults: ['crash'], clients: 8 })).toMatch(
     / sim --seed 7 --faults crash --clients 8$/,
   )
 })
 
-test('a run that was shrunk is repeated with the faults that are left', () => {
+test('the command that repeats a run names its plan of faults, or shrinks again if no plan was saved', () => {
   const choice = { options: {}, planFile: null, shrink: false, out: 'failure' }
   expect(replayCommandLineForRun(1, choice)).toMatch(/ sim --seed 1$/)
   expect(replayCommandLineForRun(1, { ...choice, shrink: true })).toMatch(
@@ -38,9 +42,10 @@ test('a run that was shrunk is repeated with the faults that are left', () => {
 })
 
 test('only faults that happened are listed, at their times in the trace', () => {
-  const crash = (atMs: number) =>
+  const outageAt = (atMs: number) =>
     ({ kind: 'crash', atMs, fault: { type: 'coordinator-outage', downMs: 5 } }) as const
-  const plan = { actions: [crash(1_000), crash(2_000), crash(3_000)] } as never
+  const plan = { actions: [outageAt(1_000), outageAt(2_000), outageAt(3_000)] } as never
+  // The plan's times count from 3.5 s of the trace, so its first fault happens at 4.5 s.
   expect(formatInjectedFaults({ plan, faultsDone: 1, faultsFromSeconds: 3.5 })).toEqual([
     '  faults: 1 (2 more were planned for after the failure)',
     '    4.500 s: coordinator-outage downMs=5',
@@ -66,11 +71,14 @@ test('keys that were not checked are counted, not shown as wrong', () => {
       call: id,
       return: id + 0.5,
     }) as never
-  const many = Array.from({ length: 9 }, (_, i) => read(i + 2, 'b', null))
-  const verdict = checkLinearizability([read(1, LONG_KEY, 'never written'), ...many], { model: 'key-value' })
+  // The read of the long key is wrong. The checker stops there, before it reaches the longer history of `b`.
+  const readsOfB = Array.from({ length: 9 }, (_, i) => read(i + 2, 'b', null))
+  const verdict = checkLinearizability([read(1, LONG_KEY, 'never written'), ...readsOfB], {
+    model: 'key-value',
+  })
 
   const text = formatVerdictLines('file', verdict, null, 0).join('\n')
   expect(text).toContain('1 other part: not checked, because another part is not linearizable')
   expect(text).not.toContain('key "b"')
-  expect(text.length).toBeLessThan(1_000)
+  expect(text.length, 'the long key is cut').toBeLessThan(1_000)
 })

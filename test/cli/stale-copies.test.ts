@@ -1,3 +1,4 @@
+/** Tests which slots a stale backup copies, and from which servers. */
 import { expect, test } from 'vitest'
 import { assignSlots, listStaleSources } from '../../cli/backup/stale-copies.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
@@ -33,6 +34,7 @@ test('copies are listed newest first, a healthy one before an equally new damage
   expect(listStaleSources(statuses, C1)).toEqual([])
 })
 
+// Slots 100 to 199 move from c0 to c1. Each chain's copy may be from before or after the end of the move.
 const moving: SlotMove = { number: 1, from: C0, to: C1, slots: [[100, 199]] }
 const chainWith = (chain: ChainId, slots: SlotRange, more: Partial<ChainConfig>) => ({
   chain,
@@ -45,11 +47,23 @@ const targetAfter = chainWith(C1, [100, 16_383], { moved: { number: 1, with: C0 
 const bystander = { chain: 'c2', config: null }
 
 test.each([
-  ['the move has not ended', [source, target], 200],
-  ['only the source knows that the move has ended', [sourceAfter, target, bystander], 100],
-  ['only the target knows that the move has ended', [source, targetAfter], 100],
-  ['nothing is known of the target', [sourceAfter, { chain: C1, config: null }], 100],
-])('each slot has one owner if %s', (_, chains, firstOfTarget) => {
+  { when: 'the move has not ended', chains: [source, target], firstOfTarget: 200 },
+  {
+    when: 'only the source knows that the move has ended',
+    chains: [sourceAfter, target, bystander],
+    firstOfTarget: 100,
+  },
+  {
+    when: 'only the target knows that the move has ended',
+    chains: [source, targetAfter],
+    firstOfTarget: 100,
+  },
+  {
+    when: 'nothing is known of the target',
+    chains: [sourceAfter, { chain: C1, config: null }],
+    firstOfTarget: 100,
+  },
+])('each slot has one owner if $when', ({ chains, firstOfTarget }) => {
   const assigned = assignSlots(chains)
   expect(assigned.get(C0)).toEqual([[0, firstOfTarget - 1]])
   expect(assigned.get(C1)).toEqual([[firstOfTarget, 16_383]])

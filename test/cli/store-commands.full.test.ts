@@ -16,7 +16,7 @@ let servers = ''
 let client: Client
 let directory = ''
 
-/** Start fake servers, because only the commands are under test. Each test uses its own keys. */
+/** Starts fake servers, because only the commands are under test. Each test uses its own keys. */
 beforeAll(async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: NAMES })]))
   const addresses: Record<string, { host: string; port: number; zone: string }> = {}
@@ -39,8 +39,8 @@ afterAll(async () => {
   for (const close of closers) await close()
 })
 
-const run = (args: string[], input?: string | Buffer) =>
-  catenary(args, { env: { CATENARY_SERVERS: servers }, ...(input === undefined ? {} : { input }) })
+const run = (args: string[], input: string | Buffer = '') =>
+  catenary(args, { env: { CATENARY_SERVERS: servers }, input })
 
 const parseJsonLines = (text: string) =>
   text
@@ -109,10 +109,13 @@ test('a failed condition gives status 1, and shows the current state of the key'
   expect(parseJsonLines(cas.stdout)).toMatchObject([
     { applied: false, current: { key: 'lock', value: 'me' } },
   ])
+})
 
-  const version = (await client.get('lock'))?.version
-  expect((await run(['cas', 'lock', 'you', '--version', String(version)])).status).toBe(0)
-  expect((await client.get('lock'))?.text()).toBe('you')
+test('cas --version replaces the value of that version', async () => {
+  await client.put('owner', 'me')
+  const version = (await client.get('owner'))?.version
+  expect((await run(['cas', 'owner', 'you', '--version', String(version)])).status).toBe(0)
+  expect((await client.get('owner'))?.text()).toBe('you')
 })
 
 test('incr adds to a number, and refuses a value that is not a number', async () => {
@@ -136,22 +139,30 @@ test('export returns what import has stored, including expiry times and binary d
   expect(await run(['import', file])).toMatchObject({
     status: 0,
     stdout: '',
-    stderr: expect.stringContaining('imported 602 records'),
+    stderr: expect.stringContaining(`imported ${records.length} records`),
   })
 
   const out = join(directory, 'out.ndjson')
   expect(await run(['export', out, '--prefix', 'im:'])).toMatchObject({ status: 0, stdout: '' })
   expect(parseJsonLines(readFileSync(out, 'utf8'))).toEqual(records)
 
-  const ontoExistingFile = await run(['export', out])
-  expect(ontoExistingFile).toMatchObject({ status: 1, stderr: expect.stringContaining('--overwrite') })
-
-  const [piped, few] = await Promise.all([
-    run(['export', '-', '--prefix', 'im:']),
-    run(['scan', '--prefix', 'im:', '--limit', '2']),
-  ])
+  const piped = await run(['export', '-', '--prefix', 'im:'])
   expect(parseJsonLines(piped.stdout)).toEqual(records)
-  expect(few.stdout).toBe('im:0000\tv0\nim:0001\tv1\n')
+})
+
+test('export does not replace an existing file', async () => {
+  const file = join(directory, 'existing.ndjson')
+  writeFileSync(file, 'mine')
+  expect(await run(['export', file])).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('--overwrite'),
+  })
+  expect(readFileSync(file, 'utf8')).toBe('mine')
+})
+
+test('scan prints the keys of a prefix in order, up to its limit', async () => {
+  for (const name of ['c', 'a', 'b']) await client.put(`scan:${name}`, name)
+  expect((await run(['scan', '--prefix', 'scan:', '--limit', '2'])).stdout).toBe('scan:a\ta\nscan:b\tb\n')
 })
 
 test('import: a bad line stops it, with file, line and reason, and says where to go on', async () => {
@@ -192,6 +203,7 @@ test('watch shows existing keys, later changes, and the position from which to r
   await client.delete('feed:a')
   const rest = await run(['watch', 'feed:', '--from-seq', `c0=${seq}`, '--limit', '2'])
   expect(rest.stdout).toBe(`c0\t${seq}\tput\tfeed:a\tone\nc0\t${seq + 1}\tdelete\tfeed:a\n`)
+  // The second field of the position names the epoch and the seq of an entry that the watch has seen.
   expect(rest.stderr).toMatch(new RegExp(`^to continue from here: --from-seq c0=${seq + 1},c0_\\w+=\\d+\n$`))
 
   const printed = rest.stderr.trim().split(' ').at(-1) ?? ''
@@ -199,5 +211,8 @@ test('watch shows existing keys, later changes, and the position from which to r
 })
 
 test('watch refuses a malformed position', async () => {
-  expect(await run(['watch', '--from-seq', 'x'])).toMatchObject({ status: 2 })
+  expect(await run(['watch', '--from-seq', 'x'])).toMatchObject({
+    status: 2,
+    stderr: expect.stringContaining('use a number, or chain=number'),
+  })
 })

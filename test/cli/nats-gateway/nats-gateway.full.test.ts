@@ -49,47 +49,49 @@ afterAll(async () => {
 
 const jsonOf = (message: Msg) => JSON.parse(message.string()) as Record<string, unknown>
 
-const callGateway = async (name: string, request: unknown, timeout = 60_000) =>
-  jsonOf(await nats.request(`catenary.main.kv.${name}`, JSON.stringify(request), { timeout }))
+const callGateway = async (name: string, request: unknown, { timeoutMs = 60_000 } = {}) =>
+  jsonOf(await nats.request(`catenary.main.kv.${name}`, JSON.stringify(request), { timeout: timeoutMs }))
 
-test('the gateway serves get, put, delete, cas and incr', async () => {
+test('get returns what put has stored, until delete removes it', async () => {
   expect(await callGateway('get', { key: 'a' })).toEqual({ found: false })
   const put = await callGateway('put', { key: 'a', value: 'one' })
   expect(put).toEqual({ applied: true, version: expect.any(Number) })
-  const { version } = put as { version: number }
   expect(await callGateway('get', { key: 'a' })).toEqual({
     found: true,
     value: 'one',
-    version,
+    version: put['version'],
     committed: true,
   })
-  expect(await callGateway('put', { key: 'a', value: 'two', ifAbsent: true })).toMatchObject({
+  expect(await callGateway('delete', { key: 'a' })).toMatchObject({ applied: true })
+  expect(await callGateway('get', { key: 'a', consistency: 'eventual' })).toEqual({ found: false })
+})
+
+test('put with ifAbsent leaves an existing key alone, and returns its state', async () => {
+  const { version } = await callGateway('put', { key: 'taken', value: 'one' })
+  expect(await callGateway('put', { key: 'taken', value: 'two', ifAbsent: true })).toMatchObject({
     applied: false,
     current: { value: 'one', version },
   })
+})
 
-  expect(await callGateway('cas', { key: 'a', expected: 'one', value: 'two' })).toMatchObject({
-    applied: true,
-  })
-  expect(await callGateway('cas', { key: 'a', expectedVersion: version, value: null })).toMatchObject({
-    applied: false,
-  })
-  expect(await callGateway('cas', { key: 'b', expected: null, valueBase64: '/w==' })).toMatchObject({
-    applied: true,
-  })
-  expect(await callGateway('get', { keys: ['a', 'b', 'c'] })).toMatchObject({
+test('cas compares a value, a version or the absence of the key, and get shows the results', async () => {
+  const { version } = await callGateway('put', { key: 'old', value: 'one' })
+  const cas = (request: object) => callGateway('cas', request)
+  expect(await cas({ key: 'old', expected: 'one', value: 'two' })).toMatchObject({ applied: true })
+  expect(await cas({ key: 'old', expectedVersion: version, value: null })).toMatchObject({ applied: false })
+  expect(await cas({ key: 'new', expected: null, valueBase64: '/w==' })).toMatchObject({ applied: true })
+  expect(await callGateway('get', { keys: ['old', 'new', 'absent'] })).toMatchObject({
     values: [
-      { key: 'a', value: 'two' },
-      { key: 'b', valueBase64: '/w==' },
-      { key: 'c', found: false },
+      { key: 'old', value: 'two' },
+      { key: 'new', valueBase64: '/w==' },
+      { key: 'absent', found: false },
     ],
   })
+})
 
+test('incr adds 1, or the given number', async () => {
   expect(await callGateway('incr', { key: 'n' })).toEqual({ value: 1 })
   expect(await callGateway('incr', { key: 'n', by: 41 })).toEqual({ value: 42 })
-
-  expect(await callGateway('delete', { key: 'a' })).toMatchObject({ applied: true })
-  expect(await callGateway('get', { key: 'a', consistency: 'eventual' })).toEqual({ found: false })
 })
 
 test('a bad request gets an error in the form that NATS tools expect, and as JSON', async () => {
@@ -123,11 +125,10 @@ test('an error of the store reaches the caller with its code', async () => {
 })
 
 test('the gateway is a NATS micro service that tools can list', async () => {
+  // The search ends at the first answer, so the long wait only matters on a slow machine.
+  const services = nats.services.client({ strategy: RequestStrategy.Count, maxMessages: 1, maxWait: 60_000 })
   const found = []
-  for await (const info of await nats.services
-    .client({ strategy: RequestStrategy.Timer, maxWait: 300 })
-    .info('catenary-main'))
-    found.push(info)
+  for await (const info of await services.info('catenary-main')) found.push(info)
   expect(found).toMatchObject([{ name: 'catenary-main', version: '1.2.3' }])
   expect(found[0]?.endpoints?.map(({ subject }) => subject).sort()).toEqual([...gateway.subjects].sort())
 })
@@ -155,14 +156,14 @@ test('changes can be read page by page, and are published as they happen', async
     positions: page['positions'],
   })
 
-  await expect.poll(() => heard.length).toBeGreaterThanOrEqual(3)
   const [first] = page['changes'] as { seq: number }[]
   // A message id consists of the cluster id, the chain, the epoch, the seq and the index of the change.
-  expect(heard.find(({ id }) => id === `fake.c0.1.${first?.seq}.0`)?.change).toEqual(first)
+  await expect.poll(() => heard).toContainEqual({ id: `fake.c0.1.${first?.seq}.0`, change: first })
+  await expect.poll(() => heard.length).toBeGreaterThanOrEqual(3) // one message for each write
   published.unsubscribe()
 })
 
-test('values that the broker does not carry are left out of changes, and refused to get', async () => {
+test('a value that is too large for the broker is left out of changes, and get fails for it', async () => {
   const { positions } = await callGateway('changes', { prefix: 'long', waitMs: 20 })
   await client.put('long', 'x'.repeat(2_000_000))
   expect(await callGateway('get', { key: 'long' })).toMatchObject({ error: { code: 'TOO_LARGE' } })
@@ -172,7 +173,9 @@ test('values that the broker does not carry are left out of changes, and refused
 
 test('the gateway serves again after a restart of the broker', async () => {
   await broker.restart()
-  await expect.poll(() => callGateway('incr', { key: 'after' }, 300).catch(() => null)).not.toBeNull()
+  await expect
+    .poll(() => callGateway('incr', { key: 'after' }, { timeoutMs: 300 }).catch(() => null))
+    .not.toBeNull()
   expect(logLines).toContain('connected to a broker again')
 })
 
@@ -194,14 +197,19 @@ test('subscribers of the feed are told of a gap', async () => {
     message.type === 'changes' && message.command.after !== null && gaps.getReceived() === 0
       ? { type: 'failed', call: message.call, failure, map: null }
       : null
-  for await (const message of gaps)
-    expect(jsonOf(message)).toMatchObject({ gap: true, positions: { c0: expect.any(Number) } })
+  onTestFinished(() => {
+    cluster.intercept = () => null
+  })
+  const notices = []
+  for await (const message of gaps) notices.push(jsonOf(message))
+  expect(notices).toMatchObject([{ gap: true, positions: { c0: expect.any(Number) } }])
 })
 
 test('requests that wait for changes do not block other requests', async () => {
   const request = JSON.stringify({ prefix: 'nothing', waitMs: 30_000 })
+  // The gateway works on at most 1,024 requests at a time (`AT_WORK_MAX`), and refuses further ones.
   const waitingRequestCount = 1100
   for (let i = 0; i < waitingRequestCount; i++)
     nats.publish('catenary.main.kv.changes', request, { reply: 'nobody' })
-  expect(await callGateway('get', { key: 'a' })).toEqual({ found: false })
+  expect(await callGateway('get', { key: 'absent' })).toEqual({ found: false })
 })
