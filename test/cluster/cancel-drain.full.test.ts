@@ -9,6 +9,7 @@ test('chain add --no-wait cancels the drain of a server that is not running', ()
     const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
     const chain = (verb: string) => catenary(['chain', verb, 'n1', '--no-wait'], { env })
     expect(await chain('drain')).toMatchObject({ status: 0 })
+    expect(await tree.exists(drainOrderPath('n1'))).not.toBeNull()
     await cluster.process('n1').kill()
     await until(
       'n1 is not registered',
@@ -16,5 +17,7 @@ test('chain add --no-wait cancels the drain of a server that is not running', ()
     )
     expect(await chain('add')).toMatchObject({ status: 0, stdout: 'n1 is no longer drained\n' })
     expect(await tree.exists(drainOrderPath('n1'))).toBeNull()
+
+    // Without a drain to cancel, the command needs a running server.
     expect(await chain('add')).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 not running') })
   }))

@@ -1,11 +1,17 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { Client, StoredValue } from '../../client/index.ts'
 import { checkLogs, membersOf, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 
 const bytes = (...values: number[]) => Uint8Array.from(values)
 const text = (value: StoredValue | null) => value?.text() ?? null
+const HOUR_MS = 3_600_000
+const VALUE_BYTES_MAX = 8 * 1024 * 1024
 
-describe('every method of the client on a real cluster', () => {
+/** Returns the version that a write has created, and fails if the write was not applied. */
+const versionOf = (outcome: Awaited<ReturnType<Client['put']>>): number =>
+  outcome.applied ? outcome.version : expect.unreachable('the write was not applied')
+
+describe('the client on a real cluster of two chains', () => {
   let testCluster: TestCluster
   let client: Client
   let failed = false
@@ -13,6 +19,9 @@ describe('every method of the client on a real cluster', () => {
   beforeAll(async () => {
     testCluster = await startTestCluster({ chains: 2 })
     client = await testCluster.connect()
+  })
+  afterEach(({ task }) => {
+    failed ||= task.result?.state === 'fail'
   })
   afterAll(async () => {
     try {
@@ -25,7 +34,7 @@ describe('every method of the client on a real cluster', () => {
     }
   })
 
-  test('get returns what put has stored: text, bytes, an empty value and other alphabets', async () => {
+  test('get returns the value and the version that put has stored, and null for an absent key', async () => {
     const outcome = await client.put('greeting', 'hello')
     const found = await client.get('greeting')
     expect(outcome).toEqual({ applied: true, version: found?.version })
@@ -33,6 +42,9 @@ describe('every method of the client on a real cluster', () => {
     expect(found?.committed).toBe(true)
     expect(found?.expiresAt).toBeNull()
     expect(await client.get('absent')).toBeNull()
+  })
+
+  test('keys and values may be any bytes or Unicode text, and a value may be empty', async () => {
     await client.put(bytes(0, 255, 128), bytes(1, 0, 254))
     expect([...((await client.get(bytes(0, 255, 128)))?.value ?? [])]).toEqual([1, 0, 254])
     await client.put('grüße/世界', '🙂')
@@ -41,8 +53,8 @@ describe('every method of the client on a real cluster', () => {
     expect((await client.get('empty'))?.value.length).toBe(0)
   })
 
-  test('a large value comes back whole; one byte too many is refused with the limit named', async () => {
-    const large = new Uint8Array(8 * 1024 * 1024).map((_, i) => i * 31)
+  test('the largest value comes back whole, and one more byte is refused', async () => {
+    const large = new Uint8Array(VALUE_BYTES_MAX).map((_, i) => i * 31)
     await client.put('large', large)
     const found = await client.get('large')
     expect(Buffer.compare(found?.value ?? bytes(), large)).toBe(0)
@@ -50,84 +62,112 @@ describe('every method of the client on a real cluster', () => {
       code: 'TOO_LARGE',
       outcome: 'definite',
     })
-    await expect(client.get('')).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
     await client.delete('large')
   })
 
-  test('ifAbsent, ifPresent and ifVersion guard a write, and a failed one returns the current state', async () => {
-    expect((await client.put('c', '1', { ifPresent: true })).applied).toBe(false)
-    const first = await client.put('c', '1', { ifAbsent: true })
-    const second = await client.put('c', '2', { ifAbsent: true })
-    expect(second.applied).toBe(false)
-    if (!first.applied || second.applied) return
-    expect(second.current?.version).toBe(first.version)
-    expect(second.current?.text()).toBe('1')
-    expect((await client.put('c', '3', { ifVersion: first.version + 1 })).applied).toBe(false)
-    expect((await client.put('c', '3', { ifVersion: first.version })).applied).toBe(true)
-    expect((await client.delete('c', { ifVersion: first.version })).applied).toBe(false)
-    expect(text(await client.get('c'))).toBe('3')
+  test('an empty key is refused', async () => {
+    await expect(client.get('')).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+  })
+
+  test('ifPresent and ifAbsent guard a write, and a refused write returns the current value', async () => {
+    expect((await client.put('guarded', '1', { ifPresent: true })).applied).toBe(false)
+    const version = versionOf(await client.put('guarded', '1', { ifAbsent: true }))
+    const refused = await client.put('guarded', '2', { ifAbsent: true })
+    if (refused.applied) expect.unreachable('ifAbsent has overwritten a key')
+    expect(refused.current?.version).toBe(version)
+    expect(refused.current?.text()).toBe('1')
+    expect((await client.put('guarded', '3', { ifPresent: true })).applied).toBe(true)
+  })
+
+  test('ifVersion guards a put and a delete', async () => {
+    const version = versionOf(await client.put('versioned', 'old'))
+    expect((await client.put('versioned', 'new', { ifVersion: version + 1 })).applied).toBe(false)
+    expect((await client.put('versioned', 'new', { ifVersion: version })).applied).toBe(true)
+    expect((await client.delete('versioned', { ifVersion: version })).applied).toBe(false)
+    expect(text(await client.get('versioned'))).toBe('new')
   })
 
   test('delete removes a key, and its version never goes back', async () => {
-    const put = await client.put('d', '1')
+    const firstVersion = versionOf(await client.put('d', '1'))
     expect((await client.delete('d')).applied).toBe(true)
     expect(await client.get('d')).toBeNull()
+    // Deleting an absent key writes nothing, so it creates no version.
     expect(await client.delete('d')).toEqual({ applied: true, version: 0 })
-    const again = await client.put('d', '2')
-    if (!put.applied || !again.applied) throw new Error('a put without a condition was not applied')
-    expect(again.version).toBeGreaterThan(put.version)
+    expect(versionOf(await client.put('d', '2'))).toBeGreaterThan(firstVersion)
   })
 
   test('compareAndSet compares a value or a version, and can create and delete a key', async () => {
     expect((await client.compareAndSet('cas', null, 'a')).applied).toBe(true)
     expect((await client.compareAndSet('cas', null, 'b')).applied).toBe(false)
     expect((await client.compareAndSet('cas', 'x', 'b')).applied).toBe(false)
-    const swapped = await client.compareAndSet('cas', 'a', 'b')
-    if (!swapped.applied) throw new Error('the value was as expected')
-    expect((await client.compareAndSet('cas', swapped.version, null)).applied).toBe(true)
+    const version = versionOf(await client.compareAndSet('cas', 'a', 'b'))
+    expect((await client.compareAndSet('cas', version, null)).applied).toBe(true)
     expect(await client.get('cas')).toBeNull()
   })
 
-  test('append, prepend, increment, decrement and getAndSet change a value', async () => {
+  test('append and prepend extend a value', async () => {
     await client.append('text', 'b')
     const version = await client.prepend('text', 'a')
     expect(await client.get('text')).toMatchObject({ version })
     expect(text(await client.get('text'))).toBe('ab')
+  })
+
+  test('increment and decrement return the new number, and refuse other values', async () => {
     expect(await client.increment('n')).toBe(1)
     expect(await client.increment('n', 41)).toBe(42)
     expect(await client.decrement('n', 50)).toBe(-8)
-    await expect(client.increment('text')).rejects.toMatchObject({
+    await client.put('word', 'ab')
+    await expect(client.increment('word')).rejects.toMatchObject({
       code: 'NOT_A_NUMBER',
       outcome: 'definite',
     })
-    expect(text(await client.getAndSet('n', 'new'))).toBe('-8')
-    expect(text(await client.getAndSet('n', null))).toBe('new')
-    expect(await client.getAndSet('n', null)).toBeNull()
   })
 
-  test('an expiry can be set, kept, changed and cleared, and an expired key is gone for every reader', async () => {
-    await client.put('expires', 'late', { expiresInMs: 3_600_000 })
-    expect((await client.get('expires'))?.expiresAt?.getTime()).toBeGreaterThan(Date.now() + 3_000_000)
-    await client.put('expires', 'soon', { expiresInMs: 400 })
-    const at = new Date(Date.now() + 3_600_000)
-    await client.put('later', '1', { expiresAt: at })
+  test('getAndSet returns the former value, and deletes the key if the new value is null', async () => {
+    await client.put('swapped', 'old')
+    expect(text(await client.getAndSet('swapped', 'new'))).toBe('old')
+    expect(text(await client.getAndSet('swapped', null))).toBe('new')
+    expect(await client.getAndSet('swapped', null)).toBeNull()
+  })
+
+  test('expiresInMs counts from the time of the write', async () => {
+    const beforeMs = Date.now()
+    await client.put('relative', 'value', { expiresInMs: HOUR_MS })
+    const expiresAtMs = (await client.get('relative'))?.expiresAt?.getTime()
+    const clockToleranceMs = 60_000
+    expect(expiresAtMs).toBeGreaterThan(beforeMs + HOUR_MS - clockToleranceMs)
+    expect(expiresAtMs).toBeLessThan(Date.now() + HOUR_MS + clockToleranceMs)
+  })
+
+  test('keepExpiry and append keep an expiry, and expire clears it', async () => {
+    const expiresAt = new Date(Date.now() + HOUR_MS)
+    await client.put('later', '1', { expiresAt })
     await client.put('later', '2', { keepExpiry: true })
-    expect((await client.get('later'))?.expiresAt).toEqual(at)
+    expect((await client.get('later'))?.expiresAt).toEqual(expiresAt)
     await client.append('later', '+')
-    expect((await client.get('later'))?.expiresAt).toEqual(at)
+    expect((await client.get('later'))?.expiresAt).toEqual(expiresAt)
     expect(await client.expire('later', null)).toBe(true)
     expect((await client.get('later'))?.expiresAt).toBeNull()
-    expect(await client.expire('later', { inMs: 1 })).toBe(true)
+  })
+
+  test('expire returns false for an absent key', async () => {
     expect(await client.expire('absent', { inMs: 1000 })).toBe(false)
-    for (const key of ['expires', 'later']) {
+  })
+
+  test('a key expires for every reader, whether put or expire has set the time', async () => {
+    await client.put('by-put', 'late', { expiresInMs: HOUR_MS })
+    await client.put('by-put', 'soon', { expiresInMs: 400 })
+    await client.put('by-expire', 'value')
+    expect(await client.expire('by-expire', { inMs: 1 })).toBe(true)
+    for (const key of ['by-put', 'by-expire']) {
       await until(`${key} has expired`, async () => (await client.get(key)) === null)
       for (const readPolicy of ['tail', 'no-tail'] as const)
         expect(await client.get(key, { readPolicy })).toBeNull()
     }
-    expect((await client.put('expires', 'anew', { ifAbsent: true })).applied).toBe(true)
+    expect((await client.put('by-put', 'anew', { ifAbsent: true })).applied).toBe(true)
   })
 
-  test('a transaction is atomic, and is limited to one chain', async () => {
+  test('a transaction applies all its writes if every comparison holds, and none otherwise', async () => {
     await client.put('{t}.a', '100')
     const done = await client.transaction({
       compare: [
@@ -146,6 +186,8 @@ describe('every method of the client on a real cluster', () => {
     expect(values.map(text)).toEqual(['90', '10', null])
     expect(values[0]?.version).toBe(done.version)
     expect(values[1]?.expiresAt).not.toBeNull()
+
+    // The first comparison still holds, but the second does not.
     const refused = await client.transaction({
       compare: [
         { key: '{t}.a', ifVersion: done.version },
@@ -157,6 +199,8 @@ describe('every method of the client on a real cluster', () => {
     expect(refused).toMatchObject({ applied: false, version: 0 })
     expect(refused.reads.map(text)).toEqual(['90'])
     expect(text(await client.get('{t}.a'))).toBe('90')
+
+    // A transaction without comparisons always applies. The value null deletes a key.
     await client.transaction({
       write: [
         { key: '{t}.a', value: null },
@@ -166,35 +210,46 @@ describe('every method of the client on a real cluster', () => {
     expect(await client.getMany(['{t}.a', '{t}.b'])).toEqual([null, null])
   })
 
-  test('getMany reads from several chains, and scan returns pages in byte order', async () => {
+  test('a transaction over several chains is refused', async () => {
+    // Keys without a hash tag spread over both chains.
+    const write = Array.from({ length: 20 }, (_, n) => ({ key: `untagged/${n}`, value: '' }))
+    await expect(client.transaction({ write })).rejects.toMatchObject({ code: 'CROSS_CHAIN' })
+  })
+
+  test('getMany returns the values in the order of its keys, and null for an absent key', async () => {
     const keys = Array.from({ length: 300 }, (_, n) => `many/${n}`)
     await Promise.all(keys.map((key) => client.put(key, key)))
     expect((await client.getMany([...keys, 'absent'])).map(text)).toEqual([...keys, null])
     expect(await client.getMany([])).toEqual([])
+  })
+
+  test('scan returns the keys of a prefix in byte order, over many pages', async () => {
+    const keys = Array.from({ length: 300 }, (_, n) => `scanned/${n}`)
+    await Promise.all(keys.map((key) => client.put(key, key)))
     const seen: string[] = []
-    for await (const item of client.scan({ prefix: 'many/', pageSize: 10 })) {
+    for await (const item of client.scan({ prefix: 'scanned/', pageSize: 10 })) {
       expect(item.text()).toBe(item.key)
       expect(Buffer.from(item.keyBytes).toString()).toBe(item.key)
       seen.push(item.key)
     }
     expect(seen).toEqual([...keys].sort())
-    for await (const item of client.scan({ prefix: 'many/1' })) {
-      expect(item.key).toBe('many/1') // the remaining items are not fetched
-      break
-    }
+
+    // A caller may stop after the first item.
+    const scan = client.scan({ prefix: 'scanned/1' })
+    expect((await scan.next()).value).toMatchObject({ key: 'scanned/1' })
+    expect(await scan.return?.(undefined)).toMatchObject({ done: true })
   })
 
   test('all consistency levels and read policies see the client’s own writes', async () => {
-    const { version } = (await client.put('mine', '0')) as { version: number }
-    let last = version
+    let lastVersion = versionOf(await client.put('mine', '0'))
     for (let i = 1; i <= 30; i++) {
       await client.put('mine', `${i}`)
       for (const consistency of ['strong', 'eventual', { maxAgeMs: 1000 }, { maxVersions: 3 }] as const) {
         for (const readPolicy of ['spread', 'tail', 'no-tail', 'nearest'] as const) {
           const found = await client.get('mine', { consistency, readPolicy })
           expect(found?.text()).toBe(`${i}`)
-          expect(found?.version).toBeGreaterThanOrEqual(last)
-          last = found?.version ?? 0
+          expect(found?.version).toBeGreaterThanOrEqual(lastVersion)
+          lastVersion = found?.version ?? 0
         }
       }
     }
@@ -214,8 +269,9 @@ describe('every method of the client on a real cluster', () => {
     }
   })
 
-  test('status reports every server, and close ends outstanding requests', async () => {
+  test('status reports every server', async () => {
     const statuses = await client.status()
+    expect(statuses).toHaveLength(testCluster.cluster.servers.length)
     expect(statuses.map(({ server }) => server).sort()).toEqual(
       [...(await membersOf(testCluster.cluster))].sort(),
     )
@@ -223,6 +279,9 @@ describe('every method of the client on a real cluster', () => {
       expect(error).toBeNull()
       expect(status).toMatchObject({ storage: 'ok' })
     }
+  })
+
+  test('close rejects outstanding and later requests', async () => {
     const closing = await testCluster.connect()
     const read = closing.get('shared')
     const closed = closing.close()

@@ -6,7 +6,8 @@ import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 
 const ANN = { scheme: 'digest', auth: 'ann:secret' }
 
-async function fill(from: CoordinatorClient): Promise<void> {
+/** Creates a tree with one znode of each kind. Of its three sequential znodes, only number 2 remains. */
+async function createTree(from: CoordinatorClient): Promise<void> {
   await from.ensurePath('/app/locks')
   await from.setData('/app', 'data')
   for (let i = 0; i < 3; i++) await from.create('/app/locks/lock-', null, { sequential: true })
@@ -18,7 +19,7 @@ async function fill(from: CoordinatorClient): Promise<void> {
   await from.create('/app/ann', 'hers', { acl: [{ perms: 31, id: { scheme: 'auth', id: '' } }] })
 }
 
-test('znode copy imports a tree of Apache ZooKeeper unchanged', () =>
+test('znode copy imports data, ACLs and sequence numbers from Apache ZooKeeper, but no ephemerals', () =>
   withApacheZooKeeper({ tickMs: 500 }, async ({ addresses }) => {
     const ensemble = await Ensemble.start(1)
     const { host, port } = ensemble.addressOf(1)
@@ -27,20 +28,24 @@ test('znode copy imports a tree of Apache ZooKeeper unchanged', () =>
     const copy = (...args: string[]) =>
       catenary(['znode', 'copy', addresses.join(','), ...args, '--coordinator', `${host}:${port}`])
     try {
-      await fill(from)
+      await createTree(from)
+
+      // Without Ann's login, the command fails and names what it could not read.
       const unauthenticated = await copy('/app')
       expect(unauthenticated.status).toBe(1)
       expect(unauthenticated.stderr).toContain('/app/ann and all below it')
       expect(await to.exists('/app/ann')).toBeNull()
 
-      for (const _ of ['at first', 'over what is there']) {
+      // Her login lets it succeed, also if the znodes exist already.
+      for (const attempt of ['first copy', 'repeated copy']) {
         const result = await copy('--auth', 'digest:ann:secret')
-        expect(result.stderr).toContain('ephemeral znodes left out: 1')
-        expect(result.status).toBe(0)
+        expect(result.stderr, attempt).toContain('ephemeral znodes left out: 1')
+        expect(result.status, attempt).toBe(0)
       }
       expect(Buffer.from((await to.getData('/app')).data).toString()).toBe('data')
       expect([...(await to.getChildren('/app'))].sort()).toEqual(['ann', 'container', 'locks'])
       expect((await to.getAcl('/app/ann')).acl).toEqual((await from.getAcl('/app/ann')).acl)
+      // The sequence goes on after the numbers 0 to 2, although two of those znodes were deleted.
       expect(await to.create('/app/locks/lock-', null, { sequential: true })).toBe(
         '/app/locks/lock-0000000003',
       )

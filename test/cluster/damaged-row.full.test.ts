@@ -7,20 +7,28 @@ import { promisify } from 'node:util'
 import { expect, test } from 'vitest'
 import { flipBitInStore } from '../../cli/demo/flip-bit.ts'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
-import { builtEntry, memberAt, STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
+import {
+  builtEntry,
+  memberAt,
+  type Position,
+  STORY_TIMEOUT_MS,
+  until,
+  withCluster,
+} from '../support/cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
-
-type Position = 'head' | 'middle' | 'tail'
 
 /** Each key is named for the member at which its row is damaged. */
 const VALUES = { head: '123456789', middle: 'balance=1000', tail: 'balance=2000' }
-// The byte before a value is the highest of its expiry time. The flip would make the key look expired.
+/**
+ * The damaged byte of each row, counted from the start of its value. The byte before a value is the highest
+ * of its expiry time, so that flip would make the key look expired.
+ */
 const FLIP_OFFSETS = { head: -1, middle: 'balance='.length, tail: 'balance='.length }
 
-async function untilRepaired(cluster: LocalCluster, name: string, repairs: number): Promise<void> {
+async function untilRepaired(cluster: LocalCluster, name: string, repairCount: number): Promise<void> {
   await until(
     `${name} is repaired`,
-    async () => (await cluster.serverStatus(name))?.damage?.repairs === repairs,
+    async () => (await cluster.serverStatus(name))?.damage?.repairs === repairCount,
   )
   await cluster.untilWhole()
   expect((await cluster.serverStatus(name))?.damage).toMatchObject({ marks: [], aside: [] })
@@ -58,12 +66,19 @@ test(
         await untilRepaired(cluster, name, repairs.get(name) ?? 0)
       }
 
-      await damageAndRepair('head', async () => expect(await client.increment('head')).toBe(123_456_790))
+      // An increment at the head does not start from the damaged row.
+      await damageAndRepair('head', async () =>
+        expect(await client.increment('head')).toBe(Number(VALUES.head) + 1),
+      )
+
+      // A read at the middle member does not return it.
       await damageAndRepair('middle', async (name) => {
         const redis = await RedisWire.open(cluster.redisPort(name))
         expect(await redis.ask('GET', 'middle')).toBe('$12\r\nbalance=1000\r\n')
         redis.close()
       })
+
+      // A backup, which asks the tail first, does not save it.
       await damageAndRepair('tail', async () => {
         const file = join(cluster.options.directory, 'backup')
         const servers = cluster.clientServers.join(',')
@@ -75,6 +90,7 @@ test(
         }
       })
 
+      // No member has left the chain for its repair.
       expect(await epoch()).toBe(firstEpoch)
 
       // Each server now answers by itself, from a store that was repaired.
@@ -88,16 +104,16 @@ test(
 )
 
 test(
-  'a member whose store cannot be opened starts, sets it aside, and is rebuilt',
+  'a member whose store cannot be opened starts, and is rebuilt',
   () =>
     withCluster({}, async ({ cluster, connect }) => {
       const client = await connect()
       await client.put('key', 'value')
       const name = await memberAt(cluster, 'middle')
       await cluster.process(name).stop()
-      expect(flipBitInStore(join(cluster.dataDirectory(name), 'chains', 'c0'), '"memberEpoch":', 1)).toBe(
-        true,
-      )
+      // This field is in the store's metadata, which is read when the store is opened.
+      const store = join(cluster.dataDirectory(name), 'chains', 'c0')
+      expect(flipBitInStore(store, '"memberEpoch":', 1), 'the field was found').toBe(true)
       cluster.process(name).start()
       await untilRepaired(cluster, name, 1)
       expect((await client.get('key'))?.text()).toBe('value')

@@ -6,7 +6,7 @@ import { type AddressInfo, createServer } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
-import { afterEach, beforeEach, expect, test } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test } from 'vitest'
 import { chooseDevPorts, DEFAULT_DEV_PORTS } from '../../cli/dev/ports.ts'
 import { connect } from '../../client/index.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
@@ -27,7 +27,7 @@ afterEach(() => {
 })
 
 /** Starts the command, and waits until it has printed that it is ready, or has ended. */
-async function dev(...args: string[]) {
+async function startDev(...args: string[]) {
   const child = spawn(process.execPath, [builtEntry(), 'dev', ...FREE_PORTS, ...args], {
     cwd: directory,
     env: { ...process.env, XDG_CONFIG_HOME: directory },
@@ -38,13 +38,22 @@ async function dev(...args: string[]) {
     errors += chunk
   })
   const closed = once(child, 'close')
-  const said = String(await Promise.race([once(child.stdout, 'data'), closed.then(() => '')]))
-  const urlOf = (scheme: string) => new RegExp(`${scheme}://[\\w.:/]+`).exec(said)?.[0] ?? expect.fail(errors)
+  const output = String(await Promise.race([once(child.stdout, 'data'), closed.then(() => '')]))
+  const urlOf = (scheme: string) =>
+    new RegExp(`${scheme}://[\\w.:/]+`).exec(output)?.[0] ?? expect.fail(errors)
   const end = async (signal: NodeJS.Signals) => {
     child.kill(signal)
     return { status: (await closed)[0], errors }
   }
-  return { said, urlOf, end }
+  return { output, urlOf, end }
+}
+
+/** Runs the command, which must refuse to start. Returns what it has printed to standard error. */
+async function refusalOf(...args: string[]): Promise<string> {
+  // The signal only matters if the command has started after all.
+  const { status, errors } = await (await startDev(...args)).end('SIGINT')
+  expect(status, errors).toBeGreaterThan(0)
+  return errors
 }
 
 async function incrementCount(url: string): Promise<number> {
@@ -57,22 +66,27 @@ async function incrementCount(url: string): Promise<number> {
 }
 
 test('the printed URLs work, and the data survives kills and changes of the replica count', async () => {
-  const first = await dev()
-  expect(first.said).toContain('1 replica, data in ./catenary-data')
+  // The first start prints working URLs for the client, the page and HTTP.
+  const first = await startDev()
+  expect(first.output).toContain('1 replica, data in ./catenary-data')
   expect(await incrementCount(first.urlOf('catenary'))).toBe(1)
-  const page = /page +(\S+)/.exec(first.said)?.[1]
+  const page = /page +(\S+)/.exec(first.output)?.[1]
   expect(await (await fetch(`${page}`)).text()).toContain('Catenary: your store')
   for (const keys of [first.urlOf('http'), `${page}kv`])
     expect(await (await fetch(`${keys}/count`)).text()).toBe('1')
-  expect((await (await dev()).end('SIGINT')).errors).toContain('is in use by process')
+
+  // A second process cannot use the same directory.
+  expect(await refusalOf()).toContain('is in use by process')
   await first.end('SIGKILL')
 
-  const grown = await dev('--replicas', '3')
-  expect(grown.said).toContain('a chain of 3 replicas')
+  // The counter goes on with more replicas.
+  const grown = await startDev('--replicas', '3')
+  expect(grown.output).toContain('a chain of 3 replicas')
   expect(await incrementCount(grown.urlOf('catenary'))).toBe(2)
   await grown.end('SIGKILL')
 
-  const shrunk = await dev('--replicas', '1')
+  // It also goes on with fewer replicas, and through the printed URL for Redis.
+  const shrunk = await startDev('--replicas', '1')
   const redis = new Redis(shrunk.urlOf('redis'))
   expect(await redis.incr('count')).toBe(3)
   redis.disconnect()
@@ -81,16 +95,18 @@ test('the printed URLs work, and the data survives kills and changes of the repl
 
 test('a first start that was killed before the chain was on a disk is completed by the next start', async () => {
   const data = join(directory, 'catenary-data')
-  await (await dev()).end('SIGKILL')
+  await (await startDev()).end('SIGKILL')
   expect(existsSync(join(data, '.unfinished'))).toBe(false)
+
+  // Recreate what an earlier kill would have left: the marker, and no directory of the server.
   writeFileSync(join(data, '.unfinished'), '')
   rmSync(join(data, 'n1'), { recursive: true })
-  expect(await incrementCount((await dev()).urlOf('catenary'))).toBe(1)
+  expect(await incrementCount((await startDev()).urlOf('catenary'))).toBe(1)
 })
 
 test('a folder with other files is refused, and left as it is', async () => {
   writeFileSync(join(directory, 'notes.txt'), '')
-  const { status, errors } = await (await dev('--data', '.')).end('SIGINT')
+  const { status, errors } = await (await startDev('--data', '.')).end('SIGINT')
   expect(status).toBe(1)
   expect(readdirSync(directory)).toEqual(['notes.txt'])
   expect(errors).toContain('is not empty')
@@ -99,31 +115,41 @@ test('a folder with other files is refused, and left as it is', async () => {
 test.each([
   ['0.0.0.0', 'Give --secret-file'],
   ['203.0.113.7', 'is not an address of this machine'],
-])('--host %s alone is refused', async (host, advice) => {
-  expect((await (await dev('--host', host)).end('SIGINT')).errors).toContain(advice)
+])('--host %s without other options is refused', async (host, advice) => {
+  expect(await refusalOf('--host', host)).toContain(advice)
   expect(readdirSync(directory)).toEqual([])
 })
 
 test('with a secret, the keys need a login, and the next start needs the secret', async () => {
   writeFileSync(join(directory, 'dev.secret'), generateSecret(), { mode: 0o600 })
-  const store = await dev('--secret-file', 'dev.secret')
-  const keys = /@(\S+\/kv)/.exec(store.said)?.[1]
-  expect((await fetch(`http://${keys}`)).status).toBe(401)
-  const page = /page +(\S+)#secret=/.exec(store.said)?.[1]
+  const store = await startDev('--secret-file', 'dev.secret')
+  const keysAddress = /@(\S+\/kv)/.exec(store.output)?.[1]
+  expect((await fetch(`http://${keysAddress}`)).status).toBe(401)
+  const page = /page +(\S+)#secret=/.exec(store.output)?.[1]
   expect((await fetch(`${page}kv`)).status).toBe(403)
   await store.end('SIGINT')
-  expect((await (await dev()).end('SIGINT')).errors).toContain('give the --secret-file')
+  expect(await refusalOf()).toContain('give the --secret-file')
 })
 
-test('a port in use is an error if the user chose it, and is replaced if it is the default', async () => {
+const ANY_FREE_PORTS = { port: 0, 'redis-port': 0, 'page-port': 0, 'http-port': 0, 'coordinator-port': 0 }
+
+/** Listens on a free port until the test ends, and returns that port. */
+async function occupyPort(): Promise<number> {
   const server = createServer((socket) => socket.destroy())
   await once(server.listen(0, '127.0.0.1'), 'listening')
-  const { port } = server.address() as AddressInfo
-  const free = { port: 0, 'redis-port': 0, 'page-port': 0, 'http-port': 0, 'coordinator-port': 0 }
-  await expect(chooseDevPorts({ ...free, 'redis-port': port })).rejects.toThrow(
-    `--redis-port ${port} is in use`,
-  )
-  const chosen = await chooseDevPorts({ ...free, 'redis-port': undefined }, { ...free, 'redis-port': port })
-  expect(chosen['redis-port']).not.toBe(port)
-  server.close()
+  onTestFinished(() => void server.close())
+  return (server.address() as AddressInfo).port
+}
+
+test('a port in use is an error if the user chose it', async () => {
+  const port = await occupyPort()
+  const given = { ...ANY_FREE_PORTS, 'redis-port': port }
+  await expect(chooseDevPorts(given)).rejects.toThrow(`--redis-port ${port} is in use`)
+})
+
+test('a default port in use is replaced by a higher one', async () => {
+  const port = await occupyPort()
+  const given = { ...ANY_FREE_PORTS, 'redis-port': undefined }
+  const defaults = { ...ANY_FREE_PORTS, 'redis-port': port }
+  expect((await chooseDevPorts(given, defaults))['redis-port']).toBeGreaterThan(port)
 })

@@ -1,8 +1,5 @@
-/**
- * Tests the guarantees of a session (ZooKeeper §2.3) on three real processes. The parts have tests of their
- * own.
- */
-import { expect, test } from 'vitest'
+/** Tests the guarantees of a session (ZooKeeper §2.3) on three coordinators that are real processes. */
+import { test as baseTest, expect } from 'vitest'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
@@ -10,7 +7,7 @@ import { Disconnected, Expired, RawClient, type Reply, textOf } from '../coordin
 import { STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 import { type Coordinators, type LocatedClient, withCoordinators } from '../support/coordinators.ts'
 
-const PIPELINED = 3000
+const CREATE_COUNT = 3000
 const ACKS_BEFORE_KILL = 200
 /** The requests from this index on are sent as soon as the session has moved to another member. */
 const FIRST_AFTER_MOVE = 2000
@@ -53,7 +50,7 @@ async function pipelineAcrossMove(
   }
 
   const outcomes = await Promise.all(
-    Array.from({ length: PIPELINED }, async (_, n) => {
+    Array.from({ length: CREATE_COUNT }, async (_, n) => {
       if (n >= FIRST_AFTER_MOVE) await moved
       try {
         await client.create(`${folder}/n-`, String(n), { sequential: true })
@@ -81,7 +78,7 @@ async function pipelineAcrossMove(
 
   if (!isUndisturbed) return false
   expect(movedTo).not.toBe(first)
-  expect(outcomes.slice(FIRST_AFTER_MOVE)).toEqual(Array(PIPELINED - FIRST_AFTER_MOVE).fill('done'))
+  expect(outcomes.slice(FIRST_AFTER_MOVE)).toEqual(Array(CREATE_COUNT - FIRST_AFTER_MOVE).fill('done'))
   const gapStart = missing[0]?.n ?? 0
   expect(
     missing.map(({ n }) => n),
@@ -117,43 +114,48 @@ const addressOf = ({ cluster }: Coordinators, name: string) => ({
   port: cluster.port(name),
 })
 
-test(
-  'a coordinator session keeps ZooKeeper’s guarantees of order, freshness, watches and expiry',
+/** All tests share one ensemble. Each uses its own znodes, and leaves all members running. */
+const test = baseTest.extend<{ coordinators: Coordinators }>({
+  // biome-ignore lint/correctness/noEmptyPattern: Vitest reads a fixture's dependencies from this pattern.
+  coordinators: [({}, use) => withCoordinators(use), { scope: 'file' }],
+})
+
+test.for(['follower', 'leader'] as const)(
+  'a session survives the death of the %s that it uses, and its requests stay in order',
   { timeout: STORY_TIMEOUT_MS },
-  () =>
-    withCoordinators(async (coordinators) => {
-      // A session must survive the death of its coordinator, and its requests must stay in order. First a
-      // follower dies, then the leader.
-      for (const role of ['follower', 'leader'] as const) {
-        let isComplete = false
-        for (let attempt = 1; !isComplete; attempt++) {
-          expect(attempt, 'every attempt lost a second connection').toBeLessThanOrEqual(ATTEMPTS_MAX)
-          isComplete = await pipelineAcrossMove(
-            coordinators,
-            await coordinators[role](),
-            `/${role}-${attempt}`,
-          )
-          await coordinators.untilServing()
-        }
-      }
-      for (const part of [freshAfterLag, eventBeforeData, expiredIsRefused])
-        await repeatAfterElection(coordinators, part)
-    }),
+  async (role, { coordinators }) => {
+    let isComplete = false
+    for (let attempt = 1; !isComplete; attempt++) {
+      expect(attempt, 'every attempt lost a second connection').toBeLessThanOrEqual(ATTEMPTS_MAX)
+      isComplete = await pipelineAcrossMove(coordinators, await coordinators[role](), `/${role}-${attempt}`)
+      await coordinators.untilServing()
+    }
+  },
 )
 
+test('a member that has fallen behind serves no stale data to a moved session, or after a sync', ({
+  coordinators,
+}) => repeatAfterElection(coordinators, checkFreshAfterLag))
+
+test('a watch event arrives before any reply that shows the change', ({ coordinators }) =>
+  repeatAfterElection(coordinators, checkEventBeforeData))
+
+test('an expired session is refused on its old connection and on a new one', ({ coordinators }) =>
+  repeatAfterElection(coordinators, checkExpiredIsRefused))
+
 /**
- * Runs a part of the story. A busy machine may cause an election, which closes every connection that has an
- * unanswered write. Only then is the part repeated, with a new znode.
+ * Runs a check. A busy machine may cause an election, which closes every connection that has an
+ * unanswered write. Only then is the check repeated, with a new znode.
  */
 async function repeatAfterElection(
   coordinators: Coordinators,
-  part: (coordinators: Coordinators, path: string) => Promise<void>,
+  check: (coordinators: Coordinators, path: string) => Promise<void>,
 ): Promise<void> {
   const term = async () => (await coordinators.cluster.coordinatorStatus(await coordinators.leader()))?.term
   for (let attempt = 1; ; attempt++) {
     const before = await term()
     try {
-      return await part(coordinators, `/${part.name}-${attempt}`)
+      return await check(coordinators, `/${check.name}-${attempt}`)
     } catch (error) {
       const isLost = error instanceof Disconnected || isCoordinatorError(error, 'CONNECTION_LOSS')
       if (!isLost || attempt === ATTEMPTS_MAX || (await term()) === before) throw error
@@ -162,14 +164,15 @@ async function repeatAfterElection(
 }
 
 /** A watch event arrives before any reply that reflects the change. */
-async function eventBeforeData(coordinators: Coordinators, path: string): Promise<void> {
+async function checkEventBeforeData(coordinators: Coordinators, path: string): Promise<void> {
   const { client: open, follower, leader } = coordinators
   const writer = open({ first: await leader(), sessionTimeoutMs: SESSION_MS }).client
   await writer.create(path, '0')
   const reader = await RawClient.connect(addressOf(coordinators, await follower()))
   await reader.sync()
   for (let n = 1; n <= 20; n++) {
-    await reader.getReply(path, true)
+    const setsWatch = true
+    await reader.getReply(path, setsWatch)
     const from = reader.arrivals.length
     const written = writer.setData(path, String(n))
     let shown = ''
@@ -180,22 +183,22 @@ async function eventBeforeData(coordinators: Coordinators, path: string): Promis
     await written
 
     const arrivals = reader.arrivals.slice(from)
-    const event = arrivals.findIndex((arrival) => 'path' in arrival)
-    const newer = arrivals.findIndex(
+    const eventIndex = arrivals.findIndex((arrival) => 'path' in arrival)
+    const newDataIndex = arrivals.findIndex(
       (arrival) =>
         'response' in arrival &&
         arrival.response !== null &&
         'data' in arrival.response &&
         textOf(arrival.response.data) === String(n),
     )
-    expect(event, 'no event').toBeGreaterThanOrEqual(0)
-    expect(event, 'the new data came before the event').toBeLessThan(newer)
+    expect(eventIndex, 'no event').toBeGreaterThanOrEqual(0)
+    expect(eventIndex, 'the new data came before the event').toBeLessThan(newDataIndex)
   }
   await reader.close()
 }
 
 /** An expired session is refused, both on its old connection and on a new one. */
-async function expiredIsRefused(coordinators: Coordinators, path: string): Promise<void> {
+async function checkExpiredIsRefused(coordinators: Coordinators, path: string): Promise<void> {
   const { client: open, follower, leader } = coordinators
   const writer = open({ first: await leader(), sessionTimeoutMs: SESSION_MS }).client
   await writer.create(path, 'in time')
@@ -222,7 +225,7 @@ async function expiredIsRefused(coordinators: Coordinators, path: string): Promi
  * A paused member falls behind. Until it has caught up, it must not answer a session that has seen a newer
  * state. `sync` brings it up to date.
  */
-async function freshAfterLag(coordinators: Coordinators, path: string): Promise<void> {
+async function checkFreshAfterLag(coordinators: Coordinators, path: string): Promise<void> {
   const { cluster, client: open, follower, leader } = coordinators
   const lagging = await follower()
   const writer = open({ first: await leader(), sessionTimeoutMs: SESSION_MS }).client

@@ -11,6 +11,7 @@ import { type LocalNodes, startLocalNodes } from '../../server/node/local/local-
 import { builtEntry } from '../support/cluster.ts'
 import { exampleBelow, examplesOf } from '../support/examples.ts'
 
+const SLOW_POLL = { timeout: 60_000 }
 const PAGE = 'docs/using/HTTP.md'
 const cwd = mkdtempSync(join(tmpdir(), 'catenary-curl-'))
 let cluster: LocalNodes
@@ -27,8 +28,10 @@ afterAll(async () => {
 })
 
 /** Prepends the page's setup lines, which set `$STORE` to the URL of this node, with a login. */
-const withNodeSetup = (node: LocalNode, script: string): string =>
-  `export no_proxy='*'\n${exampleBelow('For nodes', PAGE).code.replace('10.0.0.1:8001', node.addressOf('http-port'))}${script}`
+function withNodeSetup(node: LocalNode, script: string): string {
+  const setup = exampleBelow('For nodes', PAGE).code.replace('10.0.0.1:8001', node.addressOf('http-port'))
+  return `export no_proxy='*'\n${setup}${script}`
+}
 
 const run = async (node: LocalNode, script: string): Promise<string> =>
   (await promisify(execFile)('sh', ['-c', withNodeSetup(node, script)], { cwd })).stdout
@@ -43,8 +46,10 @@ function follow(node: LocalNode, script: string): Promise<unknown> {
   return once(child, 'close')
 }
 
+/** Returns the file to which the page's examples write a stream of changes. */
 const events = () => readFileSync(join(cwd, 'events'), 'utf8')
 
+// The tests share one cluster. This one comes first, because the page's examples expect an empty store.
 test('each line prints what its comment says, apart from the versions', async () => {
   const examples = examplesOf(PAGE).filter(
     ({ section, language }) => language === 'sh' && section !== '' && section !== 'Changes',
@@ -52,6 +57,7 @@ test('each line prints what its comment says, apart from the versions', async ()
   const script = examples.map(({ code }) => code).join('')
   const promised = Array.from(script.matchAll(/ # (.*)$/gm), ([, line]) => line)
   expect(promised.length).toBeGreaterThan(10)
+  // Removes the versions in JSON, the versions in ETags, and the line breaks.
   const withoutVersions = (text: string) => text.replace(/"version":\d+|[0-9a-f]{8}-\d+|\n/g, '')
   expect(withoutVersions(await run(cluster.node('n2'), script))).toBe(withoutVersions(promised.join('')))
 })
@@ -61,11 +67,13 @@ test('each request has its own login, and a stream ends with its grant', async (
   const password = ['--password-file', join(cwd, 'ann.password')]
   await cluster.command('user', 'add', 'ann', 'read:user:', ...password)
   const node = cluster.node('n3')
+  await run(node, 'curl -s -X PUT -d Ada $STORE/kv/user:1')
   // `${STORE#*@}` is the address without its login.
   const curlAsAnn = (path: string) =>
     `curl -sN -u 'ann:a long password for ann' "https://\${STORE#*@}${path}"`
 
-  await expect.poll(() => run(node, curlAsAnn('/kv/user:1')), { timeout: 60_000 }).toBe('Ada')
+  // Ann may read the keys that begin with "user:", and do nothing else.
+  await expect.poll(() => run(node, curlAsAnn('/kv/user:1')), SLOW_POLL).toBe('Ada')
   const forbidden = [
     curlAsAnn('/kv/greeting'),
     `${curlAsAnn('/kv/user:1')} -X DELETE`,
@@ -75,14 +83,16 @@ test('each request has its own login, and a stream ends with its grant', async (
   ]
   for (const line of forbidden) expect(await run(node, line)).toContain('"code":"FORBIDDEN"')
 
+  // A request needs both a login and TLS.
   const withoutLogin = `curl -s https://\${STORE#*@}/kv/user:1`
   expect(await run(node, withoutLogin)).toContain('"code":"UNAUTHENTICATED"')
   const withoutTls = `curl -s http\${STORE#https}/kv/user:1`
   expect(await run(node, withoutTls)).toContain('use https')
 
+  // Her stream ends when she is removed.
   writeFileSync(join(cwd, 'events'), '')
   const ended = follow(node, `${curlAsAnn('/changes?prefix=user:')} > events`)
-  await expect.poll(events, { timeout: 60_000 }).toContain('event: ready')
+  await expect.poll(events, SLOW_POLL).toContain('event: ready')
   await cluster.command('user', 'remove', 'ann')
   await ended
   expect(events()).toContain('event: failure\ndata: {"error":{"code":"FORBIDDEN"')
@@ -92,9 +102,10 @@ test('a stream resumes at another node after the death of the head, and after a 
   const [head, middle, tail] = (await cluster.members()) as [LocalNode, LocalNode, LocalNode]
   writeFileSync(join(cwd, 'events'), '')
   const ended = follow(head, exampleBelow('`/changes` sends', PAGE).code)
-  await expect.poll(events, { timeout: 60_000 }).toContain('event: ready')
+  await expect.poll(events, SLOW_POLL).toContain('event: ready')
 
   const acknowledged: string[] = []
+  // Writes new values to the keys greeting0 to greeting7 in rotation.
   const write = async (count: number) => {
     for (let i = 0; i < count; i++) {
       const value = `v${acknowledged.length}`
@@ -121,6 +132,6 @@ test('a stream resumes at another node after the death of the head, and after a 
   // The resumed stream delivers every write that the first one has missed.
   void follow(tail, exampleBelow('Resume at any node', PAGE).code)
   const seen = () => [...new Set(Array.from(events().matchAll(/"value":"(v\d+)"/g), ([, value]) => value))]
-  await expect.poll(() => seen().sort(), { timeout: 60_000 }).toEqual(acknowledged.toSorted())
+  await expect.poll(() => seen().sort(), SLOW_POLL).toEqual(acknowledged.toSorted())
   expect(events()).toContain('"chain":"c1"')
 }, 600_000)

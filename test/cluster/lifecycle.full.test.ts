@@ -25,7 +25,7 @@ import { builtEntry, ms, STORY_TIMEOUT_MS, until } from '../support/cluster.ts'
 const WAIT_TIMEOUT_MS = 180_000
 const TIMEOUT_OPTION = '--timeout=60s'
 const COUNTER_COUNT = 8
-/** The keys that the last release stores, and that nobody writes again. */
+/** The keys that the last release stores, and that nobody writes again. Every hundredth is large. */
 const OLD_KEYS = Object.fromEntries(
   Array.from({ length: 500 }, (_, n) => [`old:${n}`, `${n}`.padEnd(n % 100 === 0 ? 40_000 : 20, '.')]),
 )
@@ -173,6 +173,7 @@ class Writer {
   }
 }
 
+/** Returns the counters after this many writes. Write number i, from 0, goes to counter i % COUNTER_COUNT. */
 const countersAfter = (writeCount: number): number[] =>
   Array.from({ length: COUNTER_COUNT }, (_, n) => Math.ceil((writeCount - n) / COUNTER_COUNT))
 

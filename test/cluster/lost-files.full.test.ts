@@ -10,14 +10,16 @@ test(
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ coordinators: 1, sessionTimeoutMs: 3000 }, async ({ cluster, connect }) => {
-      const coordinator = ['--coordinator', cluster.coordinatorAddresses.join(',')]
+      const coordinatorFlags = ['--coordinator', cluster.coordinatorAddresses.join(',')]
+      // Waits until the output of `catenary health` matches.
       const untilHealthSays = (what: RegExp) =>
         until(`health says ${what}`, async () => {
           const servers = ['--servers', cluster.clientServers.join(',')]
-          const { stdout, stderr } = await catenary(['health', ...servers, ...coordinator])
+          const { stdout, stderr } = await catenary(['health', ...servers, ...coordinatorFlags])
           return what.test(stdout + stderr)
         })
 
+      // Take a copy of n2's directory that lacks `KEYS`.
       const client = await connect({ timeoutMs: 60_000 })
       await client.put('old', 'is in the copy')
       const directory = cluster.dataDirectory('n2')
@@ -45,10 +47,13 @@ test(
       // This time the operator resets the chain to the old copy.
       await stopAllAndStartOldCopy()
       await untilHealthSays(/c0 is down: it waits for n\d or n\d .*; n2 goes on alone/)
-      expect((await catenary(['chain', 'reset', 'c0', '--to', 'n2', '--yes', ...coordinator])).status).toBe(0)
+      expect(
+        (await catenary(['chain', 'reset', 'c0', '--to', 'n2', '--yes', ...coordinatorFlags])).status,
+      ).toBe(0)
       for (const name of ['n1', 'n3']) cluster.process(name).start()
       await cluster.untilWhole()
-      expect(await (await connect()).get('key-0')).toBeNull()
+      const clientAfterReset = await connect()
+      expect(await clientAfterReset.getMany(KEYS)).toEqual(KEYS.map(() => null))
       for (const name of ['n1', 'n3']) await untilHealthSays(new RegExp(`${name} keeps writes that c0 lacks`))
     }),
 )

@@ -1,8 +1,13 @@
-/** One data server's URL, with an admin's login, is enough for every command. */
+/**
+ * One data server's URL, with an admin's login, is enough for every command.
+ *
+ * The tests are the steps of one story, and run in order on one cluster. The first saves the profile that the
+ * others use, the second adds the user ann, and later ones kill the servers.
+ */
 
 import { existsSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, afterEach, beforeAll, expect, test } from 'vitest'
 import type { LoginProfile } from '../../cli/connection/profile.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
@@ -10,8 +15,7 @@ import { catenary } from '../cli/run-catenary.ts'
 import { LONG_SESSION_MS, STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
 
 let testing: TestCluster
-/** The tests run in order on one cluster. The last test clears this flag. */
-let failed = true
+let failed = false
 
 const inDirectory = (...names: string[]) => join(testing.cluster.options.directory, ...names)
 const urlOf = (login: string) => `catenary://${login}@${testing.cluster.address('n1')}`
@@ -21,7 +25,8 @@ const profile = (): LoginProfile => JSON.parse(readFileSync(profileFile(), 'utf8
 const run = (words: string, input = '') =>
   catenary(words.split(' '), { env: { XDG_CONFIG_HOME: inDirectory() }, input })
 
-async function output(words: string, input = ''): Promise<string> {
+/** Runs a command that must succeed, and returns its standard output. */
+async function outputOf(words: string, input = ''): Promise<string> {
   const { status, stdout, stderr } = await run(words, input)
   expect(status, `${words}: ${stdout}${stderr}`).toBe(0)
   return stdout
@@ -31,44 +36,49 @@ beforeAll(async () => {
   const shape = { coordinators: 1, servers: 2, replication: 2, sessionTimeoutMs: LONG_SESSION_MS }
   testing = await startTestCluster({ ...shape, secret: generateSecret() })
   const operator = `--url catenary://${testing.cluster.address('n1')} --secret-file ${testing.cluster.secretFile}`
-  await output(`user add root admin: --password-file - ${operator}`, 'geheim')
+  await outputOf(`user add root admin: --password-file - ${operator}`, 'root-password')
 }, STORY_TIMEOUT_MS)
 
+afterEach(({ task }) => {
+  failed ||= task.result?.state === 'fail'
+})
 afterAll(() => testing?.close({ failed }))
 
 test('login checks the password, and saves a private profile', async () => {
-  const wrong = await run(`login ${urlOf('root:falsch')}`)
+  const wrong = await run(`login ${urlOf('root:mistyped')}`)
   expect(wrong).toMatchObject({ status: 1, stderr: expect.stringContaining('wrong user name or password') })
-  expect(wrong.stderr).not.toContain('falsch')
+  expect(wrong.stderr).not.toContain('mistyped')
   expect(existsSync(profileFile())).toBe(false)
 
-  await output(`login ${urlOf('root')} --password-file -`, 'geheim\n')
+  await outputOf(`login ${urlOf('root')} --password-file -`, 'root-password\n')
   expect(statSync(profileFile()).mode & 0o777).toBe(0o600)
   expect(profile().coordinators).toEqual(testing.cluster.coordinatorAddresses)
 })
 
 test('an admin uses the coordinators and the http ports with no option', async () => {
-  const { processes } = JSON.parse(await output('health --json --timeout 30s'))
+  const { processes } = JSON.parse(await outputOf('health --json --timeout 30s'))
+  // Health lists the coordinator first, and then the two servers.
   expect(processes.map(({ state }: { state: string }) => state)).toEqual([
     expect.stringMatching(/leader|standalone/),
     'connected',
     'connected',
   ])
-  await output('user add ann write:ann/ --password-file -', 'anns')
-  expect(JSON.parse(await output(`backup ${inDirectory('all.backup')} --json`)).znodes).toBeGreaterThan(0)
+  await outputOf('user add ann write:ann/ --password-file -', 'ann-password')
+  expect(JSON.parse(await outputOf(`backup ${inDirectory('all.backup')} --json`)).znodes).toBeGreaterThan(0)
 })
 
 test('an ordinary user, an unauthenticated client and a forged ticket stay out of the tree', async () => {
-  const [ann, named] = await Promise.all([
-    run(`znode get /catenary/users/root --url ${urlOf('ann:anns')}`),
+  const [asAnn, withoutLogin] = await Promise.all([
+    run(`znode get /catenary/users/root --url ${urlOf('ann:ann-password')}`),
     // The profile's login does not go to an address that a flag names.
     run(`znode get /catenary/users/root --coordinator ${testing.cluster.coordinatorAddresses[0]}`),
   ])
-  for (const ended of [ann, named])
+  for (const ended of [asAnn, withoutLogin])
     expect(ended).toMatchObject({ status: 1, stderr: expect.stringContaining('access list forbids') })
 
+  // The admin's password is not a ticket.
   const zk = coordinator({ servers: testing.cluster.coordinatorAddresses })
-  await expect(zk.addAuth('ticket', 'root:geheim')).rejects.toMatchObject({ code: 'AUTH_FAILED' })
+  await expect(zk.addAuth('ticket', 'root:root-password')).rejects.toMatchObject({ code: 'AUTH_FAILED' })
   await zk.close()
 })
 
@@ -82,14 +92,15 @@ test('the profile outlives the server that it names, and health names that serve
 
 test('the coordinators are found while all servers are down', async () => {
   await testing.cluster.process('n2').kill()
-  expect(await output('user list')).toContain('ann')
+  expect(await outputOf('user list')).toContain('ann')
 })
 
 test('an admin who loses the grant loses the open connection, too', async () => {
   const zk = coordinator({ servers: testing.cluster.coordinatorAddresses })
   await zk.addAuth('ticket', `root:${profile().ticket?.password}`)
   const { data } = await zk.getData('/catenary/users/root')
-  // The connection may be closed before the reply.
+
+  // The admin gives up the grant. The connection may be closed before the reply.
   await zk
     .setData('/catenary/users/root', Buffer.from(data).toString().replace('admin:', 'read:'))
     .catch(() => {})
@@ -101,8 +112,10 @@ test('an admin who loses the grant loses the open connection, too', async () => 
   await expect.poll(isOpen).toBe(false)
   await zk.close()
   expect((await run('user list')).stderr).toContain('do not accept the user root')
+})
 
-  await output('logout')
+test('logout deletes the profile', async () => {
+  expect(existsSync(profileFile())).toBe(true)
+  await outputOf('logout')
   expect(existsSync(profileFile())).toBe(false)
-  failed = false
 })

@@ -10,38 +10,50 @@ test(
   () =>
     withCluster({ servers: 4, replication: 3 }, async ({ cluster, connect }) => {
       const members = await membersOf(cluster)
-      const fresh = cluster.servers.map(({ name }) => name).find((name) => !members.includes(name)) ?? ''
-      const statuses = async (): Promise<DataServerStatus[]> =>
-        (await Promise.all(members.map((name) => cluster.serverStatus(name)))).filter((one) => one !== null)
+      expect(members).toHaveLength(3)
+      const spare = cluster.servers.map(({ name }) => name).find((name) => !members.includes(name)) ?? ''
+      const statuses = (): Promise<DataServerStatus[]> =>
+        Promise.all(
+          members.map(
+            async (name) =>
+              (await cluster.serverStatus(name)) ?? expect.unreachable(`${name} does not answer`),
+          ),
+        )
       const client = await connect({ servers: members.map((name) => cluster.address(name)) })
       for (const key of KEYS) await client.put(key, `value of ${key}`)
       const [before] = await statuses()
 
+      // The coordinators and the spare lose their disks, and found a new cluster at the same addresses.
       await Promise.all(
-        [...cluster.coordinators, cluster.process(fresh)].map(({ name }) => cluster.wipe(name)),
+        [...cluster.coordinators, cluster.process(spare)].map(({ name }) => cluster.wipe(name)),
       )
       for (const process of cluster.coordinators) process.start()
-      cluster.process(fresh).start()
-      await until('the fresh server serves the chain of the new cluster', async () => {
-        const status = await cluster.serverStatus(fresh)
+      cluster.process(spare).start()
+      await until('the spare serves the chain of the new cluster', async () => {
+        const status = await cluster.serverStatus(spare)
         return status?.replicas[0]?.serving === true
       })
-      await until('the old servers have met the new cluster', async () =>
-        (await statuses()).every(({ otherCluster }) => otherCluster !== null),
-      )
+      for (const name of members)
+        await until(
+          `${name} has met the new cluster`,
+          async () => (await cluster.serverStatus(name))?.otherCluster != null,
+        )
 
+      // The old servers go on as before.
       for (const key of KEYS) expect((await client.get(key))?.text()).toBe(`value of ${key}`)
       await client.put('later', 'still writable')
       expect((await client.get('later'))?.text()).toBe('still writable')
       for (const { replicas, clusterId, otherCluster } of await statuses()) {
-        // The 51 keys are `KEYS` and "later".
-        expect(replicas[0]).toMatchObject({ serving: true, epoch: before?.replicas[0]?.epoch, keys: 51 })
+        const keys = [...KEYS, 'later'].length
+        expect(replicas[0]).toMatchObject({ serving: true, epoch: before?.replicas[0]?.epoch, keys })
         expect(clusterId).toBe(before?.clusterId)
-        expect(otherCluster).toBe((await cluster.serverStatus(fresh))?.clusterId)
+        expect(otherCluster).toBe((await cluster.serverStatus(spare))?.clusterId)
       }
-      const ready = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/syncedz`)
-      expect(ready.status).toBe(503)
-      expect(await ready.text()).toContain('another cluster')
-      expect((await cluster.serverStatus(fresh))?.replicas[0]?.members).toHaveLength(1)
+
+      // They report the problem, and none has joined the chain of the new cluster.
+      const synced = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/syncedz`)
+      expect(synced.status).toBe(503)
+      expect(await synced.text()).toContain('another cluster')
+      expect((await cluster.serverStatus(spare))?.replicas[0]?.members).toHaveLength(1)
     }),
 )
