@@ -13,31 +13,24 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
-import { coordinator } from '../../client/coordinator/client.ts'
-import type { Client } from '../../client/index.ts'
-import { connect } from '../../client/index.ts'
+import { coordinator as openCoordinatorClient } from '../../client/coordinator/client.ts'
+import { type Client, connect } from '../../client/index.ts'
 import { serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
 import { type LocalCluster, prepareLocalCluster } from '../../server/node/local/local-cluster.ts'
 import type { StoreProcess } from '../../server/node/local/store-process.ts'
 import { builtEntry, startTestCluster, type TestCluster, until, untilDropped } from '../support/cluster.ts'
+import { lastLogSegment } from '../support/torn-log.ts'
 
-const KEYS = 200
+const KEY_COUNT = 200
 const textOf = (n: number) => `value ${n}`
 
-function lastSegment(cluster: LocalCluster, name: string): string {
-  const directory = join(cluster.options.directory, name, 'wal')
-  const last = readdirSync(directory)
-    .filter((file) => file.endsWith('.wal'))
-    .sort()
-    .at(-1)
-  return join(directory, last ?? '')
-}
+const lastSegment = (cluster: LocalCluster, name: string) => lastLogSegment(cluster.dataDirectory(name))
 
 /** Returns the line with which a process refuses to start. A refusal has exit status 1, and a bug has 70. */
-async function refusalOf(process: StoreProcess): Promise<string> {
-  process.start()
-  expect(await process.exited).toBe(1)
-  return process.output.trimEnd().split('\n').at(-1) ?? ''
+async function refusalOf(child: StoreProcess): Promise<string> {
+  child.start()
+  expect(await child.exited).toBe(1)
+  return child.output.trimEnd().split('\n').at(-1) ?? ''
 }
 
 function flipByteInTheMiddle(file: string): void {
@@ -73,21 +66,21 @@ function readmitCoordinator(cluster: LocalCluster, name: string): void {
   expect(run('coordinator', 'add', `${name}=${peer}:${address.split(':').at(-1)}`).status).toBe(0)
 }
 
-describe('logs', () => {
-  let world: TestCluster
+describe('damaged logs', () => {
+  let testing: TestCluster
   let cluster: LocalCluster
   let client: Client
 
   beforeAll(async () => {
-    world = await startTestCluster({ sessionTimeoutMs: 4000 })
-    cluster = world.cluster
-    client = await world.connect()
-    await Promise.all(Array.from({ length: KEYS }, (_, n) => client.put(`key/${n}`, textOf(n))))
+    testing = await startTestCluster({ sessionTimeoutMs: 4000 })
+    cluster = testing.cluster
+    client = await testing.connect()
+    await Promise.all(Array.from({ length: KEY_COUNT }, (_, n) => client.put(`key/${n}`, textOf(n))))
   })
   afterAll(async () => {
     // Level 60 is "fatal" in the logs of pino.
     const bugs = cluster.processes.filter(({ output }) => output.includes('"level":60'))
-    await world.close({ failed: bugs.length > 0 })
+    await testing.close({ failed: bugs.length > 0 })
     expect(bugs.map(({ name }) => name)).toEqual([])
   })
 
@@ -104,11 +97,13 @@ describe('logs', () => {
    * Checks the values of all keys. It reads them three times to reach every replica, because the client
    * goes to the next replica after a pause.
    */
-  async function checkAll(): Promise<void> {
+  async function expectAllValues(): Promise<void> {
     for (let round = 0; round < 3; round++) {
       await sleep(5)
-      const values = await client.getMany(Array.from({ length: KEYS }, (_, n) => `key/${n}`))
-      expect(values.map((value) => value?.text())).toEqual(Array.from({ length: KEYS }, (_, n) => textOf(n)))
+      const values = await client.getMany(Array.from({ length: KEY_COUNT }, (_, n) => `key/${n}`))
+      expect(values.map((value) => value?.text())).toEqual(
+        Array.from({ length: KEY_COUNT }, (_, n) => textOf(n)),
+      )
     }
   }
 
@@ -133,7 +128,7 @@ describe('logs', () => {
       const newReports = reports().slice(countBefore)
       if (alwaysSplitsRecord) expect(newReports).toHaveLength(1)
       if (newReports.length > 0) expect(newReports.at(-1)).toContain(segment)
-      await checkAll()
+      await expectAllValues()
       expect((await client.get('meanwhile'))?.text()).toBe(`kill ${bytes}`)
     },
   )
@@ -148,7 +143,7 @@ describe('logs', () => {
     await cluster.untilWhole()
     expect(server.output).toMatch(/c0 is damaged on this server: log segment .* is corrupt at byte \d+/)
     expect(server.output).toMatch(/The damaged log is kept in .*aside/)
-    await checkAll()
+    await expectAllValues()
   })
 
   test('a coordinator with a corrupt log refuses to start, and must be added again after it is wiped', async () => {
@@ -180,13 +175,15 @@ describe('logs', () => {
     await until(`${name} has what the leader has`, async () => {
       const leader = await cluster.leader()
       if (leader === null) return false
-      const [own, others] = await Promise.all([name, leader].map((one) => cluster.coordinatorStatus(one)))
-      return own?.leader === leader && own?.['znodes'] === others?.['znodes']
+      const [status, leaderStatus] = await Promise.all(
+        [name, leader].map((one) => cluster.coordinatorStatus(one)),
+      )
+      return status?.leader === leader && status?.['znodes'] === leaderStatus?.['znodes']
     })
-    await checkAll()
+    await expectAllValues()
   })
 
-  test('a half-written tail of a coordinator’s log is cut', async () => {
+  test('a coordinator removes a half-written record at the end of its log, and rejoins', async () => {
     const name = await follower()
     const coordinator = cluster.process(name)
     await coordinator.kill()
@@ -195,10 +192,11 @@ describe('logs', () => {
     coordinator.start()
     await until(`${name} is back`, async () => (await cluster.coordinatorStatus(name))?.leader != null)
     expect(coordinator.output).toContain('incomplete record, which was removed')
-    await checkAll()
+    await expectAllValues()
   })
 })
 
+/** Whether this user may mount a small file system, which usually needs root. */
 const MAY_MOUNT = (() => {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-mount-'))
   try {
@@ -278,6 +276,7 @@ test.skipIf(!MAY_MOUNT)(
       expect((await cluster.serverStatus('n2'))?.storage).toContain('ENOSPC')
       await client.put('without n2', 'x')
 
+      // n2 refuses to start while its disk is full.
       expect(await cluster.process('n2').stop()).toBe(0)
       // Fill the disk again, because stopping the server may have freed space: a log that has not failed
       // releases its reserved space when it closes.
@@ -299,14 +298,17 @@ test.skipIf(!MAY_MOUNT)(
   () =>
     withSmallDisk({}, async (cluster, disk) => {
       const n2 = cluster.process('n2')
+
+      // n2 is paused until its session expires. To register again, it must write a new incarnation to disk.
       n2.signal('SIGSTOP')
-      const tree = coordinator({ servers: cluster.coordinatorAddresses })
+      const tree = openCoordinatorClient({ servers: cluster.coordinatorAddresses })
       const isExpired = async () => (await tree.exists(serverRegistrationPath('n2'))) === null
       await until('the session has expired', isExpired).finally(() => tree.close())
       fillDiskWith(join(disk, 'filler'))
       n2.signal('SIGCONT')
       await until('n2 has met the full disk', () => n2.output.includes('ENOSPC'))
       expect(n2.output).toMatch(/ENOSPC.*nextIncarnation.*the disk failed: leaving every chain/)
+      // The failed write has left no temporary file.
       expect(readdirSync(disk).filter((name) => name.endsWith('.tmp'))).toEqual([])
       rmSync(join(disk, 'filler'))
       await cluster.untilWhole()

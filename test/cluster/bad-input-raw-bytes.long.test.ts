@@ -9,7 +9,7 @@ import { describe, expect, test } from 'vitest'
 import { encodeClientBatch } from '../../protocol/codec/client-codec.ts'
 import { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { encodePeerBatch, type PeerMessageWithChainId } from '../../protocol/codec/peer-codec.ts'
-import { encodeFrame } from '../../protocol/frame.ts'
+import { encodeFrame, FrameSplitter } from '../../protocol/frame.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
 import { memberAt, membersOf, until } from '../support/cluster.ts'
 import { rawPayload } from '../support/raw-payload.ts'
@@ -29,14 +29,12 @@ const MIB = 1024 * 1024
 /**
  * A memory limit: far above a server's normal use, and far below its use if it buffered all hostile input.
  */
-const RESIDENT_MAX = 700 * MIB
-/**
- * Length of the handshake frame (hello). A client that has received more bytes than this has got an answer to
- * its request.
- */
-const HELLO_BYTES = 27
+const RESIDENT_BYTES_MAX = 700 * MIB
 /** Returns the shared cluster. Ordinary clients use it meanwhile, and must make progress without errors. */
-const world = besideLoad()
+const sharedCluster = besideLoad()
+
+/** Returns the hello of a peer that claims to be a server, and so to accept connections. */
+const serverHelloOf = (name: string) => helloOf(name, true)
 
 const lengthPrefix = (value: number) => {
   const header = Buffer.alloc(4)
@@ -45,7 +43,7 @@ const lengthPrefix = (value: number) => {
 }
 
 const ports = () => {
-  const { cluster } = world()
+  const { cluster } = sharedCluster()
   return {
     native: cluster.port('n2'),
     'http of a server': cluster.httpPort('n2'),
@@ -64,7 +62,7 @@ const PORTS: readonly Port[] = [
 ]
 
 async function memoryOf(server: string): Promise<number> {
-  return (await world().cluster.serverStatus(server))?.residentBytes ?? Infinity
+  return (await sharedCluster().cluster.serverStatus(server))?.residentBytes ?? Infinity
 }
 
 function withTwoRandomBytes(payload: Uint8Array): Uint8Array {
@@ -97,28 +95,25 @@ describe('bytes that break the protocol', () => {
       Buffer.concat([lengthPrefix(1000), bytes(10)]),
       helloOf('x y'),
       helloOf(''),
-      helloOf('n2', true),
+      serverHelloOf('n2'),
       Buffer.concat([helloOf('unknown-1'), randomBytes(10_000)]),
       Buffer.concat([helloOf('unknown-2'), encodeFrame(randomBytes(500))]),
       Buffer.concat([helloOf('unknown-3'), lengthPrefix(60 * MIB), bytes(1000)]),
-      Buffer.concat([helloOf('coordinator-2', true), encodeFrame(randomBytes(500))]),
+      Buffer.concat([serverHelloOf('coordinator-2'), encodeFrame(randomBytes(500))]),
     ]
     await Promise.all(garbage.map((one) => throwAt(port, one)))
-    await expect.poll(() => world().cluster.leader()).toBe('coordinator-1')
+    await expect.poll(() => sharedCluster().cluster.leader()).toBe('coordinator-1')
   })
 
-  test.each(PORTS)(
-    'the cluster survives thousands of connections that are opened and dropped: %s',
-    async (name) => {
-      await knockAt(ports()[name], 1500)
-      const { cluster } = world()
-      await expect.poll(() => cluster.serverStatus('n2')).not.toBeNull()
-      await expect.poll(() => cluster.coordinatorStatus('coordinator-1')).not.toBeNull()
-    },
-  )
+  test.each(PORTS)('the cluster survives 1,500 connections that are opened and dropped: %s', async (name) => {
+    await knockAt(ports()[name], 1500)
+    const { cluster } = sharedCluster()
+    await expect.poll(() => cluster.serverStatus('n2')).not.toBeNull()
+    await expect.poll(() => cluster.coordinatorStatus('coordinator-1')).not.toBeNull()
+  })
 
   test('the chain keeps all its members when a client sends randomly corrupted batches', async () => {
-    const { cluster } = world()
+    const { cluster } = sharedCluster()
     const payload = encodeClientBatch([
       read({ type: 'get', keys: [asKey('mutated/1'), asKey('mutated/2')] })(1),
       write(put('mutated/3', 10))(2),
@@ -135,9 +130,11 @@ describe('bytes that break the protocol', () => {
       rawClient.payload(withTwoRandomBytes(payload))
       // Now and then, let the server catch up. It may ignore a batch, so a timeout is not a failure.
       if (round % 50 === 0)
-        await until('it is heard', () => rawClient.isClosed || rawClient.replies.length > 0, 5000).catch(
-          () => {},
-        )
+        await until(
+          'the server has replied or closed the connection',
+          () => rawClient.isClosed || rawClient.replies.length > 0,
+          5000,
+        ).catch(() => {})
       else await sleep(2)
       rawClient.end()
     }
@@ -145,7 +142,7 @@ describe('bytes that break the protocol', () => {
   })
 
   test('a payload that is small on the wire but large in memory closes its connection', async () => {
-    const { cluster } = world()
+    const { cluster } = sharedCluster()
     const head = await memberAt(cluster, 'head')
     // Three requests: a get of ten million empty keys, 17,000 requests for the map, and appends of empty
     // entries. The bytes ff ff ff 04 are the varint of the count 10,485,759. The fourth payload is garbage.
@@ -156,11 +153,11 @@ describe('bytes that break the protocol', () => {
     entries.set(rawPayload(3, 'c0', 0, 1, 1, 0, 0, 0, 0, 0, 0xff, 0xff, 0xff, 4))
     for (const payload of [keys, manyMessages, entries, Buffer.alloc(5 * MIB, 0x91)]) {
       const rawClient = new RawNativeClient(cluster.port(head))
-      await until('it is greeted', () => rawClient.isGreeted)
+      await until('the server has sent its hello', () => rawClient.isGreeted)
       rawClient.payload(payload)
-      await until('it is cut off', () => rawClient.isClosed)
+      await until('the server has closed the connection', () => rawClient.isClosed)
     }
-    expect(await memoryOf(head)).toBeLessThan(RESIDENT_MAX)
+    expect(await memoryOf(head)).toBeLessThan(RESIDENT_BYTES_MAX)
   })
 })
 
@@ -223,11 +220,11 @@ function forgedReplicaMessages(currentEpoch: number): PeerMessageWithChainId[] {
 
 describe('abuse of the protocol', () => {
   test('a client that never reads its replies takes bounded memory, and others are still served', async () => {
-    const { cluster, connect: open } = world()
+    const { cluster, connect: open } = sharedCluster()
     const head = await memberAt(cluster, 'head')
     await (await open()).put('heavy', bytes(8 * MIB))
     const rawClient = new RawNativeClient(cluster.port(head))
-    await until('it is greeted', () => rawClient.isGreeted)
+    await until('the server has sent its hello', () => rawClient.isGreeted)
     rawClient.socket.pause()
     const reads = Array.from({ length: 4000 }, (_, call) =>
       read({ type: 'get', keys: [asKey('heavy')] })(call),
@@ -238,50 +235,49 @@ describe('abuse of the protocol', () => {
       await sleep(300)
       peakBytes = Math.max(peakBytes, await memoryOf(head))
     }
-    expect(peakBytes).toBeLessThan(RESIDENT_MAX)
+    expect(peakBytes).toBeLessThan(RESIDENT_BYTES_MAX)
     // The server has stopped sending to the hostile client, and still serves other clients.
     expect((await (await open()).get('heavy'))?.value.length).toBe(8 * MIB)
     rawClient.socket.destroy()
   })
 
-  test('a client that sends one byte at a time is answered, unless its hello takes too long', async () => {
-    const { cluster } = world()
-    const frame = Buffer.concat([
-      helloOf('slow'),
-      encodeFrame(encodeClientBatch([read({ type: 'get', keys: [asKey('a')] })(1)])),
-    ])
-    const slow = connect(cluster.port('n1'), '127.0.0.1')
-    slow.on('error', () => {})
-    let receivedBytes = 0
-    slow.on('data', (chunk) => {
-      receivedBytes += chunk.length
+  test('a client that sends one byte at a time is answered', async () => {
+    const request = encodeFrame(encodeClientBatch([read({ type: 'get', keys: [asKey('a')] })(1)]))
+    const socket = connect(sharedCluster().cluster.port('n1'), '127.0.0.1').on('error', () => {})
+    const splitter = new FrameSplitter(MIB)
+    let frameCount = 0
+    socket.on('data', (chunk) => {
+      splitter.push(chunk)
+      while (splitter.next() !== null) frameCount++
     })
-    for (const byte of frame) {
-      slow.write(Uint8Array.of(byte))
+
+    for (const byte of Buffer.concat([helloOf('slow'), request])) {
+      socket.write(Uint8Array.of(byte))
       await sleep(5)
     }
-    await until('it is answered all the same', () => receivedBytes > HELLO_BYTES || slow.destroyed)
-    expect(slow.destroyed).toBe(false)
-    slow.destroy()
 
-    // A client that does not finish its hello within five seconds is disconnected.
-    const slower = connect(cluster.port('n1'), '127.0.0.1')
-    let isClosed = false
-    slower.on('error', () => {})
-    slower.on('data', () => {})
-    slower.on('close', () => {
-      isClosed = true
-    })
-    for (let at = 0; at < 40 && !isClosed; at++) {
-      slower.write(frame.subarray(at, at + 1))
+    // The first frame is the server's hello, and the second is its reply.
+    await until('the server has replied or closed the connection', () => frameCount >= 2 || socket.destroyed)
+    expect(socket.destroyed).toBe(false)
+    socket.destroy()
+  })
+
+  test('a client is disconnected if its hello takes too long, although it keeps sending', async () => {
+    const socket = connect(sharedCluster().cluster.port('n1'), '127.0.0.1').on('error', () => {})
+    socket.resume()
+    // At one byte per second, this hello would take more than twice the ten seconds that a server allows.
+    for (const byte of helloOf('slower').subarray(0, -1)) {
+      if (socket.destroyed) break
+      socket.write(Uint8Array.of(byte))
       await sleep(1000)
     }
-    expect(isClosed).toBe(true)
+    expect(socket.destroyed).toBe(true)
   })
 
   test('if a client id is used twice, the newer connection replaces the older', async () => {
-    const { cluster } = world()
+    const { cluster } = sharedCluster()
     const first = new RawNativeClient(cluster.port('n1'), { from: 'client-twin' })
+    // A write fails if n1 is not the head. Either reply shows that the connection works.
     expect((await first.ask(write(put('twin', 1)))).type).toMatch(/write-reply|failed/)
     const second = new RawNativeClient(cluster.port('n1'), { from: 'client-twin' })
     expect((await second.ask(write(put('twin', 2)))).type).toMatch(/write-reply|failed/)
@@ -291,7 +287,7 @@ describe('abuse of the protocol', () => {
   })
 
   test('replica messages with a false sender, chain or epoch leave the chain whole', async () => {
-    const { cluster } = world()
+    const { cluster } = sharedCluster()
     const status = await cluster.chain()
     if (status === null) throw new Error('there is no chain')
     const forged = forgedReplicaMessages(status.epoch)
@@ -299,7 +295,7 @@ describe('abuse of the protocol', () => {
     for (const target of names) {
       for (const from of [...names, 'n9', 'client-1']) {
         const rawClient = new RawNativeClient(cluster.port(target), { from, listens: from !== 'client-1' })
-        await until('it is greeted', () => rawClient.isGreeted)
+        await until('the server has sent its hello', () => rawClient.isGreeted)
         rawClient.payload(encodePeerBatch(forged))
         await sleep(20)
         rawClient.end()

@@ -12,9 +12,9 @@ import { catenary } from '../cli/run-catenary.ts'
 import { startTestCluster, type TestCluster } from '../support/cluster.ts'
 
 const root = mkdtempSync(join(tmpdir(), 'catenary-start-'))
-let count = 0
-const freshDirectory = () => join(root, `fresh-${++count}`)
-const COORDINATOR = 'coordinator-1=127.0.0.1:1:2'
+let directoryCount = 0
+const freshDirectory = () => join(root, `fresh-${++directoryCount}`)
+const UNUSED_MEMBER_LIST = 'coordinator-1=127.0.0.1:1:2'
 
 afterAll(() => rmSync(root, { recursive: true, force: true }))
 
@@ -37,19 +37,19 @@ function directoryWithFile(name: string, content: string): string {
 }
 
 describe('ports and directories', () => {
-  let world: TestCluster
+  let testing: TestCluster
   let taken: Server
   let takenPort = 0
 
   beforeAll(async () => {
-    world = await startTestCluster({ coordinators: 1, servers: 2, replication: 2 })
+    testing = await startTestCluster({ coordinators: 1, servers: 2, replication: 2 })
     taken = createServer()
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve))
     takenPort = (taken.address() as { port: number }).port
   })
   afterAll(async () => {
     taken.close()
-    await world.close({ failed: false })
+    await testing.close({ failed: false })
   })
 
   const start = (args: Record<string, string>, command = 'server', ...flags: string[]) =>
@@ -59,31 +59,31 @@ describe('ports and directories', () => {
     data: freshDirectory(),
     port: '0',
     'http-port': '0',
-    coordinator: world.cluster.coordinatorAddresses.join(','),
+    coordinator: testing.cluster.coordinatorAddresses.join(','),
     ...more,
   })
 
   test('a port in use gives status 1, and one line that names it', async () => {
     const [free = 0, another = 0] = await findFreePorts(2)
-    const member = (ports: string) => ({
+    const coordinatorArgs = (peerAndClientPort: string) => ({
       id: 'coordinator-1',
       data: freshDirectory(),
       'http-port': '0',
-      members: `coordinator-1=127.0.0.1:${ports}`,
+      members: `coordinator-1=127.0.0.1:${peerAndClientPort}`,
     })
     const attempts = [
       () => start(serverArgs({ port: `${takenPort}` })),
       () => start(serverArgs({ 'http-port': `${takenPort}` })),
-      () => start(member(`${takenPort}:${free}`), 'coordinator'),
-      () => start(member(`${free}:${takenPort}`), 'coordinator'),
-      () => start({ ...member(`${free}:${another}`), 'http-port': `${takenPort}` }, 'coordinator'),
+      () => start(coordinatorArgs(`${takenPort}:${free}`), 'coordinator'),
+      () => start(coordinatorArgs(`${free}:${takenPort}`), 'coordinator'),
+      () => start({ ...coordinatorArgs(`${free}:${another}`), 'http-port': `${takenPort}` }, 'coordinator'),
     ]
     for (const attempt of attempts) {
       const { status, stderr } = await attempt()
       expect(stderr).toMatch(new RegExp(`^catenary: port ${takenPort} of 127\\.0\\.0\\.1 is in use: .*\n$`))
       expect(status).toBe(1)
     }
-    expect(await world.cluster.isWhole(2)).toBe(true)
+    expect(await testing.cluster.isWhole(2)).toBe(true)
   })
 
   test('an address of another machine gives status 1, and one line that names it', async () => {
@@ -103,9 +103,10 @@ describe('ports and directories', () => {
     expect(status).toBe(2)
   })
 
-  test('a process refuses the data directory of another process', async () => {
-    const { directory } = world.cluster.options
-    expect(await world.cluster.process('n2').stop()).toBe(0)
+  test('a process refuses a data directory that is not its own, with status 1 and one line', async () => {
+    const { directory } = testing.cluster.options
+    // n1 and the coordinator keep running. n2 is stopped, so that its directory is not locked.
+    expect(await testing.cluster.process('n2').stop()).toBe(0)
     const ofOtherCluster = copyWithOtherClusterId(join(directory, 'n2'))
     const foreign = directoryWithFile('thesis.txt', 'all but finished')
     const file = join(foreign, 'thesis.txt')
@@ -132,12 +133,14 @@ describe('ports and directories', () => {
       expect(status).toBe(1)
     }
 
-    const asCoordinator = { id: 'coordinator-1', data: join(directory, 'n2'), members: COORDINATOR }
+    // A coordinator refuses the directory of a server, too.
+    const asCoordinator = { id: 'coordinator-1', data: join(directory, 'n2'), members: UNUSED_MEMBER_LIST }
     const refusal = await start(asCoordinator, 'coordinator')
     expect(refusal.stderr).toMatch(/n2 belongs to server "n2", not to coordinator "coordinator-1"/)
     expect(refusal.status).toBe(1)
 
-    world.cluster.process('n2').start()
-    await world.cluster.untilWhole({ members: 2 })
+    // The refused processes have left n2's directory intact.
+    testing.cluster.process('n2').start()
+    await testing.cluster.untilWhole({ members: 2 })
   })
 })

@@ -7,7 +7,7 @@ import { until } from '../support/cluster.ts'
 import { besideLoad } from './bad-input-raw-client.ts'
 
 /** Returns the shared cluster. Ordinary clients use it meanwhile, and must make progress without errors. */
-const world = besideLoad({ sessionTimeoutMs: 10_000 })
+const sharedCluster = besideLoad({ sessionTimeoutMs: 10_000 })
 const DEEPLY_NESTED_JSON = '['.repeat(500_000)
 
 const countInLog = ({ output }: StoreProcess, text: string) => output.split(text).length - 1
@@ -27,6 +27,7 @@ async function expectNewLogLine(
     await until(`${process.name} logs: ${text}`, () => countInLog(process, text) > count)
 }
 
+/** Returns a valid registration of a server x, with these fields replaced. */
 const registration = (overrides: object) =>
   JSON.stringify({
     server: 'x',
@@ -42,26 +43,26 @@ const registration = (overrides: object) =>
   })
 
 test.each([
-  ['no JSON', '{{{'],
-  ['nothing', ''],
+  ['invalid JSON', '{{{'],
+  ['no data', ''],
   ['JSON half a million brackets deep', DEEPLY_NESTED_JSON],
   ['a space in its name', registration({ server: 'a b' })],
-  ['another’s name', registration({ server: 'n1', port: 9 })],
+  ['another server’s name', registration({ server: 'n1', port: 9 })],
   ['a port above 65535', registration({ port: 70_000 })],
   ['no host', registration({ host: '' })],
 ])('a registration with %s is logged and ignored', async (_, data) => {
-  const { cluster, coordinator } = world()
-  const zk = coordinator()
+  const { cluster, coordinator } = sharedCluster()
+  const tree = coordinator()
   await expectNewLogLine(cluster.servers, '/catenary/servers/x is not a registration', () =>
-    zk.create('/catenary/servers/x', data),
+    tree.create('/catenary/servers/x', data),
   )
-  await zk.delete('/catenary/servers/x')
+  await tree.delete('/catenary/servers/x')
   expect(await cluster.isWhole()).toBe(true)
 })
 
 test('a registration with a malformed list of its data leaves the chain whole', async () => {
-  const { cluster, coordinator } = world()
-  const zk = coordinator()
+  const { cluster, coordinator } = sharedCluster()
+  const tree = coordinator()
   for (const holds of [
     null,
     7,
@@ -70,30 +71,30 @@ test('a registration with a malformed list of its data leaves the chain whole', 
     { c0: { epoch: -1, last: 0, commit: 0 } },
   ]) {
     // Mark the fake server as draining. Otherwise the manager would add it to a chain and wait for it.
-    await zk.ensurePath('/catenary/drain/x')
-    await zk.create('/catenary/servers/x', registration({ holds }))
-    await zk.sync()
-    await zk.delete('/catenary/servers/x')
+    await tree.ensurePath('/catenary/drain/x')
+    await tree.create('/catenary/servers/x', registration({ holds }))
+    await tree.sync()
+    await tree.delete('/catenary/servers/x')
   }
-  await zk.delete('/catenary/drain/x')
+  await tree.delete('/catenary/drain/x')
   expect(await cluster.isWhole()).toBe(true)
 })
 
 test('a drain marker of an unknown server leaves the chain whole', async () => {
-  const { cluster, coordinator } = world()
-  const zk = coordinator()
-  await zk.ensurePath('/catenary/drain/nobody')
-  await zk.ensurePath('/catenary/drain/a b')
-  await zk.sync()
+  const { cluster, coordinator } = sharedCluster()
+  const tree = coordinator()
+  await tree.ensurePath('/catenary/drain/nobody')
+  await tree.ensurePath('/catenary/drain/a b')
+  await tree.sync()
   expect(await cluster.isWhole()).toBe(true)
-  await zk.delete('/catenary/drain/nobody')
-  await zk.delete('/catenary/drain/a b')
+  await tree.delete('/catenary/drain/nobody')
+  await tree.delete('/catenary/drain/a b')
 })
 
 test('a chain znode without a valid configuration is logged and ignored', async () => {
-  const { cluster, coordinator } = world()
-  const zk = coordinator()
-  await zk.create('/catenary/chains/garbage', DEEPLY_NESTED_JSON)
+  const { cluster, coordinator } = sharedCluster()
+  const tree = coordinator()
+  await tree.create('/catenary/chains/garbage', DEEPLY_NESTED_JSON)
   for (const server of cluster.servers)
     await untilLogged(server, '/catenary/chains/garbage is not a configuration')
   await untilLogged(cluster.process('coordinator-1'), 'garbage: its znode holds no readable configuration')
@@ -101,15 +102,15 @@ test('a chain znode without a valid configuration is logged and ignored', async 
 })
 
 test('if the configuration of a chain is malformed, the previous one applies until it is corrected', async () => {
-  const { cluster, coordinator, connect } = world()
-  const zk = coordinator()
+  const { cluster, coordinator, connect } = sharedCluster()
+  const tree = coordinator()
   const client = await connect()
   const path = '/catenary/chains/c0'
-  const good = Buffer.from((await zk.getData(path)).data).toString('utf8')
-  const config = JSON.parse(good) as { epoch: number; members: { serving: boolean }[] }
+  const original = Buffer.from((await tree.getData(path)).data).toString('utf8')
+  const config = JSON.parse(original) as { epoch: number; members: { serving: boolean }[] }
   const nextConfig = (overrides: object) =>
     JSON.stringify({ ...config, epoch: config.epoch + 1, ...overrides })
-  const attempts = [
+  const malformedConfigs = [
     '',
     '{{{',
     DEEPLY_NESTED_JSON,
@@ -125,32 +126,35 @@ test('if the configuration of a chain is malformed, the previous one applies unt
     nextConfig({ slots: [[5, 99_999]] }),
     nextConfig({ slots: 'all' }),
   ]
-  for (const attempt of attempts) {
-    await expectNewLogLine(cluster.servers, `${path} is not a configuration`, () => zk.setData(path, attempt))
-    await client.put('meanwhile', attempt.slice(0, 100))
-    expect((await client.get('meanwhile'))?.text()).toBe(attempt.slice(0, 100))
+  for (const malformed of malformedConfigs) {
+    await expectNewLogLine(cluster.servers, `${path} is not a configuration`, () =>
+      tree.setData(path, malformed),
+    )
+    await client.put('meanwhile', malformed.slice(0, 100))
+    expect((await client.get('meanwhile'))?.text()).toBe(malformed.slice(0, 100))
   }
   await untilLogged(cluster.process('coordinator-1'), 'c0: its znode holds no readable configuration')
+  // The chain name with ".." has not been used as a path.
   expect(existsSync(join(cluster.options.directory, 'escaped'))).toBe(false)
-  await zk.setData(path, good)
+  await tree.setData(path, original)
   expect(await cluster.isWhole()).toBe(true)
 })
 
 test('if the options of the cluster are malformed, a starting process says so, and waits for the correction', async () => {
-  const { cluster, coordinator } = world()
-  const zk = coordinator()
+  const { cluster, coordinator } = sharedCluster()
+  const tree = coordinator()
   const path = '/catenary/cluster'
-  const good = Buffer.from((await zk.getData(path)).data).toString('utf8')
+  const original = Buffer.from((await tree.getData(path)).data).toString('utf8')
   const n3 = cluster.process('n3')
   expect(await n3.stop()).toBe(0)
-  for (const bad of [DEEPLY_NESTED_JSON, JSON.stringify({ ...JSON.parse(good), chainCount: 1e9 })]) {
+  for (const bad of [DEEPLY_NESTED_JSON, JSON.stringify({ ...JSON.parse(original), chainCount: 1e9 })]) {
     await expectNewLogLine([n3], `${path} has no valid cluster options`, async () => {
-      await zk.setData(path, bad)
+      await tree.setData(path, bad)
       n3.start()
     })
     expect(await n3.stop()).toBe(0) // it also stops cleanly while it waits
   }
   n3.start()
-  await zk.setData(path, good)
+  await tree.setData(path, original)
   await cluster.untilWhole()
 })

@@ -51,26 +51,32 @@ test('the ZooKeeper port serves applications only as far as the setting says', a
     onTestFinished(() => client.close())
     return client
   }
-  const lastZxid = () =>
+  const lastChangeBelowRoot = () =>
     withTemporarySession(sessionAt('a'), async (client) => (await client.getData('/')).stat.pzxid)
-  const before = await lastZxid()
+
+  // The default refuses applications with and without TLS, and serves only admins.
+  const before = await lastChangeBelowRoot()
   for (const tls of [undefined, caOf('a')])
-    await expect(application(tls).create('/stranger', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+    await expect(application(tls).create('/refused', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
   await a.says('a ZooKeeper client was refused, because it is not an admin')
-  expect(await lastZxid()).toBe(before)
+  expect(await lastChangeBelowRoot()).toBe(before)
   await refused(runAs('app', 'znode ls /'), 'serve only admins')
   expect(await runAs('admin', 'znode ls /catenary').status).toBe(0)
 
+  // The setting `tls` admits applications with TLS, but not to the cluster's own znodes.
   await changeSettings('--zookeeper-apps tls')
   const encrypted = application(caOf('a'))
   await encrypted.create('/encrypted', 'x')
   await expect(encrypted.getChildren('/catenary')).rejects.toMatchObject({ code: 'NO_AUTH' })
   await expect(application().create('/plain', 'x')).rejects.toMatchObject({ code: 'CONNECTION_LOSS' })
+
+  // The setting `plain` admits all of them, and health mentions that.
   await changeSettings('--zookeeper-apps plain')
   const plain = application()
   await plain.create('/plain', 'x')
   expect((await command('health', ['a'])).output).toContain('serves applications without TLS')
 
+  // The setting `off` also closes the open connections.
   await changeSettings('--zookeeper-apps off')
   for (const client of [encrypted, plain]) await expect.poll(() => client.state).not.toBe('connected')
 })
@@ -91,10 +97,13 @@ test('the Redis port takes plain connections until a setting forbids them, also 
     'Redis logins without TLS since the nodes started: 1.',
   )
 
+  // The setting closes the plain connection, and leaves the encrypted one.
   const ended = once(plain, 'end')
   await changeSettings('--plain-redis off')
   await ended
   expect(await encrypted.get('key')).toBe('value')
+
+  // It still applies after a restart.
   await a.end('SIGTERM')
   await node('a').says('is ready')
   const [reply] = await once(dial(portOf('redis-port'), '127.0.0.1').end('PING\r\n'), 'data')
@@ -104,6 +113,8 @@ test('the Redis port takes plain connections until a setting forbids them, also 
 test('without TLS, the http ports answer only the checks, also beside unfinished requests to join', async () => {
   await init('a').status
   await node('a', {}, `ulimit -n ${DESCRIPTORS_MAX}`).says('is ready')
+
+  // Each request announces a body of 100 bytes, and sends only one.
   for (let i = 0; i < UNFINISHED_JOINS; i++) {
     const socket = dialSocket({ host: '127.0.0.1', port: portOf('http-port') }, caOf('a')).on(
       'error',
@@ -162,10 +173,14 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
   await a.says('is ready')
   const b = node('b', { join: usedToken })
   await b.says('is ready')
+
+  // The use of a token is logged.
   const idOf = (token: string) => parseJoinToken(token, '').id
   expect(a.output).toMatch(
     new RegExp(`"127.0.0.1" at 127.0.0.1:\\d+ presents the token ${idOf(usedToken)}, and gets the secret`),
   )
+
+  // A token lasts at most seven days, which are 168 hours.
   await refused(
     new Run(['node', 'token', '--data', directory('a').path, '--ttl', '169h']),
     '7d at most',
@@ -176,6 +191,8 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
   const listed = async () => JSON.parse((await command('node token list --json', ['a'])).output)
   // The list has the two tokens above, and the one that `node init` has printed.
   expect(await listed()).toHaveLength(3)
+
+  // Only an admin may revoke a token, by its text or by its id. Nobody can join with it afterwards.
   await refused(runAs('app', `node token revoke ${token}`), 'serve only admins')
   for (const name of [token, idOf(usedToken)])
     expect(await runAs('admin', `node token revoke ${name}`).status).toBe(0)
@@ -184,7 +201,8 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
   for (const revoked of [usedToken, token])
     await refused(node('c', { join: revoked }), 'the token was revoked')
 
-  // The ports of clients vary, so they are removed from the logs.
+  // Each action of an operator leaves an audit line. The ports of clients vary, so
+  // they are removed from the logs.
   const logged = () => (a.output + b.output).replace(/:\d+ /g, ' ')
   await expectUserChangesAudited(logged)
   await expectClusterCommandsAudited(logged)
@@ -206,11 +224,15 @@ test('a node that has used TLS never runs without it', async () => {
   await a.says('is ready')
   // A command learns the operator's CA, too.
   expect(await runAs('admin', 'user list').status).toBe(0)
+
+  // Neither a client nor a separate server gets in without TLS.
   await expect(connect(`catenary://app:${passwordOf('app')}@${addressOf('a')}`)).rejects.toThrow(
     'catenarys://',
   )
   const secret = `--secret-file=${directory('a').secretFile}`
   await refused(new Run(['server', '--id=s2', `--data=${join(root, 's2')}`, secret]), 'uses TLS')
+
+  // If the certificate files are gone, the node refuses to start.
   await a.end('SIGTERM')
   authority.remove()
   await refused(node('a'), 'cannot be read')

@@ -13,9 +13,11 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 import { startNatsServer } from '../support/nats-server.ts'
 
 const MIB = 1024 * 1024
-/** The values take 40 MB. A quarter survives the deletions, so a compacted file is below 16 MiB. */
-const KEYS = 400
+/** The values take 40 MB. A quarter survives the deletions. */
+const KEY_COUNT = 400
 const VALUE = 'v'.repeat(100_000)
+/** A compacted file has the remaining 10 MB, and some overhead. */
+const COMPACTED_BYTES_MAX = 16 * MIB
 const OPTIONS = { timeout: STORY_TIMEOUT_MS }
 
 const run = ({ cluster }: TestCluster, ...words: string[]): Promise<Ended> =>
@@ -26,19 +28,19 @@ const run = ({ cluster }: TestCluster, ...words: string[]): Promise<Ended> =>
     },
   })
 
-/** The files of a chain at all servers that answer. */
+/** Returns the status of a chain's store file at each server that answers. */
 async function filesOf(client: Client, chain = 'c0') {
   const replicas = (await client.status()).flatMap(({ status }) => status?.replicas ?? [])
   return replicas.flatMap((replica) => (replica.chain === chain ? (replica.file ?? []) : []))
 }
 
 /** Calls `work` with the number of each key, twenty at a time. */
-async function eachKey(work: (i: number) => unknown): Promise<void> {
-  for (let i = 0; i < KEYS; i += 20) await Promise.all(Array.from({ length: 20 }, (_, n) => work(i + n)))
+async function forEachKey(work: (i: number) => unknown): Promise<void> {
+  for (let i = 0; i < KEY_COUNT; i += 20) await Promise.all(Array.from({ length: 20 }, (_, n) => work(i + n)))
 }
 
 async function fill(client: Client): Promise<void> {
-  await eachKey((i) => client.put(`large:${i}`, VALUE))
+  await forEachKey((i) => client.put(`large:${i}`, VALUE))
   await until('the files have the data', async () =>
     (await client.status()).every(({ status }) =>
       status?.replicas.every((one) => one.storeBacklogBytes === 0),
@@ -48,11 +50,12 @@ async function fill(client: Client): Promise<void> {
 
 /** Deletes three of four keys. */
 async function deleteMostKeys(client: Client): Promise<void> {
-  await eachKey((i) => i % 4 !== 0 && client.delete(`large:${i}`))
+  await forEachKey((i) => i % 4 !== 0 && client.delete(`large:${i}`))
 }
 
-async function expectKept(client: Client): Promise<void> {
-  for (let i = 0; i < KEYS; i += 4) expect((await client.get(`large:${i}`))?.text() === VALUE).toBe(true)
+async function expectEveryFourthKey(client: Client): Promise<void> {
+  for (let i = 0; i < KEY_COUNT; i += 4)
+    expect((await client.get(`large:${i}`))?.text() === VALUE, `large:${i} is intact`).toBe(true)
 }
 
 test('`catenary compact` shrinks each member under load, and waits for the lock of the chain', OPTIONS, () =>
@@ -62,6 +65,7 @@ test('`catenary compact` shrinks each member under load, and waits for the lock 
     await fill(client)
     await deleteMostKeys(client)
     await until('most is free', async () => (await filesOf(client)).every((file) => file.freeShare > 0.7))
+    // The status table shows the size of a file, and that about three quarters of it are free.
     expect((await run(testing, 'status')).stdout).toMatch(/│ \d\d\.\d MiB │ 7\d % │/)
     const epoch = (await testing.cluster.chain())?.epoch
     const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
@@ -76,15 +80,21 @@ test('`catenary compact` shrinks each member under load, and waits for the lock 
       const { data } = await tree.getData(`${CLUSTER_ZNODE_PATHS.compactionOrders}/${order}`)
       return Buffer.from(data).includes('n9 is compacting its store of c0')
     })
+
+    // Once the lock is free, all three members compact.
     await tree.delete(compactionLockPath('c0'))
     const { status, stdout, stderr } = await compacting
     expect(status, stderr).toBe(0)
     expect(JSON.parse(stdout).stores).toMatchObject(new Array(3).fill({ chain: 'c0', state: 'done' }))
-    for (const file of await filesOf(client)) expect(file.bytes).toBeLessThan(16 * MIB)
+    const files = await filesOf(client)
+    expect(files).toHaveLength(3)
+    for (const file of files) expect(file.bytes).toBeLessThan(COMPACTED_BYTES_MAX)
+
+    // No write was lost, and no member has left the chain.
     await load.progress()
     await load.stop()
     await load.verify()
-    await expectKept(client)
+    await expectEveryFourthKey(client)
     expect((await testing.cluster.chain())?.epoch).toBe(epoch)
   }),
 )
@@ -100,6 +110,8 @@ test('a chain of one survives kill -9 during a compaction, which needs the secre
       status: 1,
       stderr: expect.stringContaining('--secret-file'),
     })
+
+    // The server is killed while it copies its store. It removes the partial copy when it returns.
     const compacting = run(testing, 'compact', ...secret)
     await until('the copy has begun', () => existsSync(join(directory, 'compacting')))
     await cluster.process('n1').kill()
@@ -108,11 +120,11 @@ test('a chain of one survives kill -9 during a compaction, which needs the secre
     await cluster.untilWhole()
     await until('no copy is left', () => readdirSync(directory).sort().join() === 'data.mdb,lock.mdb')
     expect((await run(testing, 'compact', ...secret)).stdout).toContain('1 of 1 stores compacted')
-    await expectKept(client)
+    await expectEveryFourthKey(client)
   }),
 )
 
-test('Ctrl-C ends the command without an error, even if the coordinators do not answer', OPTIONS, () =>
+test('Ctrl-C ends a waiting `catenary compact`, even if the coordinators do not answer', OPTIONS, () =>
   withCluster({ coordinators: 1, servers: 1, replication: 1 }, async (testing) => {
     const { cluster } = testing
     const tree = testing.coordinator()
@@ -126,28 +138,31 @@ test('Ctrl-C ends the command without an error, even if the coordinators do not 
     coordinator.signal('SIGSTOP')
     compacting.interrupt()
     const ended = await compacting.ended.finally(() => coordinator.signal('SIGCONT'))
+    // A program that SIGINT has ended has the status 130.
     expect(ended).toMatchObject({ status: 130, stderr: expect.stringMatching(/keeps its file\n$/) })
   }),
 )
 
-async function compactByThemselves(testing: TestCluster): Promise<void> {
+async function expectAutomaticCompaction(testing: TestCluster): Promise<void> {
   const client = await testing.connect()
   await fill(client)
   await deleteMostKeys(client)
   await until('all have compacted', async () => {
     const files = await filesOf(client)
-    return files.filter(({ compactions, bytes }) => compactions > 0 && bytes < 16 * MIB).length === 3
+    return (
+      files.filter(({ compactions, bytes }) => compactions > 0 && bytes < COMPACTED_BYTES_MAX).length === 3
+    )
   })
-  await expectKept(client)
+  await expectEveryFourthKey(client)
 }
 
 test('the members of a quorum compact by themselves', OPTIONS, () =>
-  withCluster({ coordinators: 1, protocol: 'raft' }, compactByThemselves),
+  withCluster({ coordinators: 1, protocol: 'raft' }, expectAutomaticCompaction),
 )
 
 test('the members of a chain compact by themselves, over NATS', OPTIONS, async () => {
   const broker = await startNatsServer()
-  await withCluster({ coordinators: 1, transport: broker.url }, compactByThemselves).finally(() =>
+  await withCluster({ coordinators: 1, transport: broker.url }, expectAutomaticCompaction).finally(() =>
     broker.dispose(),
   )
 })
@@ -156,9 +171,10 @@ test('a store shrinks by itself after all its slots have moved away', OPTIONS, (
   withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 2 }, async (testing) => {
     const client = await testing.connect()
     await fill(client)
+    // The chain c0 has about half of the 40 MB.
     expect((await filesOf(client))[0]?.bytes).toBeGreaterThan(17 * MIB)
     expect((await run(testing, 'slots', 'move', '0-8191', '--to', 'c1', '--wait')).status).toBe(0)
-    await until('c0 is small', async () => ((await filesOf(client))[0]?.bytes ?? MIB) < MIB)
-    await expectKept(client)
+    await until('c0 is small', async () => ((await filesOf(client))[0]?.bytes ?? Infinity) < MIB)
+    await expectEveryFourthKey(client)
   }),
 )

@@ -22,7 +22,7 @@ import { until } from '../support/cluster.ts'
 import { DirectServer } from '../support/direct-server.ts'
 import { lastLogSegment } from '../support/torn-log.ts'
 
-const CASES = 100
+const CASE_COUNT = 100
 const HOST = '127.0.0.1'
 const SERVERS = ['n1', 'n2', 'n3']
 const STORE = 'chains/c0'
@@ -41,16 +41,17 @@ interface Victim {
 /** None of these damages the structure of an LMDB file, which could end this process. */
 const DAMAGES: Readonly<Record<string, (victim: Victim) => void>> = {
   'a flipped bit in a row': ({ path, value, rng }) =>
-    edit(join(path, STORE_FILE), (bytes) => {
+    editFile(join(path, STORE_FILE), (bytes) => {
       const offset = rng.below(value.length)
       expect(bytes.includes(value)).toBe(true)
       // Free pages may have older copies of the row.
-      for (let at = bytes.indexOf(value); at !== -1; at = bytes.indexOf(value)) flip(bytes, at + offset, rng)
+      for (let at = bytes.indexOf(value); at !== -1; at = bytes.indexOf(value))
+        flipBitAt(bytes, at + offset, rng)
     }),
   'a flipped bit in the log': ({ path, rng }) =>
-    edit(lastLogSegment(path), (bytes) => flip(bytes, rng.below(bytes.length), rng)),
+    editFile(lastLogSegment(path), (bytes) => flipBitAt(bytes, rng.below(bytes.length), rng)),
   'zeros in the log': ({ path, rng }) =>
-    edit(lastLogSegment(path), (bytes) => {
+    editFile(lastLogSegment(path), (bytes) => {
       const from = rng.below(bytes.length)
       bytes.subarray(from, from + rng.pick([512, 8192])).fill(0)
     }),
@@ -64,17 +65,18 @@ const DAMAGES: Readonly<Record<string, (victim: Victim) => void>> = {
   'an old directory': (victim) => setBack(victim, '.'),
 }
 
-function edit(file: string, change: (bytes: Buffer) => void): void {
+function editFile(file: string, change: (bytes: Buffer) => void): void {
   const bytes = fs.readFileSync(file)
   change(bytes)
   fs.writeFileSync(file, bytes)
 }
 
-const flip = (bytes: Buffer, at: number, rng: Rng) =>
+const flipBitAt = (bytes: Buffer, at: number, rng: Rng) =>
   void bytes.writeUInt8(bytes.readUInt8(at) ^ (1 << rng.below(8)), at)
 
 const remove = (path: string) => fs.rmSync(path, { recursive: true })
 
+/** Replaces a file or folder with its older copy. */
 function setBack({ path, oldPath }: Victim, name: string): void {
   remove(join(path, name))
   fs.cpSync(join(oldPath, name), join(path, name), { recursive: true })
@@ -157,7 +159,8 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
   }
 }
 
-const cases = Array.from({ length: CASES }, (_, i) => {
+/** Pairs each seed with a kind of damage, in rotation. */
+const cases = Array.from({ length: CASE_COUNT }, (_, i) => {
   const names = Object.keys(DAMAGES)
   return [i + 1, names[i % names.length] ?? ''] as const
 })
@@ -174,6 +177,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
     const servers = Array.from(chain.running.values(), ({ ports }) => `${HOST}:${ports.native}`)
     await using client = await connect({ servers, timeoutMs: 60_000 })
     for (const key of keys) {
+      // The key "balance" is written once and never deleted, so its row can be found in the store.
       const isDeleted = key !== 'balance' && rng.chance(0.1)
       const value = isDeleted ? null : `${key}=${rng.below(1e9)};`.padEnd(rng.scale(20, 6000), '.')
       await (value === null ? client.delete(key) : client.put(key, value))
@@ -196,6 +200,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
     }
   }
 
+  // Write keys, take a copy of the victim's directory, and write more keys.
   await Promise.all(SERVERS.map(chain.start))
   await chain.untilWhole()
   await write(['balance', ...someKeys()])
@@ -205,6 +210,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
   await chain.untilWhole()
   await write(someKeys())
 
+  // Stop either all servers or only the victim, and damage its files.
   const stopsAll = rng.chance(0.7)
   await (stopsAll ? chain.stopAll() : chain.stop(victim))
   if (!stopsAll) await write(someKeys())
@@ -213,7 +219,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
   if (rng.chance(0.6)) for (const name of ['wal-extent', STORE]) setBack(files, name)
   DAMAGES[damage]?.(files)
 
-  // The damaged member returns first, and the manager has time to trust it.
+  // The damaged member returns first. In some cases a pause gives the manager the chance to trust it wrongly.
   const others = stopsAll ? SERVERS.filter((id) => id !== victim) : []
   for (const id of [victim, ...others]) {
     await chain.start(id)

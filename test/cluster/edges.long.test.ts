@@ -15,10 +15,10 @@ import { keyChangeToJson } from '../../runtime/json-records.ts'
 import { decodeItemBlock } from '../../server/data/backup/format.ts'
 import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
-import { COMMANDS, casesOf, type Listeners, PASSING } from '../support/edge-commands.ts'
+import { COMMANDS, casesOf, type Listeners, TEMPORARY_SUFFIX } from '../support/edge-commands.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
-const sha = (bytes: Uint8Array) => createHash('sha1').update(bytes).digest('hex')
+const sha1 = (bytes: Uint8Array) => createHash('sha1').update(bytes).digest('hex')
 
 /**
  * Some cases make a key expire at once. It does not matter here whether such a key has been deleted yet.
@@ -27,10 +27,10 @@ const sha = (bytes: Uint8Array) => createHash('sha1').update(bytes).digest('hex'
 const hasExpired = (expiresAtMs: number) => expiresAtMs > 0 && expiresAtMs < 1_000_000_000_000
 
 const describeItem = (key: Uint8Array, value: Uint8Array, expiresAtMs: number) =>
-  `${Buffer.from(key).toString('hex')} ${sha(value)} ${expiresAtMs}`
+  `${Buffer.from(key).toString('hex')} ${sha1(value)} ${expiresAtMs}`
 
 /** Returns every key with its value and expiry, as a client reads them. */
-async function contents(client: Client): Promise<string[]> {
+async function describeKeys(client: Client): Promise<string[]> {
   const items: string[] = []
   for await (const item of client.scan({ pageSize: 16 })) {
     const { keyBytes, value, expiresAt } = item
@@ -59,10 +59,10 @@ async function checkTextFormats(client: Client, count: number): Promise<void> {
 
 async function describeZnodes(client: Listeners['znodes']): Promise<string[]> {
   const all = await client.getChildren('/edges')
-  // Znodes with the suffix `PASSING` are deleted automatically, so they cannot be compared.
-  const children = all.filter((name) => !name.endsWith(PASSING)).sort()
+  // Znodes with this suffix are deleted automatically, so they cannot be compared.
+  const children = all.filter((name) => !name.endsWith(TEMPORARY_SUFFIX)).sort()
   return Promise.all(
-    children.map(async (name) => `${name} ${sha((await client.getData(`/edges/${name}`)).data)}`),
+    children.map(async (name) => `${name} ${sha1((await client.getData(`/edges/${name}`)).data)}`),
   )
 }
 
@@ -76,7 +76,7 @@ const LARGE_VALUES = 3
 async function sendAll(listeners: Listeners): Promise<string[]> {
   const problems: string[] = []
   let largeValueCount = 0
-  for (const { name, taken: isValid, send, largeKey } of COMMANDS.flatMap(casesOf)) {
+  for (const { name, isValid, send, largeKey } of COMMANDS.flatMap(casesOf)) {
     try {
       await send(listeners)
       if (largeKey !== null) {
@@ -114,7 +114,7 @@ async function replaceHead({ cluster }: TestCluster, znodes: Listeners['znodes']
   const members = (await cluster.chain())?.members.map(({ server }) => server) ?? []
   await znodes.ensurePath(drainOrderPath(members[0] ?? ''))
   await until(
-    'a newcomer has taken the place of the head',
+    'the spare has replaced the head',
     async () => {
       const { members: now = [] } = (await cluster.chain()) ?? {}
       return now[0]?.server !== members[0] && (await cluster.isWhole())
@@ -144,32 +144,39 @@ test(
           return wire
         }
         const listeners: Listeners = { client, redis, znodes: testing.coordinator() }
+
+        // Every valid case is accepted, and every other one is refused.
         await listeners.znodes.create('/edges', null)
         expect(await sendAll(listeners)).toEqual([])
         wire.close()
 
-        const [before, treeBefore] = [await contents(client), await describeZnodes(listeners.znodes)]
+        // All that was accepted fits into a backup, and into the text formats.
+        const before = await describeKeys(client)
+        const treeBefore = await describeZnodes(listeners.znodes)
         const file = join(cluster.options.directory, 'first.backup')
         const backedUp = await backUp(testing, file)
         expect(backedUp).toHaveLength(before.length)
         await checkTextFormats(client, before.length)
 
+        // It survives a kill of all processes.
         await cluster.kill()
         for (const process of cluster.processes) process.start()
         await cluster.untilWhole({ timeoutMs: STEP_TIMEOUT_MS })
-        expect(await contents(client)).toEqual(before)
+        expect(await describeKeys(client)).toEqual(before)
         expect(await describeZnodes(listeners.znodes)).toEqual(treeBefore)
 
+        // It is copied to a new member.
         await replaceHead(testing, listeners.znodes)
         const later = join(cluster.options.directory, 'later.backup')
         expect(await backUp(testing, later)).toEqual(backedUp)
 
+        // It can be restored from a backup.
         await deleteAllKeys(client)
-        expect(await contents(client)).toEqual([])
+        expect(await describeKeys(client)).toEqual([])
         expect(await restoreKeys(await openBackup(later), client, { outstandingMax: 64 })).toMatchObject({
           stored: before.length,
         })
-        expect(await contents(client)).toEqual(before)
+        expect(await describeKeys(client)).toEqual(before)
       },
     ),
 )

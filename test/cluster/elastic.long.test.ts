@@ -20,6 +20,7 @@ test(
       // `commandsBelow` returns the commands under this text in the runbook, and `operator.type` runs one.
       const [grow = '', status = '', shrink = ''] = commandsBelow('**More or fewer members.**')
 
+      // The chain grows from three members to five, and clients read at the new ones.
       await operator.type(grow)
       expect(await cluster.isWhole(5)).toBe(true)
       await operator.type(status)
@@ -31,17 +32,20 @@ test(
             ({ counters }) => (counters.localReads ?? 0) + (counters.versionQueryReads ?? 0) > 0,
           )
         })
+      // ioredis calls each member except the head a slave.
       await until('a client of Redis knows all replicas', () => redis.nodes('slave').length === 4)
 
+      // The chain shrinks to three members again.
       await operator.type(shrink)
       expect(await cluster.isWhole(3)).toBe(true)
       await until('a client of Redis knows who left', () => redis.nodes('slave').length === 2)
 
+      // `operator.type` fails if a command does, so these lines check that the runbook's commands work.
       for (const command of commandsBelow('## Settings')) await operator.type(command)
-      // Run the commands that docs/operating/LARGE-CLUSTERS.md lists under "Balance". They have nothing to improve
-      // here, because every server is already a chain member or a spare.
+      // The commands under "Balance" have nothing to improve here.
       for (const command of commandsBelow('**Balance.**')) await operator.type(command)
 
+      // The tail becomes the head. The runbook's command names n2 as the new head.
       const tail = (await membersOf(cluster)).at(-1) ?? ''
       const [moveHead = ''] = commandsBelow('**Another head.**')
       await operator.type(moveHead.replace('n2', tail))
@@ -52,6 +56,7 @@ test(
       await load.verify()
       expect(load.errors).toEqual([])
 
+      // A second chain takes over some keys, which keep their values.
       for (const command of commandsBelow('**More chains.**')) await operator.type(command)
       const client = await testing.connect()
       const written = [...load.acknowledged].slice(0, 500)
@@ -71,6 +76,8 @@ test(
       const load = await ClusterLoad.start(testing)
       const [moveHead = ''] = commandsBelow('**Another head.**')
       const epochNow = async () => (await cluster.serverStatus('n1'))?.replicas[0]?.epoch ?? 0
+
+      // Move the head to the second member, and then to the third. One rotation makes the head the tail.
       for (const rotations of [1, 2]) {
         await load.progress()
         const [before, epoch] = [await membersOf(cluster), await epochNow()]

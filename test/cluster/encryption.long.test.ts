@@ -36,13 +36,17 @@ const hostOf = (name: string) => ({ host: `${NETWORK}.${'abcd'.indexOf(name) + 1
 const KEY = 'a-private-key'
 const VALUE = 'a-private-value'
 
-async function startThreeNodes(founding = {}, setup?: string): Promise<Run[]> {
-  const first = init('a', { ...hostOf('a'), ...founding }, setup)
+/**
+ * @param initOptions - further options of `node init`.
+ * @param setup - shell commands that run before each process.
+ */
+async function startThreeNodes(initOptions = {}, setup?: string): Promise<Run[]> {
+  const first = init('a', { ...hostOf('a'), ...initOptions }, setup)
   await first.status
-  const join = joinTokenIn(first.output)
+  const token = joinTokenIn(first.output)
   const runs: Run[] = []
   for (const name of NAMES) {
-    runs.push(node(name, { ...hostOf(name), ...(name !== 'a' && { join }) }, setup))
+    runs.push(node(name, { ...hostOf(name), ...(name !== 'a' && { join: token }) }, setup))
     await runs.at(-1)?.says(name === 'c' ? REDUNDANT : 'is ready')
   }
   return runs
@@ -60,7 +64,7 @@ const urlOf = (user: 'admin' | 'app', names = NAMES, scheme = 'catenarys') =>
 
 const profile = () => JSON.parse(readFileSync(join(root, 'catenary', 'profile.json'), 'utf8'))
 
-/** Returns the names of the secrets that are in a text, as they are or as a login of http. */
+/** Returns the names of the secrets that are in a text, either literally or in an HTTP Basic login. */
 function secretsIn(text: string): string[] {
   const secret = readSecretFile(directory('a').secretFile)
   const logins = [...text.matchAll(/Basic ([\w+/=]+)/g)].map(([, word = '']) => Buffer.from(word, 'base64'))
@@ -94,7 +98,7 @@ async function recordTraffic(): Promise<() => Promise<string>> {
   }
 }
 
-// The plain cluster shows that the recording would find these secrets.
+// Only root may record packets. The plain cluster shows that the recording would find the secrets.
 test.runIf(process.getuid?.() === 0).for([
   ['the default cluster', []],
   ['a plain cluster', ['key', 'value', 'password of app', 'digest', 'http password', 'ticket']],
@@ -104,6 +108,8 @@ test.runIf(process.getuid?.() === 0).for([
     const isPlain = visibleSecrets.length > 0
     const scheme = isPlain ? 'catenary' : 'catenarys'
     const stopRecording = await recordTraffic()
+
+    // Three nodes join, and an operator, a native client and a Redis client log in.
     const [a] = await startThreeNodes(isPlain ? { insecure: 'true' } : {})
     await run(`login ${urlOf('admin', ['a'], scheme)}`)
     await using client = await connect(urlOf('app', NAMES, scheme), LONG_TIMEOUTS)
@@ -117,14 +123,15 @@ test.runIf(process.getuid?.() === 0).for([
     redis.disconnect()
     expect((await run('health')).includes('The cluster is not encrypted')).toBe(isPlain)
 
+    // The first node dies, a new one replaces it, and the operator runs commands.
     await a?.end('SIGKILL')
     await client.put(KEY, VALUE)
     await node('d', { ...hostOf('d'), join: await tokenOf('b') }).says('3 of 3 copies')
     const backup = join(root, 'd', 'backup')
-    const ann = `user add ann read: --password-file ${directory('a').passwordFile('app')}`
+    const addUser = `user add ann read: --password-file ${directory('a').passwordFile('app')}`
     for (const line of [
       `backup ${backup}`,
-      ann,
+      addUser,
       `get ${KEY}`,
       'node remove n1',
       'node list',
@@ -135,6 +142,7 @@ test.runIf(process.getuid?.() === 0).for([
     expect(await command(`backup ${backup}2`, ['b'])).toMatchObject({ status: 0 })
 
     expect(secretsIn(await stopRecording())).toEqual(visibleSecrets)
+    // A backup contains the data, but no credentials.
     expect(secretsIn(readFileSync(backup, 'latin1'))).toEqual(['key', 'value'])
   },
 )
@@ -173,6 +181,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
     ),
   )
 
+  // Clients, nodes and commands refuse the impostor, and go on with the other nodes.
   await expect(connect(urlOf('app', ['a']))).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
   await b?.says('something intercepts the connection')
   await using client = await connect(urlOf('app'), LONG_TIMEOUTS)
@@ -189,6 +198,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
   await once(redis, 'error')
   redis.disconnect()
 
+  // Every impostor was contacted, and none has seen a secret.
   await expect.poll(() => impostors.filter(({ seen }) => seen.connections === 0)).toEqual([])
   expect(secretsIn(impostors.map(({ seen }) => seen.text).join())).toEqual([])
   for (const impostor of impostors) impostor.close()
@@ -196,7 +206,7 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
   expect((await client.get(KEY))?.text()).toBe(VALUE)
 })
 
-test('a learned CA serves only the login that learned it', async () => {
+test('a CA that was saved by one login is not trusted for other logins', async () => {
   const [a, b, c] = await startThreeNodes()
   await run(`login ${urlOf('app', ['a'])}`)
   expect(profile().ca).toBe(caOf('a').ca)
@@ -205,11 +215,11 @@ test('a learned CA serves only the login that learned it', async () => {
   const { host, ports } = directory('a').state
   const { seen } = await openImpostor({ host, port: ports['coordinator-port'] })
   writeFileSync(join(root, 'catenary', 'profile.json'), JSON.stringify({ ...profile(), ca: FOREIGN_CA.pem }))
-  const bare = join(root, 'a', 'bare.secret')
-  writeFileSync(bare, directory('a').readSecretText() ?? '', { mode: 0o600 })
+  const secretWithoutCa = join(root, 'a', 'bare.secret')
+  writeFileSync(secretWithoutCa, directory('a').readSecretText() ?? '', { mode: 0o600 })
 
   // A login with the secret does not trust that CA, and sends nothing.
-  for (const login of [`--secret-file=${bare}`, `--secret-file=${directory('a').secretFile}`])
+  for (const login of [`--secret-file=${secretWithoutCa}`, `--secret-file=${directory('a').secretFile}`])
     expect(await new Run(['znode', 'ls', '/', '--timeout=3s', login]).status).toBe(1)
   expect(seen.connections).toBeGreaterThan(0)
   expect(seen.text).toBe('')
@@ -217,8 +227,10 @@ test('a learned CA serves only the login that learned it', async () => {
   // The login of the profile does trust it.
   await new Run(['znode', 'ls', '/', '--timeout=3s']).status
   expect(seen.text).not.toBe('')
-  const unknown = `coordinator list --url ${urlOf('admin')} --coordinator ${host}:${ports['coordinator-port']}`
-  await refused(new Run(unknown.split(' ')), 'the CA of the coordinators is not known')
+
+  // The login of another user does not trust it either.
+  const asAdmin = `coordinator list --url ${urlOf('admin')} --coordinator ${host}:${ports['coordinator-port']}`
+  await refused(new Run(asAdmin.split(' ')), 'the CA of the coordinators is not known')
 })
 
 /** Returns the commands of a shell that shift the wall clock of a program, also for its OpenSSL. */
@@ -242,20 +254,21 @@ test('the nodes run for three years without an operator, and one of them is off 
     )
   }
   // A certificate lasts 730 days, so a new one has 729 whole days left. Each node has two processes.
-  const renewedCertificates = (count: number) => Array(count).fill(729)
+  const renewedCertificates = ({ nodes }: { nodes: number }) => Array(2 * nodes).fill(729)
   setClock(0)
   const [a] = await startThreeNodes({}, faked)
   const { ca } = caOf('a')
   await run(`login ${urlOf('admin', ['b'])}?ca=${directory('a').caFile}`, faked)
   await a?.end('SIGTERM')
 
+  // Each jump of 550 days brings the certificates near their end, so the nodes must renew them.
   for (const days of [550, 1100]) {
     setClock(days)
-    await expect.poll(certificateDaysLeft).toEqual(renewedCertificates(4))
+    await expect.poll(certificateDaysLeft).toEqual(renewedCertificates({ nodes: 2 }))
     await run(`put ${KEY} ${days}`, faked)
   }
   await node('a', hostOf('a'), faked).says(REDUNDANT)
-  await expect.poll(certificateDaysLeft).toEqual(renewedCertificates(6))
+  await expect.poll(certificateDaysLeft).toEqual(renewedCertificates({ nodes: 3 }))
   expect(await run(`get ${KEY}`, faked)).toBe('1100\n')
   expect(NAMES.map((name) => caOf(name).ca)).toEqual([ca, ca, ca])
 })
@@ -275,6 +288,7 @@ test('after the secret was replaced, the former one and its CA are refused', asy
   const former = join(root, 'a', 'former.secret')
   const formerCa = caOf('a')
 
+  // All nodes restart with a new secret, which also gives them a new CA.
   await Promise.all(runs.map((one) => one.end('SIGTERM')))
   copyFileSync(directory('a').secretFile, former)
   const secret = generateSecret()
@@ -284,6 +298,8 @@ test('after the secret was replaced, the former one and its CA are refused', asy
   )
 
   await expect.poll(async () => (await command('health', ['a'])).output).toContain('all is well')
+
+  // The saved login refuses the new CA until the operator logs in again.
   await refused(new Run(['user', 'list']), 'replaces the pin')
   await run(`login ${urlOf('admin')} --tls-ca ${directory('a').caFile}`)
   expect(await run('user list')).toContain('app')

@@ -2,8 +2,8 @@
  * Runs every example of README.md and of the runbooks in docs/operating/ as it is printed, on hosts
  * in network namespaces. test/support/examples.ts says how a page names the host of a command.
  *
- * Each section of the runbooks gets new hosts with the three nodes of the first example, unless `STARTS`
- * says otherwise. After each example the cluster must be healthy, and must still have its data.
+ * Each section of the runbooks gets new hosts with the three nodes of the first example, unless
+ * `INITIAL_CLUSTERS` says otherwise. After each example the cluster must be healthy, and must have its data.
  */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -26,13 +26,13 @@ const follow =
     for (const text of texts) await reader.follow(exampleBelow(text))
   }
 
-const nothing: Step = async () => {}
-const threeNodes = follow('## Three machines', '### Log in')
-const coordinators = follow('**The secret.**', '**The coordinators.**')
-const largeCluster = follow('**The secret.**', '**The coordinators.**', '**The data servers.**')
+const noCluster: Step = async () => {}
+const startThreeNodes = follow('## Three machines', '### Log in')
+const startCoordinators = follow('**The secret.**', '**The coordinators.**')
+const startLargeCluster = follow('**The secret.**', '**The coordinators.**', '**The data servers.**')
 
 async function startNodes(reader: Reader, count: number): Promise<void> {
-  await threeNodes(reader)
+  await startThreeNodes(reader)
   for (const host of HOSTS.slice(3, count))
     await reader.type(`catenary node --data ./data --host ${host} --join <token>`, host)
 }
@@ -43,23 +43,24 @@ async function crash({ hosts }: Reader, ...addresses: string[]): Promise<void> {
 }
 
 /** The cluster with which a section begins, by the section's title. */
-const STARTS: Readonly<Record<string, Step>> = {
-  'Three machines': nothing,
-  'Separate processes': nothing,
+const INITIAL_CLUSTERS: Readonly<Record<string, Step>> = {
+  'Three machines': noCluster,
+  'Separate processes': noCluster,
   'Growing and shrinking': (reader) => startNodes(reader, 5),
   'Draining a node': (reader) => startNodes(reader, 4),
-  'Replacing a coordinator': largeCluster,
-  'All coordinators are lost': largeCluster,
-  'Two or three sites': nothing,
-  'A chain is down': largeCluster,
+  'Replacing a coordinator': startLargeCluster,
+  'All coordinators are lost': startLargeCluster,
+  'Two or three sites': noCluster,
+  'A chain is down': startLargeCluster,
   async 'Apache ZooKeeper as the ensemble'(reader) {
     // Our coordinators stand in for it, without their managers. apache-zookeeper.test.ts uses the real one.
     for (const host of HOSTS) await reader.type('export CATENARY_MANAGER=false', host)
-    await coordinators(reader)
+    await startCoordinators(reader)
   },
 }
 
-interface Scene {
+/** Describes what must happen around an example, and what to expect from it. */
+interface Situation {
   /** Causes the situation for which the example is written. */
   readonly before?: Step
   /** Does what the text tells the reader to do afterwards. */
@@ -74,9 +75,10 @@ const putGreeting: Step = async (reader) => {
   await reader.type('catenary put greeting hello')
 }
 
-const untilHealthSays = (reader: Reader, text: string, times: number) =>
+/** Waits up to a minute until exactly `lineCount` lines of `catenary health` contain the text. */
+const untilHealthSays = (reader: Reader, text: string, lineCount: number) =>
   reader.type(
-    `for _ in $(seq 60); do [ "$(catenary health | grep -c '${text}')" = ${times} ] && exit; sleep 1; done; false`,
+    `for _ in $(seq 60); do [ "$(catenary health | grep -c '${text}')" = ${lineCount} ] && exit; sleep 1; done; false`,
   )
 
 async function forgetCluster(reader: Reader): Promise<void> {
@@ -93,8 +95,8 @@ async function runApplications(reader: Reader, address: string, run: number): Pr
   expect(await reader.type(`${redis} ping || true`, '10.0.0.4')).not.toContain('PONG')
 }
 
-/** Scenes, by a text that stands above their example. */
-const SCENES: Readonly<Record<string, Scene>> = {
+/** The examples that need more than a healthy cluster. Each key is a text that stands above its example. */
+const SITUATIONS: Readonly<Record<string, Situation>> = {
   '## Three machines': { isUnfinished: true },
   'Give each application': { prints: /hello\nhello\n$/ },
   '## A machine fails': { before: ({ hosts }) => hosts.powerOff('10.0.0.3') },
@@ -176,9 +178,9 @@ const isRun = ({ reasonNotRun }: Example) => reasonNotRun === null
 const RUNBOOK_EXAMPLES = RUNBOOKS.flatMap(examplesOf).filter(isRun)
 const SECTIONS = [...new Set(RUNBOOK_EXAMPLES.map(({ section }) => section))]
 
-test('each start and each scene belongs to an example', () => {
-  expect(SECTIONS).toEqual(expect.arrayContaining(Object.keys(STARTS)))
-  for (const text of Object.keys(SCENES)) expect(exampleBelow(text).reasonNotRun).toBeNull()
+test('each initial cluster and each situation belongs to an example of the runbooks', () => {
+  expect(SECTIONS).toEqual(expect.arrayContaining(Object.keys(INITIAL_CLUSTERS)))
+  for (const text of Object.keys(SITUATIONS)) expect(exampleBelow(text).reasonNotRun).toBeNull()
 })
 
 describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
@@ -189,13 +191,14 @@ describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
 
   test.for(SECTIONS)('runbook: %s', (section) =>
     withReader(async (reader) => {
-      await (STARTS[section] ?? threeNodes)(reader)
+      await (INITIAL_CLUSTERS[section] ?? startThreeNodes)(reader)
       for (const example of RUNBOOK_EXAMPLES.filter((one) => one.section === section)) {
-        const scene = Object.entries(SCENES).find(([text]) => example.introduction.includes(text))?.[1] ?? {}
-        await scene.before?.(reader)
-        expect(await reader.follow(example)).toMatch(scene.prints ?? '')
-        await scene.after?.(reader)
-        if (scene.isUnfinished) continue
+        const situation =
+          Object.entries(SITUATIONS).find(([text]) => example.introduction.includes(text))?.[1] ?? {}
+        await situation.before?.(reader)
+        expect(await reader.follow(example)).toMatch(situation.prints ?? '')
+        await situation.after?.(reader)
+        if (situation.isUnfinished) continue
         await reader.untilHealthy()
         expect(await reader.type('catenary get greeting')).toBe('hello\n')
       }
@@ -204,7 +207,7 @@ describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
 
   test('each of three machines loses power in turn, and a client that knows one address goes on', () =>
     withReader(async (reader) => {
-      await threeNodes(reader)
+      await startThreeNodes(reader)
       const { hosts } = reader
       await reader.type('scp data/admin.password 10.0.0.4:')
       writeFileSync(join(hosts.home('10.0.0.4'), 'count.mjs'), COUNTING_CLIENT)

@@ -10,7 +10,9 @@ import { catenary } from '../cli/run-catenary.ts'
 import { type TestCluster, until, withCluster } from '../support/cluster.ts'
 import { commandsBelow, Operator } from '../support/runbook.ts'
 
-const KEYS = 20_000
+const FEW_KEYS = 1000
+/** Moving this many keys takes long enough to take a backup meanwhile. */
+const MANY_KEYS = 20_000
 const COUNTERS = ['count:a', 'count:b', 'count:c', 'count:d']
 
 async function run({ cluster }: TestCluster, ...words: string[]): Promise<string> {
@@ -23,6 +25,7 @@ async function run({ cluster }: TestCluster, ...words: string[]): Promise<string
   return stdout
 }
 
+/** Repeats `step` until `work` has ended. */
 async function repeatDuring(work: Promise<unknown>, step: () => Promise<void>): Promise<void> {
   let isOver = false
   const repeat = async () => {
@@ -42,12 +45,14 @@ async function keyCount(client: Client): Promise<number> {
   return count
 }
 
-test('chains are removed: every write counts and is watched once, and their files are deleted', () =>
+test('removing chains deletes their files, and every write meanwhile is applied and watched once', () =>
   withCluster({ coordinators: 1, chains: 3 }, async (testing) => {
     const { cluster } = testing
     const [client, idleClient] = [await testing.connect(), await testing.connect()]
-    await fill(client, 1000)
-    for (const key of COUNTERS) await client.put(`{${key}}brief`, 'x', { expiresInMs: 15_000 })
+    await fill(client, FEW_KEYS)
+    // These keys move with the counters, and must still expire afterwards.
+    for (const key of COUNTERS) await client.put(`{${key}}expiring`, 'x', { expiresInMs: 15_000 })
+    // A chain that still has slots cannot be removed.
     await expect(run(testing, 'chain', 'remove', 'c1')).rejects.toThrow('give them to other chains first')
 
     const watch = client.watch('count:')
@@ -81,24 +86,24 @@ test('chains are removed: every write counts and is watched once, and their file
     await incrementAndWatch(resumed)
 
     // A client that was idle finds all keys, but cannot replay the logs of the removed chains.
-    await Promise.all(COUNTERS.map((key) => idleClient.put(`{${key}}late`, 'by an old map')))
-    expect(await keyCount(idleClient)).toBe(1000)
+    await Promise.all(COUNTERS.map((key) => idleClient.put(`{${key}}late`, 'sent with an outdated slot map')))
+    expect(await keyCount(idleClient)).toBe(FEW_KEYS)
     await expect(idleClient.watch('none', { fromSeq: firstPositions }).next()).rejects.toMatchObject({
       code: 'POSITION_LOST',
     })
     await until('moved keys expire', async () =>
-      (await client.getMany(COUNTERS.map((key) => `{${key}}brief`))).every((found) => found === null),
+      (await client.getMany(COUNTERS.map((key) => `{${key}}expiring`))).every((found) => found === null),
     )
 
+    // A chain is added again. It does not get the name of a removed one.
     await repeatDuring(run(testing, 'scale', '--chains', '2', '--wait'), () => incrementAndWatch(resumed))
-    // The names of removed chains are not used again.
     expect((await cluster.chains()).map(({ chain }) => chain).sort()).toEqual(['c0', 'c3'])
   }))
 
-test('slots are evened out by bytes, and backups of that time are whole', () =>
+test('rebalancing gives the chains equal bytes, and backups taken meanwhile have every key', () =>
   withCluster({ coordinators: 1, chains: 2 }, async (testing) => {
     const [client, tree] = [await testing.connect(), testing.coordinator()]
-    await fill(client, KEYS)
+    await fill(client, MANY_KEYS)
 
     // Make the chains uneven, and even them out. Take backups whenever slots are moving.
     const paths: string[] = []
@@ -111,18 +116,21 @@ test('slots are evened out by bytes, and backups of that time are whole', () =>
       const isMoving = (await testing.cluster.chain())?.holdsForeign
       if (!isMoving) return
       const path = join(testing.cluster.options.directory, `${paths.length}.backup`)
-      expect(countBackupKeys((await takeBackup(path, () => readClusterMetadata(tree))).chains)).toBe(KEYS)
+      expect(countBackupKeys((await takeBackup(path, () => readClusterMetadata(tree))).chains)).toBe(
+        MANY_KEYS,
+      )
       paths.push(path)
     })
 
     const { chains } = JSON.parse(await run(testing, 'slots', 'list', '--json'))
-    expect(chains[0].keys + chains[1].keys).toBe(KEYS)
+    expect(chains[0].keys + chains[1].keys).toBe(MANY_KEYS)
+    // The sizes differ by less than 5 %.
     expect(chains[0].bytes / chains[1].bytes).toBeCloseTo(1, 1)
 
     // The first of these backups can be restored into a cluster of another shape.
     await withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 3 }, async (other) => {
       await run(other, 'restore', paths[0] ?? expect.fail('no backup was taken'))
-      expect(await keyCount(await other.connect())).toBe(KEYS)
+      expect(await keyCount(await other.connect())).toBe(MANY_KEYS)
     })
   }))
 

@@ -45,6 +45,7 @@ async function forwardPorts(host: string, count: number) {
   return { advertised, bound, silent, pairs: advertised.map((port, i) => `${port}:${bound[i]}`) }
 }
 
+/** Forwards all ports of a node, and returns them with the options that make the node use them. */
 async function forwardedNode(host: string) {
   const ports = await forwardPorts(host, NODE_PORT_OPTION_NAMES.length)
   const named = Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name, i) => [name, ports.advertised[i] ?? 0]))
@@ -78,11 +79,13 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
   for (const words of ['health --json', 'status --json', 'coordinator list'])
     expect((await command(words, ['a'])).output).not.toContain(BIND_HOST)
 
-  // The client comes in through another node, and cannot reach the head.
+  // The head's forwarder goes silent. A client that comes in through another node names that address.
   a.silent.add(a.advertised[0] ?? 0)
   expect((await command('put key value --timeout 5s', ['c'])).output).toContain(
     `n1 (advertised at ${addressOf('a')})`,
   )
+
+  // The other nodes go on without the head.
   await first.end('SIGKILL')
   expect((await (await clientOf(['b'])).get('key'))?.text()).toBe('value')
 })
@@ -90,27 +93,31 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
 test('a separate coordinator and server advertise forwarded ports, also to clients of Redis Cluster', async () => {
   const host = '127.0.1.1'
   const { advertised, pairs } = await forwardPorts(host, 4)
-  const [peer, client, port, redisPort = 0] = advertised
+  const [peerPort, clientPort, port, redisPort = 0] = advertised
+  const coordinatorPairs = pairs.slice(0, 2)
+  const serverPairs = pairs.slice(2)
   const common = (name: string) => [`--id=${name}`, `--data=${join(root, name)}`, '--http-port=0']
+
+  // Binding to all addresses without a secret is refused.
   await new Run(['server', ...common('n1'), '--bind=0.0.0.0']).says('--bind 0.0.0.0: anyone who can reach')
 
   new Run([
     'coordinator',
     ...common('coordinator-1'),
-    `--members=coordinator-1=${host}:${peer}:${client}`,
+    `--members=coordinator-1=${host}:${peerPort}:${clientPort}`,
     '--replicas=1',
     `--bind=${BIND_HOST}`,
-    `--bind-ports=${pairs.slice(0, 2)}`,
+    `--bind-ports=${coordinatorPairs}`,
   ])
   await new Run([
     'server',
     ...common('n1'),
-    `--coordinator=${host}:${client}`,
+    `--coordinator=${host}:${clientPort}`,
     `--host=${host}`,
     `--port=${port}`,
     `--redis-port=${redisPort}`,
     `--bind=${BIND_HOST}`,
-    `--bind-ports=${pairs.slice(2)}`,
+    `--bind-ports=${serverPairs}`,
   ]).says('registered')
 
   expect(await new Run(['put', 'key', 'value', `--url=catenary://${host}:${port}`]).status).toBe(0)

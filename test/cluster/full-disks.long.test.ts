@@ -10,7 +10,7 @@ import { builtEntry, membersOf, STORY_TIMEOUT_MS, until, untilDropped } from '..
 import { RedisWire } from '../support/redis-wire.ts'
 
 const LARGE_VALUE_BYTES = 1_000_000
-const options = { timeout: 2 * STORY_TIMEOUT_MS }
+const TEST_OPTIONS = { timeout: 2 * STORY_TIMEOUT_MS }
 
 /** Starts three servers. Those in `sizes` get a small disk, and the coordinator shares that of n1. */
 async function startOnDisks(
@@ -28,9 +28,10 @@ async function startOnDisks(
   const diskOf = (name: string) => join(directory, `disk-${name}`)
   for (const [name, size] of Object.entries(sizes)) {
     mount(diskOf(name), '-t', 'tmpfs', '-o', `size=${size}`, 'tmpfs')
-    for (const user of name === 'n1' ? [name, 'coordinator-1'] : [name]) {
-      mkdirSync(join(diskOf(name), user))
-      mount(join(directory, user), '--bind', join(diskOf(name), user))
+    const processesOnDisk = name === 'n1' ? [name, 'coordinator-1'] : [name]
+    for (const owner of processesOnDisk) {
+      mkdirSync(join(diskOf(name), owner))
+      mount(join(directory, owner), '--bind', join(diskOf(name), owner))
     }
   }
 
@@ -49,14 +50,15 @@ async function startOnDisks(
   const client = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
   onTestFinished(() => client.close())
 
-  const cli = (...words: string[]) => {
+  const runCommand = (...words: string[]) => {
     const args = [builtEntry(), ...words, '--servers', cluster.clientServers.join(',')]
     return spawnSync(process.execPath, args, { encoding: 'utf8' })
   }
-  const expectNoFailedWrite = () => {
+  // The servers must refuse writes early enough that the file system never does.
+  const expectNoEnospc = () => {
     for (const each of cluster.processes) expect(each.output).not.toContain('ENOSPC')
   }
-  return { cluster, client, directory, diskOf, cli, expectNoFailedWrite }
+  return { cluster, client, directory, diskOf, runCommand, expectNoEnospc }
 }
 
 /** Runs many writers at once until each is refused. @returns the stored keys, and the refused ones. */
@@ -96,9 +98,9 @@ const SMALL_DISKS = { n1: '90m', n2: '90m', n3: '90m' }
 
 test.for(['craq', 'primary-backup'] as const)(
   '%s: full disks refuse new values, but allow reads, deletes and backups, also after a restart',
-  options,
+  TEST_OPTIONS,
   async (protocol, context) => {
-    const { cluster, client, directory, cli, expectNoFailedWrite } = await startOnDisks(
+    const { cluster, client, directory, runCommand, expectNoEnospc } = await startOnDisks(
       context,
       SMALL_DISKS,
       {
@@ -109,16 +111,19 @@ test.for(['craq', 'primary-backup'] as const)(
     // Values of 1 MB must fill about half of a 90 MiB disk, or more, before writes are refused.
     expect(stored.length).toBeGreaterThan(45)
     for (const key of refused) expect(await client.get(key)).toBeNull()
-    expect(cli('health').stdout).toMatch(/n1: its disk (is full|has room for)/)
-    expect(cli('backup', join(directory, 'backup')).status).toBe(0)
+    expect(runCommand('health').stdout).toMatch(/n1: its disk (is full|has room for)/)
+    expect(runCommand('backup', join(directory, 'backup')).status).toBe(0)
 
-    // Unwritten changes count a little more than they take, so a few more values may fit later.
+    // A server overestimates the space for changes that it has not flushed yet, so a few more values may fit.
     await fillStore(client, 'rest', { writers: 1 })
+
+    // Redis clients get the error that a full Redis gives.
     const redis = await RedisWire.open(cluster.redisPort('n2'))
     const set = async () => redis.ask('set', `redis/${Math.random()}`, 'x'.repeat(LARGE_VALUE_BYTES))
     await until('Redis is refused', async () => (await set()).startsWith('-OOM '))
     redis.close()
 
+    // All processes restart on their full disks, and have all values.
     await cluster.kill()
     for (const each of cluster.processes) each.start()
     await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
@@ -126,6 +131,7 @@ test.for(['craq', 'primary-backup'] as const)(
     context.onTestFinished(() => later.close())
     for (const key of stored) expect((await later.get(key))?.value.length).toBe(LARGE_VALUE_BYTES)
 
+    // Deleting 20 values makes room for new ones.
     for (const key of stored.slice(0, 20)) await later.delete(key)
     // Each flush of the stores frees the pages of the deletes before it, so the room may return in parts.
     let refilledCount = 0
@@ -133,12 +139,12 @@ test.for(['craq', 'primary-backup'] as const)(
       refilledCount += (await fillStore(later, 'again', { writers: 8 })).stored.length
       return refilledCount > 12 // most of the 20 deleted values
     })
-    expectNoFailedWrite()
+    expectNoEnospc()
   },
 )
 
-test('many chains and small values do not exhaust the disk reserve', options, async (context) => {
-  const { client, diskOf, expectNoFailedWrite } = await startOnDisks(
+test('many chains and small values do not exhaust the disk reserve', TEST_OPTIONS, async (context) => {
+  const { client, diskOf, expectNoEnospc } = await startOnDisks(
     context,
     { n1: '48m', n2: '48m', n3: '48m' },
     { chains: 6 },
@@ -148,71 +154,83 @@ test('many chains and small values do not exhaust the disk reserve', options, as
     await Promise.all(stored.slice(i, i + 500).map((key) => client.delete(key)))
   await untilWritten(client, 'after deletes')
   expect(statfsSync(diskOf('n1')).bavail).toBeGreaterThan(0)
-  expectNoFailedWrite()
+  expectNoEnospc()
 })
 
-test('keys expire on full disks, and make room', options, async (context) => {
-  const { client, expectNoFailedWrite } = await startOnDisks(context, SMALL_DISKS)
+test('keys expire on full disks, and make room', TEST_OPTIONS, async (context) => {
+  const { client, expectNoEnospc } = await startOnDisks(context, SMALL_DISKS)
   const { stored } = await fillStore(client, 'large', { writers: 8 })
   await fillStore(client, 'rest', { writers: 1 })
   for (const key of stored.slice(0, 20)) await client.expire(key, { inMs: 100 })
   await untilWritten(client, 'after expiry')
-  expectNoFailedWrite()
+  expectNoEnospc()
 })
 
-test('a member with a small disk leaves without a failed write, and returns', options, async (context) => {
-  const { cluster, client, diskOf, expectNoFailedWrite } = await startOnDisks(context, { n2: '48m' })
-  for (const round of ['a', 'b'])
-    await Promise.all(
-      Array.from({ length: 40 }, (_, i) => client.put(`${round}${i}`, new Uint8Array(LARGE_VALUE_BYTES))),
+test(
+  'a member with a small disk leaves without a failed write, and returns',
+  TEST_OPTIONS,
+  async (context) => {
+    const { cluster, client, diskOf, expectNoEnospc } = await startOnDisks(context, { n2: '48m' })
+    // These 80 values of 1 MB do not fit on the 48 MiB of n2.
+    for (const round of ['a', 'b'])
+      await Promise.all(
+        Array.from({ length: 40 }, (_, i) => client.put(`${round}${i}`, new Uint8Array(LARGE_VALUE_BYTES))),
+      )
+    await untilDropped(cluster, 'n2')
+    await until('the manager says why n2 stays out', async () =>
+      /n2 has (no|hardly any) room/.test(JSON.stringify((await cluster.serverStatus('n1'))?.managerNotes)),
     )
-  await untilDropped(cluster, 'n2')
-  await until('the manager says why n2 stays out', async () =>
-    /n2 has (no|hardly any) room/.test(JSON.stringify((await cluster.serverStatus('n1'))?.managerNotes)),
-  )
-  expect(await membersOf(cluster)).toHaveLength(2)
-  execFileSync('mount', ['-o', 'remount,size=400m', diskOf('n2')])
-  await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
-  expectNoFailedWrite()
-})
+    expect(await membersOf(cluster)).toHaveLength(2)
+
+    // n2 returns when its disk has grown.
+    execFileSync('mount', ['-o', 'remount,size=400m', diskOf('n2')])
+    await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
+    expectNoEnospc()
+  },
+)
 
 function tryToCreateLargeZnode(coordinator: string): void {
   const words = ['znode', 'create', `/z${Math.random()}`, 'x'.repeat(100_000), '--coordinator', coordinator]
   spawnSync(process.execPath, [builtEntry(), ...words], { timeout: 10_000 })
 }
 
-test('the cluster recovers after another program fills and frees all disks', options, async (context) => {
-  const { cluster, client, diskOf } = await startOnDisks(context, SMALL_DISKS)
-  await client.put('before', 'kept')
-  const fillerOf = (name: string) => join(diskOf(name), 'filler')
-  const fill = (name: string) =>
-    expect(() => writeFileSync(fillerOf(name), Buffer.alloc(100e6))).toThrow('ENOSPC')
-  for (const name of Object.keys(SMALL_DISKS)) fill(name)
+test(
+  'the cluster recovers after another program fills and frees all disks',
+  TEST_OPTIONS,
+  async (context) => {
+    const { cluster, client, diskOf } = await startOnDisks(context, SMALL_DISKS)
+    await client.put('before', 'kept')
+    const fillerOf = (name: string) => join(diskOf(name), 'filler')
+    const fill = (name: string) =>
+      expect(() => writeFileSync(fillerOf(name), Buffer.alloc(100e6))).toThrow('ENOSPC')
+    for (const name of Object.keys(SMALL_DISKS)) fill(name)
 
-  // Even a delete needs room in the log, and so does a znode.
-  const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
-  await until(
-    'the head and the coordinator have failed',
-    async () => {
-      await client.delete('k'.repeat(4000), { timeoutMs: 500 }).catch(errorOf)
-      tryToCreateLargeZnode(cluster.address('coordinator-1'))
-      return hasFailed('coordinator-1') && Object.keys(SMALL_DISKS).some(hasFailed)
-    },
-    STORY_TIMEOUT_MS,
-  )
+    // Even a delete needs room in the log, and so does a znode.
+    const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
+    await until(
+      'a server and the coordinator have failed',
+      async () => {
+        await client.delete('k'.repeat(4000), { timeoutMs: 500 }).catch(errorOf)
+        tryToCreateLargeZnode(cluster.address('coordinator-1'))
+        return hasFailed('coordinator-1') && Object.keys(SMALL_DISKS).some(hasFailed)
+      },
+      STORY_TIMEOUT_MS,
+    )
 
-  // A disk fills again during the restart, while its server waits for the frozen coordinator.
-  const victim = Object.keys(SMALL_DISKS).find(hasFailed) ?? ''
-  const says = (text: string) => until(text, () => cluster.process(victim).output.includes(text))
-  cluster.process('coordinator-1').signal('SIGSTOP')
-  rmSync(fillerOf(victim))
-  await says('data server has stopped')
-  fill(victim)
-  await says('the disk has filled again')
+    // A disk fills again during the restart, while its server waits for the frozen coordinator.
+    const victim = Object.keys(SMALL_DISKS).find(hasFailed) ?? ''
+    const says = (text: string) => until(text, () => cluster.process(victim).output.includes(text))
+    cluster.process('coordinator-1').signal('SIGSTOP')
+    rmSync(fillerOf(victim))
+    await says('data server has stopped')
+    fill(victim)
+    await says('the disk has filled again')
 
-  for (const name of Object.keys(SMALL_DISKS)) rmSync(fillerOf(name))
-  cluster.process('coordinator-1').signal('SIGCONT')
-  await untilWritten(client, 'after')
-  await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
-  expect((await client.get('before'))?.text()).toBe('kept')
-})
+    // The other program frees all disks.
+    for (const name of Object.keys(SMALL_DISKS)) rmSync(fillerOf(name))
+    cluster.process('coordinator-1').signal('SIGCONT')
+    await untilWritten(client, 'after')
+    await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
+    expect((await client.get('before'))?.text()).toBe('kept')
+  },
+)

@@ -1,3 +1,4 @@
+/** Stops each kind of process with SIGTERM, while clients read and write. */
 import { readdirSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
@@ -6,6 +7,7 @@ import { memberAt, membersOf, ms, STORY_TIMEOUT_MS, until, withCluster } from '.
 import { ClusterLoad } from '../support/cluster-load.ts'
 
 const LOCK_OR_TEMPORARY_FILE = /(^|\/)lock$|takeover|tmp|temp/
+/** A process that has not ended after this time is killed, which fails the test. */
 const STOP_MS_MAX = 8000
 
 const isAlive = (pid: number) => {
@@ -17,11 +19,11 @@ const isAlive = (pid: number) => {
   }
 }
 
-async function stop(process: StoreProcess): Promise<void> {
-  const { pid, name } = process
+async function expectCleanStop(child: StoreProcess): Promise<void> {
+  const { pid, name } = child
   if (pid === null) throw new Error(`${name} does not run`)
   const began = performance.now()
-  expect(await process.stop(STOP_MS_MAX), `exit status of ${name}`).toBe(0)
+  expect(await child.stop(STOP_MS_MAX), `exit status of ${name}`).toBe(0)
   console.log(`${name} stopped in ${ms(performance.now() - began)}`)
   expect(isAlive(pid)).toBe(false)
 }
@@ -29,7 +31,7 @@ async function stop(process: StoreProcess): Promise<void> {
 async function restartHeadAndTail(cluster: LocalCluster, load: ClusterLoad): Promise<void> {
   for (const position of ['head', 'tail'] as const) {
     const name = await memberAt(cluster, position)
-    await stop(cluster.process(name))
+    await expectCleanStop(cluster.process(name))
     await until(`${name} is dropped`, async () => !(await membersOf(cluster)).includes(name))
     await load.progress()
     load.cut(`without ${name}`)
@@ -42,13 +44,13 @@ async function restartLeaderAndFollower(cluster: LocalCluster, load: ClusterLoad
   const leader = (await cluster.leader()) ?? ''
   const follower = cluster.coordinators.find(({ name }) => name !== leader)?.name ?? ''
   for (const name of [leader, follower]) {
-    const process = cluster.process(name)
-    await stop(process)
+    const child = cluster.process(name)
+    await expectCleanStop(child)
     await until('there is a leader', async () => (await cluster.leader()) !== null)
     await load.progress()
-    load.cut(`without ${process.name}`)
-    process.start()
-    await until('it is back', async () => (await cluster.coordinatorStatus(process.name))?.leader != null)
+    load.cut(`without ${child.name}`)
+    child.start()
+    await until('it is back', async () => (await cluster.coordinatorStatus(child.name))?.leader != null)
   }
   await cluster.untilWhole()
 }
@@ -79,10 +81,10 @@ test(
       await restartHeadAndTail(cluster, load)
       await restartLeaderAndFollower(cluster, load)
 
-      for (const process of [...cluster.servers, ...cluster.coordinators]) await stop(process)
+      for (const child of [...cluster.servers, ...cluster.coordinators]) await expectCleanStop(child)
       expectNoLeftoverFiles(cluster)
 
-      for (const process of cluster.processes) process.start()
+      for (const child of cluster.processes) child.start()
       await cluster.untilWhole()
       await load.progress()
       await load.verify()

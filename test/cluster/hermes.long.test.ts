@@ -1,9 +1,10 @@
+/** Runs the Hermes protocol on real processes, and kills them while clients increment a counter. */
 import { expect, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 
-/** The values fill several pages of a copy. */
+/** These keys have 1 MB of values, so copying them to a joining member takes several pages. */
 const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)
 const contentOf = (key: string) => key.padEnd(10_000, '.')
 
@@ -12,7 +13,7 @@ function startIncrements(client: Client) {
   const sums: number[] = []
   let indefiniteCount = 0
   let isOver = false
-  const count = async () => {
+  const keepIncrementing = async () => {
     while (!isOver) {
       try {
         sums.push(await client.increment('counter'))
@@ -26,16 +27,16 @@ function startIncrements(client: Client) {
     const before = sums.length
     return until(`increments succeed ${when}`, () => sums.length > before + 20)
   }
-  const counters = Promise.all([count(), count(), count()])
+  const loops = Promise.all([keepIncrementing(), keepIncrementing(), keepIncrementing()])
   const stop = async () => {
     isOver = true
-    await counters
+    await loops
   }
   return { sums, indefiniteCount: () => indefiniteCount, untilCounted, stop }
 }
 
 test(
-  'hermes survives kill -9 under load, copies to a member with an empty disk, and returns after a power cut',
+  'hermes loses no write when each member is killed, one loses its disk, and all are killed at once',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(
@@ -49,7 +50,7 @@ test(
 
         const load = startIncrements(client)
         try {
-          // In the end, every member has got all its data by a copy.
+          // Each member is killed in turn, and rejoins by copying the data. The first also loses its disk.
           for (const name of names) {
             await load.untilCounted('with all members')
             await cluster.process(name).kill()
@@ -59,9 +60,10 @@ test(
             await cluster.untilWhole()
           }
 
+          // All members are killed at once.
           await Promise.all(names.map((name) => cluster.process(name).kill()))
           for (const name of names) cluster.process(name).start()
-          await load.untilCounted('after the power cut')
+          await load.untilCounted('after the kill of all members')
         } finally {
           await load.stop()
         }
@@ -73,6 +75,8 @@ test(
         const total = Number(await textOf('counter'))
         expect(total).toBeGreaterThanOrEqual(sums.length)
         expect(total).toBeLessThanOrEqual(sums.length + load.indefiniteCount())
+
+        // Every member has all keys, and the counter.
         for (const key of KEYS) expect(await textOf(key)).toBe(contentOf(key))
         for (const name of names)
           expect((await cluster.serverStatus(name))?.replicas[0]).toMatchObject({ keys: KEYS.length + 1 })

@@ -17,23 +17,24 @@ import { Operator } from '../support/runbook.ts'
 
 const OPTIONS = { servers: 2, replication: 1, coordinators: 1, sessionTimeoutMs: 4_000 }
 
+/** Replaces the only server that a client knows, and checks that the client still finds its key. */
 async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<void> {
-  const [old = ''] = await membersOf(cluster)
-  const spare = cluster.process(old === 'n1' ? 'n2' : 'n1')
+  const [original = ''] = await membersOf(cluster)
+  const spare = cluster.process(original === 'n1' ? 'n2' : 'n1')
   // Restart the chain's only server while the spare is down. The server then does not know the spare, and so
   // cannot tell the client about it.
   await spare.stop()
-  await cluster.process(old).stop()
-  cluster.process(old).start()
+  await cluster.process(original).stop()
+  cluster.process(original).start()
   await cluster.untilWhole()
-  const client = await connect({ servers: [cluster.clientServers[old === 'n1' ? 0 : 1] ?? ''] })
+  const client = await connect({ servers: [cluster.clientServers[original === 'n1' ? 0 : 1] ?? ''] })
   await client.put('k', 'before')
-  expect((await client.status()).map(({ server }) => server)).toEqual([old])
+  expect((await client.status()).map(({ server }) => server)).toEqual([original])
 
   spare.start()
   await until('the spare runs', async () => (await cluster.serverStatus(spare.name))?.admitted === true)
-  await new Operator(cluster).type(`catenary chain drain ${old}`)
-  await cluster.process(old).stop()
+  await new Operator(cluster).type(`catenary chain drain ${original}`)
+  await cluster.process(original).stop()
   expect((await client.get('k'))?.text()).toBe('before')
 }
 
@@ -57,6 +58,7 @@ test('the connection of an idle client does not keep a program from exiting', {
 }, async () => {
   const store = await startStore()
   onTestFinished(store.stop)
+  // The program never closes its client. It must exit by itself when its timer has fired.
   const program = `
       const { connect } = await import(process.argv[1])
       await connect(process.argv[2])

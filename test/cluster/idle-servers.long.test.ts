@@ -1,4 +1,7 @@
-/** A server without readers has no lease. Each use of the lease is tried at servers that have been idle. */
+/**
+ * A server without readers lets its read lease expire. These tests check that everything which needs a lease
+ * still works at such an idle server.
+ */
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
@@ -15,15 +18,17 @@ test('a watch from beyond the log of an idle replica ends with POSITION_LOST, al
     const client = await connect()
     const first = await client.put('first', 'value')
     if (!first.applied) throw new Error('the first write was refused')
-    for (const writeCount of [0, 4]) {
+    // The watch begins three entries beyond the log. No write follows at first, and then enough to pass it.
+    const entriesBeyondLog = 3
+    for (const writeCount of [0, entriesBeyondLog + 1]) {
       await untilIdle(cluster)
       // The paused coordinator gives no lease, and the log grows past the position meanwhile.
       if (writeCount > 0) cluster.process('coordinator-1').signal('SIGSTOP')
       const outcome = client
-        .watch('', { fromSeq: first.version + 3 })
+        .watch('', { fromSeq: first.version + entriesBeyondLog })
         .next()
         .catch((error: unknown) => error)
-      // The watch must arrive first. These reads follow it over the same connections.
+      // The watch must arrive first. These reads follow it over the connections to all three replicas.
       for (const readPolicy of ['head', 'spread', 'spread', 'spread', 'tail'] as const)
         await client.get('first', { consistency: 'eventual', readPolicy })
       await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`k${i}`, 'value')))
@@ -49,26 +54,33 @@ test('idle servers are healthy, and serve weak reads, caches, watches, backups a
   withCluster({ coordinators: 1, chains: 2 }, async ({ cluster, connect }) => {
     const client = await connect()
     await client.put('key', 'old')
+    // Waits until the servers are idle, and then runs a command that must succeed.
     const run = async (...words: string[]) => {
       await untilIdle(cluster)
       const ended = await catenary([...words, '--servers', cluster.clientServers.join(',')])
       expect(ended).toMatchObject({ status: 0 })
       return ended.stdout
     }
+
+    // The status calls the lease "idle" and not "none", and the checks of health pass.
     const status = await run('status')
     expect(status).toContain('idle')
     expect(status).not.toContain('none')
     expect(await run('health')).toContain('all is well')
     for (const { name } of cluster.servers)
       expect((await fetch(`http://127.0.0.1:${cluster.httpPort(name)}/readyz`)).status).toBe(200)
+
+    // A backup succeeds.
     await run('backup', 'take', join(cluster.options.directory, 'idle.backup'))
 
+    // Weak reads are served at both ends of the chain.
     for (const consistency of ['eventual', { maxAgeMs: 1000 }, { maxVersions: 1 }] as const)
       for (const readPolicy of ['head', 'tail'] as const) {
         await untilIdle(cluster)
         expect((await client.get('key', { consistency, readPolicy }))?.text()).toBe('old')
       }
 
+    // A client's cache is filled, and is invalidated by a write.
     await untilIdle(cluster)
     const caching = await connect({ cache: true })
     expect((await caching.get('key'))?.text()).toBe('old')
@@ -76,10 +88,12 @@ test('idle servers are healthy, and serve weak reads, caches, watches, backups a
     expect((await caching.get('key'))?.text()).toBe('new')
     await caching.close()
 
+    // Slots move between idle chains.
     await run('slots', 'move', '0-16000', '--to', 'c1', '--wait')
     await untilIdle(cluster)
     expect((await client.get('key'))?.text()).toBe('new')
 
+    // A watch starts, and delivers a change.
     await untilIdle(cluster)
     const watch = client.watch('key')
     await watch.ready()

@@ -41,6 +41,7 @@ const REMINDER = 'catenary upgrade finish'
 const formatsOf = (name: string): number[] =>
   FILES_WITH_FORMAT.map((file) => JSON.parse(readFileSync(join(root, name, file), 'utf8')).format)
 
+/** Returns what `formatsOf` gives for all nodes together, if every file has this format. */
 const inAllFiles = (format: number) => Array(NAMES.length * FILES_WITH_FORMAT.length).fill(format)
 
 const configOfChain = () =>
@@ -52,7 +53,7 @@ const configOfChain = () =>
 const versionOfChain = async () => (await configOfChain())?.protocolVersion
 
 /** Founds a cluster of three nodes of 0.4.0, and connects a client of each release. */
-async function startEarlierCluster() {
+async function startOldCluster() {
   const release = buildOfCommit(LAST_RELEASE_COMMIT)
   const oldProgram = join(release, 'dist/cli/main.js')
   const runs = new Map<string, Run>()
@@ -90,7 +91,7 @@ async function startEarlierCluster() {
 }
 
 test('every node can go back to 0.4.0 until the upgrade is finished, and none afterwards', async () => {
-  const { oldProgram, runs, start, restartWith, oldClient, newClient } = await startEarlierCluster()
+  const { oldProgram, runs, start, restartWith, oldClient, newClient } = await startOldCluster()
   const health = async () => (await command('health', NAMES)).output
   const finish = () => command('upgrade finish', NAMES)
   const newPasswordFile = join(root, 'new.password')
@@ -151,15 +152,18 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     // From now on, 0.4.0 can neither join nor restart.
     await refused(start('d', oldProgram, { join: await tokenOf('a') }), 'Install that release here')
     await runs.get('c')?.end('SIGTERM')
-    await refused(start('c', oldProgram), 'has format 8')
+    await refused(start('c', oldProgram), `has format ${NEW_VERSIONS.format}`)
     await restartWith(['c', 'a', 'b'], PROGRAM)
     await expect.poll(health).toContain('all is well')
   } finally {
     isWriting = false
     await writing
   }
+
+  // The clients have worked all along, and each increment was applied once.
   expect(count).toBeGreaterThan(100)
   expect((await newClient.get('count'))?.text()).toBe(`${count}`)
+  // A view's keys omit its prefix, so the key "count" is the empty string here.
   for (const mirror of mirrors) expect(await mirror.get('')).toBe(count)
 })
 
@@ -189,7 +193,7 @@ const valuesAfterPipeline = (round: number) =>
   Array.from({ length: PIPELINE_KEYS }, (_, i) => valueOfWrite(round, PIPELINE_WRITES - PIPELINE_KEYS + i))
 
 test('a chain of 0.4.0 and this build works in every order of its members', async () => {
-  const { oldProgram, restartWith, oldClient, newClient } = await startEarlierCluster()
+  const { oldProgram, restartWith, oldClient, newClient } = await startOldCluster()
   const clients = [oldClient, newClient]
   const upgraded = new Set<string>()
   const members = async () =>
@@ -199,20 +203,21 @@ test('a chain of 0.4.0 and this build works in every order of its members', asyn
 
   /** Each client sends a pipeline, and then reads the keys of both at several replicas. */
   async function writeAndRead(): Promise<void> {
+    const round = orders.length
     await Promise.all(
-      clients.flatMap((client, c) => [
-        ...sendPipeline(client, `${c}:`, orders.length),
+      clients.flatMap((client, clientIndex) => [
+        ...sendPipeline(client, `${clientIndex}:`, round),
         client.increment('count'),
       ]),
     )
     count += clients.length
 
-    const last = valuesAfterPipeline(orders.length)
-    const keys = [...clients.keys()].flatMap((c) => last.map((_, i) => `${c}:${i}`))
+    const values = valuesAfterPipeline(round)
+    const keys = [...clients.keys()].flatMap((clientIndex) => values.map((_, i) => `${clientIndex}:${i}`))
     for (const client of clients)
       for (const readPolicy of ['head', 'tail', 'no-tail'] as const) {
         const found = await Promise.all([...keys, 'count'].map((key) => client.get(key, { readPolicy })))
-        expect(found.map((one) => one?.text() ?? null)).toEqual([...last, ...last, `${count}`])
+        expect(found.map((one) => one?.text() ?? null)).toEqual([...values, ...values, `${count}`])
       }
   }
 

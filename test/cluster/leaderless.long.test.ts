@@ -1,3 +1,4 @@
+/** Runs ABD, a replication protocol without a leader, on real processes. */
 import { Redis } from 'ioredis'
 import { expect, test } from 'vitest'
 import { STORY_TIMEOUT_MS, withCluster } from '../support/cluster.ts'
@@ -17,6 +18,8 @@ test(
       async ({ cluster, connect }) => {
         await cluster.untilWhole()
         const client = await connect()
+
+        // ABD has only plain reads and writes. Each key here is the name that the error gives the operation.
         const refused = {
           increment: () => client.increment('k'),
           conditions: () => client.put('k', '1', { ifAbsent: true }),
@@ -28,14 +31,16 @@ test(
         for (const [operation, call] of Object.entries(refused))
           await expect(call()).rejects.toMatchObject(refusalOf(operation))
 
-        // One of the four servers is not a member, and forwards every request.
+        // One of the four servers is not a member, and forwards every request. At each server, a read that is
+        // pipelined behind many writes must return the last of them.
         for (const { name } of cluster.servers) {
           const redis = new Redis({ port: cluster.redisPort(name) })
           try {
-            const sets = Array.from({ length: 30 }, (_, i) => redis.set(name, i))
+            const values = Array.from({ length: 30 }, (_, i) => `${i}`)
+            const sets = values.map((value) => redis.set(name, value))
             const gets = [redis.get(name), redis.get('absent')]
             await Promise.all(sets)
-            expect(await Promise.all(gets)).toEqual(['29', null])
+            expect(await Promise.all(gets)).toEqual([values.at(-1), null])
             await expect(redis.del(name)).rejects.toThrow('Redis commands other than GET and SET')
           } finally {
             redis.disconnect()

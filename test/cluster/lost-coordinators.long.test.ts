@@ -10,12 +10,20 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 
 const CLUSTER_OPTIONS = { sessionTimeoutMs: 1000 } as const
 
-async function whoHears(cluster: LocalCluster): Promise<boolean[]> {
+/** Counts the servers that are in contact with the coordinators. */
+async function countServersInContact(cluster: LocalCluster): Promise<number> {
   const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
-  return statuses.map((status) => status?.hearsCoordinators === true)
+  return statuses.filter((status) => status?.hearsCoordinators === true).length
 }
-const allHear = async (cluster: LocalCluster) => (await whoHears(cluster)).every(Boolean)
-const someHear = async (cluster: LocalCluster) => (await whoHears(cluster)).some(Boolean)
+
+const untilAllServersInContact = (cluster: LocalCluster) =>
+  until(
+    'every server hears the coordinators',
+    async () => (await countServersInContact(cluster)) === cluster.servers.length,
+  )
+
+const untilNoServerInContact = (cluster: LocalCluster) =>
+  until('no server hears the coordinators', async () => (await countServersInContact(cluster)) === 0)
 
 const epochOf = async (cluster: LocalCluster) => (await cluster.chain())?.epoch ?? 0
 
@@ -65,7 +73,7 @@ async function expectApplicationZnodes(testing: TestCluster): Promise<void> {
   const app = testing.coordinator()
   const { data, stat } = await app.getData('/app')
   expect(new TextDecoder().decode(data)).toBe('third')
-  expect(stat.version).toBe(2)
+  expect(stat.version, 'the znode was changed twice').toBe(2)
   // The name of a sequential znode ends with ten digits. The numbers 0 and 1 must not be used again.
   expect(Number((await app.create('/app/n-', '', { sequential: true })).slice(-10))).toBeGreaterThan(1)
   await app.close()
@@ -114,10 +122,12 @@ test(
       const file = join(cluster.options.directory, 'monday.backup')
       expect(await catenary(['backup', 'take', file, ...coordinators])).toMatchObject({ status: 0 })
 
+      // All coordinators die.
       await Promise.all(cluster.coordinators.map((process) => process.kill()))
-      await until('no server hears the coordinators', async () => !(await someHear(cluster)))
+      await untilNoServerInContact(cluster)
       await expectIncompleteBackup(cluster)
 
+      // Empty coordinators recover the cluster's identity and its chain from the running servers.
       await loseCoordinators(cluster)
       const first = await recover(testing)
       expect(first, first.stderr).toMatchObject({ status: 0 })
@@ -132,6 +142,7 @@ test(
       expect(JSON.parse(repeated.stdout)).toMatchObject({ written: [] })
       await load.verify()
 
+      // The servers do not have the znodes of applications, so those come from the backup.
       const restored = await catenary(['restore', file, '--tree', ...coordinators])
       expect(restored, restored.stderr).toMatchObject({ status: 0 })
       await expectApplicationZnodes(testing)
@@ -158,9 +169,10 @@ async function expectLostMajorityIsReported(cluster: LocalCluster): Promise<void
   const { majority, members } = JSON.parse(listed.stdout)
   expect(listed.status).toBe(1)
   expect(majority).toBe(false)
-  expect(members.map(({ answers }: { answers: boolean }) => answers)).toEqual([true, false, false])
+  const [survivor, lost] = [{ answers: true }, { answers: false }]
+  expect(members).toMatchObject([survivor, lost, lost])
 
-  await until('no server hears the coordinators', async () => !(await someHear(cluster)))
+  await untilNoServerInContact(cluster)
   const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
   expect(status.stdout).toContain('! no server reaches a majority of the coordinators')
 }
@@ -193,16 +205,18 @@ test(
       const load = await ClusterLoad.start(testing)
       await load.progress()
 
+      // Two coordinators die. The survivor cannot be recovered while it runs.
       await Promise.all(lost.map((process) => process.kill()))
       const whileRunning = await forceNewCluster(cluster, survivor.name)
       expect(whileRunning.status).toBe(1)
       expect(whileRunning.stderr).toContain('in use')
       await expectLostMajorityIsReported(cluster)
 
+      // The stopped survivor becomes an ensemble of one.
       await survivor.kill()
       await forceNewClusterAsOperator(cluster, survivor.name)
       survivor.start()
-      await until('every server hears the coordinators', () => allHear(cluster))
+      await untilAllServersInContact(cluster)
       await cluster.untilWhole()
 
       // The coordinators that were considered lost start again, and elect their own leader. The data servers
@@ -219,8 +233,10 @@ test(
       )
       await load.progress()
       expect(await epochOf(cluster)).toBe(epoch)
+
+      // The servers return to the survivor, which still has the application's znode.
       survivor.start()
-      await until('every server hears the coordinators again', () => allHear(cluster))
+      await untilAllServersInContact(cluster)
       const several = await listCoordinators(cluster)
       expect(several.status).toBe(1)
       expect(several.stderr).toContain('several ensembles')
@@ -228,9 +244,9 @@ test(
         role: 'leader',
         leader: survivor.name,
       })
-      const after = coordinator({ servers: cluster.address(survivor.name) })
-      expect(new TextDecoder().decode((await after.getData('/app')).data)).toBe('of an application')
-      await after.close()
+      const atSurvivor = coordinator({ servers: cluster.address(survivor.name) })
+      expect(new TextDecoder().decode((await atSurvivor.getData('/app')).data)).toBe('of an application')
+      await atSurvivor.close()
       await cluster.untilWhole()
       await load.verify()
     }),

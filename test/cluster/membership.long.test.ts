@@ -1,3 +1,4 @@
+/** Chains replace members that die or are drained, and recover when all their members have died. */
 import { expect, test } from 'vitest'
 import { type Client, StoreError } from '../../client/index.ts'
 import {
@@ -14,23 +15,23 @@ import { ClusterLoad } from '../support/cluster-load.ts'
 import { DirectServer } from '../support/direct-server.ts'
 
 const SESSION_TIMEOUT_MS = 4000
-const KEYS = 10_000
+const KEY_COUNT = 10_000
 const PUT_BATCH = 2000
-const PAGE = 500
-const keys = Array.from({ length: KEYS }, (_, n) => `many/${n}`)
+const GET_BATCH = 500
+const keys = Array.from({ length: KEY_COUNT }, (_, n) => `many/${n}`)
 const valueOfKey = (key: string) => `${key} `.repeat(12)
 
-async function putMany(client: Client): Promise<void> {
-  for (let from = 0; from < KEYS; from += PUT_BATCH) {
+async function putAllKeys(client: Client): Promise<void> {
+  for (let from = 0; from < KEY_COUNT; from += PUT_BATCH) {
     await Promise.all(keys.slice(from, from + PUT_BATCH).map((key) => client.put(key, valueOfKey(key))))
   }
 }
 
-/** Reads all `KEYS` test keys directly from one server, and checks their values. */
-async function checkManyAt(test: TestCluster, server: string): Promise<void> {
-  const direct = await DirectServer.open(test.cluster, server)
-  for (let from = 0; from < KEYS; from += PAGE) {
-    const page = keys.slice(from, from + PAGE)
+/** Reads all `KEY_COUNT` test keys directly from one server, and checks their values. */
+async function expectAllKeysAt(testing: TestCluster, server: string): Promise<void> {
+  const direct = await DirectServer.open(testing.cluster, server)
+  for (let from = 0; from < KEY_COUNT; from += GET_BATCH) {
+    const page = keys.slice(from, from + GET_BATCH)
     const read = await direct.get(page)
     if (!read.ok) throw new Error(`${server} does not answer: ${read.code}`)
     const mismatchedKeys = page.filter((key, i) => read.values[i]?.text !== valueOfKey(key))
@@ -40,13 +41,13 @@ async function checkManyAt(test: TestCluster, server: string): Promise<void> {
 }
 
 test(
-  'a spare replaces a member that died for good; a drained one leaves in two steps; no operation fails',
+  'a spare replaces a dead member and then a drained one, and no operation fails',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ servers: 4, replication: 3, sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {
-      const { cluster } = test
-      await putMany(await test.connect())
-      const load = await ClusterLoad.start(test)
+    withCluster({ servers: 4, replication: 3, sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (testing) => {
+      const { cluster } = testing
+      await putAllKeys(await testing.connect())
+      const load = await ClusterLoad.start(testing)
       await load.progress()
       load.cut('undisturbed')
 
@@ -61,10 +62,10 @@ test(
       expect(await membersOf(cluster)).toContain(spare)
       await load.progress()
       load.cut(`${victim} died for good, ${spare} serves ${ms(performance.now() - killedAt)} later`)
-      await checkManyAt(test, spare)
+      await expectAllKeysAt(testing, spare)
 
       // The head is drained, and the restarted server replaces it.
-      const coordinator = test.coordinator()
+      const coordinator = testing.coordinator()
       cluster.process(victim).start() // it is now the spare
       await until('it can be drained', async () => (await coordinator.exists('/catenary/drain')) !== null)
       const drained = await memberAt(cluster, 'head')
@@ -84,7 +85,7 @@ test(
         expect(managerLog).toContain(`"msg":"${drained} has no lease any more: dropped from c0;`)
       }
       expect(cluster.process(drained).isRunning).toBe(true)
-      await checkManyAt(test, victim)
+      await expectAllKeysAt(testing, victim)
 
       await load.verify()
       expect(load.errors).toEqual([])
@@ -95,7 +96,7 @@ const CHAINS = ['c0', 'c1', 'c2', 'c3']
 /** Each account is a hash tag, so all its keys are in one chain. */
 const ACCOUNTS = Array.from({ length: 40 }, (_, n) => `{account ${n}}`)
 
-/** Returns the head of each chain. */
+/** Checks that the heads and the tails are on different servers. Returns the head of each chain. */
 async function checkRolesAreSpread({ cluster }: TestCluster) {
   const heads = await Promise.all(CHAINS.map(async (chain) => (await membersOf(cluster, chain))[0]))
   const tails = await Promise.all(CHAINS.map(async (chain) => (await membersOf(cluster, chain)).at(-1)))
@@ -125,6 +126,7 @@ async function checkTransfers(client: Client): Promise<void> {
     expect(reads[1]).toBeNull()
   }
 
+  // A repeated transfer fails its comparison, and a transaction cannot span chains.
   expect((await move('{account 0}')).applied).toBe(false)
   await expect(
     client.transaction({ write: ACCOUNTS.map((key) => ({ key, value: '' })) }),
@@ -151,17 +153,18 @@ async function checkAccounts(client: Client): Promise<void> {
 }
 
 test(
-  'four chains on four servers: tags keep keys together, scans go over all chains, a death is repaired in each',
+  'transactions, appends and scans over four chains stay correct when a shared server dies',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(
       { servers: 4, replication: 3, chains: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS },
-      async (test) => {
-        const { cluster } = test
-        const client = await test.connect()
-        const [victim = ''] = await checkRolesAreSpread(test)
+      async (testing) => {
+        const { cluster } = testing
+        const client = await testing.connect()
+        const [victim = ''] = await checkRolesAreSpread(testing)
         await checkTransfers(client)
 
+        // A head dies while appends are under way. Every chain replaces it.
         const writing = ACCOUNTS.map((account) => client.append(`${account}.log`, 'x'))
         await cluster.process(victim).kill()
         await Promise.all(writing)
@@ -201,13 +204,15 @@ async function managerWaitReasons({ cluster }: TestCluster): Promise<string> {
 }
 
 test(
-  'only the last serving member may restore its chain, not if it was wiped, and an operator may choose another',
+  'a chain that is down waits for its last member, or for an operator’s reset if that member was wiped',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {
-      const { cluster } = test
-      const client = await test.connect()
+    withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (testing) => {
+      const { cluster } = testing
+      const client = await testing.connect()
       await client.put('kept', 'by three')
+
+      // The members die one after another. The middle one is the last, and has one write more.
       const [head = '', middle = '', tail = ''] = await membersOf(cluster)
       await cluster.process(head).kill()
       await untilDropped(cluster, head)
@@ -220,12 +225,13 @@ test(
       // had, so the chain must stay down.
       cluster.process(head).start()
       await until('the manager says what it waits for', async () =>
-        (await managerWaitReasons(test)).includes(`waits for ${middle} to return with its data`),
+        (await managerWaitReasons(testing)).includes(`waits for ${middle} to return with its data`),
       )
       const errorWhileDead = await readError(client)
       expect(errorWhileDead).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
       console.log(`its members are dead: ${errorWhileDead}`)
 
+      // The last member returns, and the chain has that write.
       cluster.process(middle).start()
       await until('the last member serves again', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(middle)
@@ -242,7 +248,7 @@ test(
       cluster.process(middle).start()
       cluster.process(head).start()
       await until('the manager says what is wrong', async () =>
-        (await managerWaitReasons(test)).includes(`${middle} is back, but without the data`),
+        (await managerWaitReasons(testing)).includes(`${middle} is back, but without the data`),
       )
       const errorAfterWipe = await readError(client)
       expect(errorAfterWipe).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
@@ -250,9 +256,10 @@ test(
 
       // The operator resets the chain to a former member, because slightly old data is better than none.
       await until(`${head} has registered`, async () => (await cluster.serverStatus(head))?.admitted === true)
-      await test.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server: head }))
+      await testing.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server: head }))
       await until('the chosen one serves, and the wiped one joins', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(head)
+      // The reset has lost the last write, so a watch that has seen it cannot go on.
       expect((await client.get('kept'))?.text()).toBe('by the last')
       await expect(watch.next()).rejects.toMatchObject({ code: 'POSITION_LOST' })
       cluster.process(tail).start()

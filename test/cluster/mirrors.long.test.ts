@@ -13,13 +13,13 @@ useNodes()
 
 const SERVICE = join(import.meta.dirname, '../../docs/examples/permissions.mjs')
 const PASSWORD = 'a-password-for-the-checks'
-const USERS = 1000
-const INSTANCES = 10
+const USER_COUNT = 1000
+const INSTANCE_COUNT = 10
 const PAUSE_MS = 20
-const ROUNDS = 7
+const ROUND_COUNT = 7
 const ROUND_MS = 10_000
 const FAILOVER_ROUND = 3
-// The strides have no common factor with `USERS`, so they cycle through all users.
+// The strides have no common factor with `USER_COUNT`, so they cycle through all users.
 const WRITE_STRIDE = 7
 const CHECK_STRIDE = 13
 const LONG_TIMEOUT = { timeout: STORY_TIMEOUT_MS }
@@ -75,7 +75,9 @@ async function statsSinceLastCall(instances: readonly Instance[]): Promise<Mirro
 
 async function createRoles(admin: Client): Promise<void> {
   const roles = admin.view<Role>('role:')
-  await Promise.all(Array.from({ length: USERS }, (_, user) => roles.put(`${user}`, { may: [], change: 0 })))
+  await Promise.all(
+    Array.from({ length: USER_COUNT }, (_, user) => roles.put(`${user}`, { may: [], change: 0 })),
+  )
 }
 
 /**
@@ -105,7 +107,7 @@ function startLoad(admin: Client, instances: readonly Instance[], racingInstance
 
   async function keepWriting(): Promise<void> {
     for (let change = 1; isRunning; change++) {
-      const user = (change * WRITE_STRIDE) % USERS
+      const user = (change * WRITE_STRIDE) % USER_COUNT
       await roles.put(`${user}`, { may: change % 2 === 0 ? ['edit'] : [], change })
       acknowledgedChanges.set(user, change)
       counts.writes++
@@ -115,7 +117,7 @@ function startLoad(admin: Client, instances: readonly Instance[], racingInstance
   }
 
   async function keepChecking(index: number): Promise<void> {
-    for (let user = index; isRunning; user = (user + CHECK_STRIDE) % USERS) {
+    for (let user = index; isRunning; user = (user + CHECK_STRIDE) % USER_COUNT) {
       await check(instances[index] as Instance, user)
       await sleep(PAUSE_MS)
     }
@@ -135,7 +137,7 @@ function startLoad(admin: Client, instances: readonly Instance[], racingInstance
 async function killInRounds(nodes: ThreeNodes, instances: Instance[]): Promise<MirrorStats> {
   const total = { hits: 0, misses: 0 }
   await statsSinceLastCall(instances) // discards the counts from before the first round
-  for (let round = 0; round < ROUNDS; round++) {
+  for (let round = 0; round < ROUND_COUNT; round++) {
     const roundEnded = sleep(ROUND_MS)
     if (round === FAILOVER_ROUND) {
       const [head] = await nodes.members()
@@ -160,7 +162,7 @@ test('no check is stale or fails, while instances and the head are killed', LONG
   await createRoles(admin)
   // Start them one by one. On a busy machine, ten logins at once outlast the example's timeout.
   const instances: Instance[] = []
-  while (instances.length < INSTANCES) instances.push(await startInstance())
+  while (instances.length < INSTANCE_COUNT) instances.push(await startInstance())
   const racingInstance = await startInstance()
 
   const load = startLoad(admin, instances, racingInstance)
@@ -169,14 +171,21 @@ test('no check is stale or fails, while instances and the head are killed', LONG
 
   console.log(JSON.stringify({ checks, writes, hits, misses }))
   expect(problems).toEqual([])
-  expect(writes).toBeGreaterThan(100)
-  expect(hits / (hits + misses), 'the hit rate').toBeGreaterThanOrEqual(0.99)
+  expect(writes, 'the writer has made progress').toBeGreaterThan(100)
+  expect(hits / (hits + misses), 'the share of checks that were answered from memory').toBeGreaterThanOrEqual(
+    0.99,
+  )
 })
 
 /** Makes one check at an instance, and returns how many checks it has answered from memory so far. */
 async function hitsAfterCheck(instance: Instance): Promise<number> {
   await fetchJson(instance, '/check?user=absent&action=edit')
   return (await fetchJson<MirrorStats>(instance, '/stats')).hits
+}
+
+async function untilAnsweredFromMemory(instance: Instance): Promise<void> {
+  const hits = await hitsAfterCheck(instance)
+  await expect.poll(() => hitsAfterCheck(instance), LONG_TIMEOUT).toBeGreaterThan(hits)
 }
 
 const RECONFIGURATIONS = [
@@ -227,9 +236,8 @@ test(
 
     try {
       for (const step of RECONFIGURATIONS) {
-        // Only a mirror that is read has a lease.
-        const hits = await hitsAfterCheck(frozen)
-        await expect.poll(() => hitsAfterCheck(frozen), LONG_TIMEOUT).toBeGreaterThan(hits)
+        // The instance must be frozen while it has a lease, and only a mirror that is read has one.
+        await untilAnsweredFromMemory(frozen)
         frozen.child.kill('SIGSTOP')
         await Promise.race([writing, nodes.command(...step.split(' '))])
         frozen.child.kill('SIGCONT')
@@ -241,33 +249,41 @@ test(
     await writing
 
     await expect.poll(() => valuesFromEvents).toEqual(expected)
-    const hits = await hitsAfterCheck(frozen)
-    await expect.poll(() => hitsAfterCheck(frozen), LONG_TIMEOUT).toBeGreaterThan(hits)
+    await untilAnsweredFromMemory(frozen)
   },
 )
 
-test('a reader needs the grant read+cache, and has a copy only while it has that', LONG_TIMEOUT, async () => {
-  const nodes = await ThreeNodes.start()
-  await nodes.addUser('reader', PASSWORD, ['read:role:'])
-  const client = await connect(urlOf('reader'), { cache: true })
-  onTestFinished(() => client.close())
-  const refusal = { code: 'FORBIDDEN', message: expect.stringContaining('read+cache:role:') }
-  await expect(client.view('role:').mirror()).rejects.toMatchObject(refusal)
-  const stats = () => client.get('role:ann').then(() => client.cacheStats)
-  await expect.poll(stats).toMatchObject({ hits: 0, refusal: expect.stringContaining('read+cache') })
+test(
+  'a client may cache and mirror keys only while its user has the grant read+cache',
+  LONG_TIMEOUT,
+  async () => {
+    const nodes = await ThreeNodes.start()
+    await nodes.addUser('reader', PASSWORD, ['read:role:'])
+    const client = await connect(urlOf('reader'), { cache: true })
+    onTestFinished(() => client.close())
 
-  await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
-  expect(await nodes.command('user', 'list')).toContain('read:role:, read+cache:role:')
-  await expect.poll(async () => (await stats()).hits, LONG_TIMEOUT).toBeGreaterThan(0)
+    // Without the grant, a mirror is refused and reads are not cached.
+    const refusal = { code: 'FORBIDDEN', message: expect.stringContaining('read+cache:role:') }
+    await expect(client.view('role:').mirror()).rejects.toMatchObject(refusal)
+    const stats = () => client.get('role:ann').then(() => client.cacheStats)
+    await expect.poll(stats).toMatchObject({ hits: 0, refusal: expect.stringContaining('read+cache') })
 
-  const mirror = await client.view('role:').mirror()
-  await nodes.command('user', 'revoke', 'reader', 'read+cache:role:')
-  await expect.poll(() => mirror.status, LONG_TIMEOUT).toMatchObject({ state: 'no-copy', error: refusal })
-  await expect(mirror.sync({ ageMsMax: Infinity })).rejects.toMatchObject(refusal)
-  expect(await mirror.get('ann'), 'the user may still read at the chain').toBeNull()
+    // The open client begins to cache when the user gets the grant.
+    await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
+    expect(await nodes.command('user', 'list')).toContain('read:role:, read+cache:role:')
+    await expect.poll(async () => (await stats()).hits, LONG_TIMEOUT).toBeGreaterThan(0)
 
-  const reset = once(mirror, 'reset')
-  await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
-  await reset
-  await mirror.sync()
-})
+    // A mirror drops its copy when the grant is revoked.
+    const mirror = await client.view('role:').mirror()
+    await nodes.command('user', 'revoke', 'reader', 'read+cache:role:')
+    await expect.poll(() => mirror.status, LONG_TIMEOUT).toMatchObject({ state: 'no-copy', error: refusal })
+    await expect(mirror.sync({ ageMsMax: Infinity })).rejects.toMatchObject(refusal)
+    expect(await mirror.get('ann'), 'the user may still read at the chain').toBeNull()
+
+    // It loads a new copy when the grant is back.
+    const reset = once(mirror, 'reset')
+    await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
+    await reset
+    await mirror.sync()
+  },
+)

@@ -1,4 +1,4 @@
-/** An RDB file is imported, and exported again, while heads die and slots move. */
+/** Imports an RDB file of a real Redis, exports the data again, and compares it with the original. */
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -14,7 +14,7 @@ import { type RealRedis, startRealRedis } from '../support/redis-wire.ts'
 /**
  * Creates many small keys, and lists that span several records, in which a duplicated write would be visible.
  */
-const FILL = `
+const FILL_SCRIPT = `
   for i = 1, 20 do
     for item = 1, 2500 do redis.call('RPUSH', 'list ' .. i, item) end
     redis.call('PEXPIREAT', 'list ' .. i, 4000000000000 + i)
@@ -22,27 +22,27 @@ const FILL = `
   end
   for i = 1, 3000 do redis.call('SET', 'key ' .. i, i) end`
 
-let real: RealRedis
+let realRedis: RealRedis
 let redis: Redis
-let file: Buffer
+let rdbFile: Buffer
 let expected: Awaited<ReturnType<typeof stateAt>>
 
 beforeAll(async () => {
-  real = await startRealRedis({ cluster: false })
-  redis = new Redis(real.port)
+  realRedis = await startRealRedis({ cluster: false })
+  redis = new Redis(realRedis.port)
   for (const database of [1, 0]) {
     await redis.select(database)
-    await redis.eval(FILL, 0)
+    await redis.eval(FILL_SCRIPT, 0)
   }
   await redis.save()
   const [, directory = ''] = (await redis.config('GET', 'dir')) as string[]
-  file = readFileSync(join(directory, 'dump.rdb'))
-  expected = await stateAt(real.port)
+  rdbFile = readFileSync(join(directory, 'dump.rdb'))
+  expected = await stateAt(realRedis.port)
 })
 
 afterAll(async () => {
   redis?.disconnect()
-  await real?.stop()
+  await realRedis?.stop()
 })
 
 const run = ({ cluster }: TestCluster, words: readonly string[], input: Buffer = Buffer.alloc(0)) =>
@@ -51,12 +51,12 @@ const run = ({ cluster }: TestCluster, words: readonly string[], input: Buffer =
 const hasKeys = async (client: Client) => (await client.scan({ pageSize: 1 }).next()).done !== true
 
 /** Exports the data into the emptied Redis, which must then have its original data again. */
-async function expectAllBack(testing: TestCluster): Promise<void> {
+async function expectExportEqualsOriginal(testing: TestCluster): Promise<void> {
   const { status, stdout, stderr } = await run(testing, ['export', '--format', 'resp'])
   expect(status, stderr).toBe(0)
   await redis.flushall()
-  expect(spawnSync('redis-cli', ['-p', `${real.port}`, '--pipe'], { input: stdout }).status).toBe(0)
-  expect(await stateAt(real.port)).toEqual(expected)
+  expect(spawnSync('redis-cli', ['-p', `${realRedis.port}`, '--pipe'], { input: stdout }).status).toBe(0)
+  expect(await stateAt(realRedis.port)).toEqual(expected)
 }
 
 test('every key arrives once, although slots move and a head dies', () =>
@@ -66,27 +66,27 @@ test('every key arrives once, although slots move and a head dies', () =>
     const operator = new LocalOperator(cluster)
     try {
       let isOver = false
-      const importing = run(testing, ['import', '-', '--outstanding', '16'], file).finally(() => {
+      const importing = run(testing, ['import', '-', '--outstanding', '16'], rdbFile).finally(() => {
         isOver = true
       })
       await until('the import has begun', () => hasKeys(client))
       await operator.scaleChains(2)
       await cluster.process(head).kill()
-      expect(isOver).toBe(false)
+      expect(isOver, 'the faults must strike during the import').toBe(false)
       cluster.process(head).start()
       const { status, stderr } = await importing
       expect(status, stderr).toBe(0)
       await operator.untilSlotsRest()
       await operator.scaleChains(1)
-      await expectAllBack(testing)
+      await expectExportEqualsOriginal(testing)
     } finally {
       await operator.close()
     }
   }))
 
-test('collections are imported with a replication that runs no scripts', () =>
+test('collections are also imported with Raft replication, which runs no scripts', () =>
   withCluster({ coordinators: 1, protocol: 'raft' }, async (testing) => {
-    const { status, stderr } = await run(testing, ['import', '-'], file)
+    const { status, stderr } = await run(testing, ['import', '-'], rdbFile)
     expect(status, stderr).toBe(0)
-    await expectAllBack(testing)
+    await expectExportEqualsOriginal(testing)
   }))

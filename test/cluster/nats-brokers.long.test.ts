@@ -25,7 +25,7 @@ const STALL_MAX_MS = 10_000
  * Collects `seq key` for every change of the writers' own keys, in the order in which the watch delivers
  * them.
  */
-function watchOwn(client: Client): Set<string> {
+function watchWritersKeys(client: Client): Set<string> {
   const seen = new Set<string>()
   const pump = async () => {
     for await (const { seq, key } of client.watch('own/', { fromSeq: 1 })) seen.add(`${seq} ${key}`)
@@ -53,7 +53,7 @@ async function startThreeBrokers() {
         '-c',
         config,
         '--cluster_name',
-        'x',
+        'test-brokers',
         '--cluster',
         `nats://127.0.0.1:${port}`,
         '--routes',
@@ -73,7 +73,7 @@ test('nothing is lost when the first of three brokers dies under load and return
   await withCluster({ coordinators: 1, transport, sessionTimeoutMs: 2000 }, async (testing) => {
     const { cluster } = testing
     const load = await ClusterLoad.start(testing)
-    const seen = watchOwn(await testing.connect())
+    const seen = watchWritersKeys(await testing.connect())
     await load.progress()
     load.cut('undisturbed')
 
@@ -85,19 +85,21 @@ test('nothing is lost when the first of three brokers dies under load and return
 
     await first?.start()
     await load.progress()
-    load.cut('and back')
+    load.cut('the broker has returned')
 
+    // The tail dies, too, because the watch may be served by it.
     const tail = await memberAt(cluster, 'tail')
     await cluster.process(tail).kill()
     await untilDropped(cluster, tail)
     await load.progress()
-    load.cut(`${tail} killed, the tail, which watchers may have asked`)
+    load.cut(`the tail ${tail} killed`)
 
     cluster.process(tail).start()
     await cluster.untilWhole()
     await load.verify()
     expect(load.errors).toEqual([])
 
+    // The watch has delivered every acknowledged write, in order.
     const acknowledged = [...load.acknowledged].map(([key, { version }]) => `${version} ${key}`)
     await until('the watcher has seen it all', () => acknowledged.every((change) => seen.has(change)))
     const order = [...seen].map((change) => Number.parseInt(change, 10))

@@ -4,6 +4,7 @@ import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import { submitDrainOrder } from '../../server/node/cluster/manager-orders.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'
+import { healthAt, untilHealthy } from '../support/node-checks.ts'
 import {
   clientOf,
   command,
@@ -35,8 +36,7 @@ async function startNodes(count: number): Promise<Record<string, Run>> {
 const voters = (...numbers: number[]) => numbers.map((number) => `${number} participant`)
 const untilVoters = (through: string, ...numbers: number[]) =>
   expect.poll(async () => (await rolesAt(through))?.sort(), { timeout: 120_000 }).toEqual(voters(...numbers))
-const health = async (through: string) => (await command('health', [through])).output
-const untilHealthy = (through: string) => expect.poll(() => health(through)).toContain('all is well')
+/** Returns the random id that a directory has got when it was created. */
 const readDataId = (path: string) => JSON.parse(readFileSync(join(path, 'identity.json'), 'utf8')).dataId
 
 function fetchSyncedz(name: string): Promise<string> {
@@ -48,6 +48,7 @@ function fetchSyncedz(name: string): Promise<string> {
 function flipBitInLog(name: string): void {
   const folder = join(directory(name).coordinatorPath, 'wal')
   const file = join(folder, readdirSync(folder).sort()[0] ?? '')
+  // The exact byte does not matter. It lies after the segment's header, and long before the log's end.
   const offset = 299
   const start = readFileSync(file).subarray(0, offset + 1)
   start.writeUInt8(start.readUInt8(offset) ^ 1, offset)
@@ -123,11 +124,13 @@ test('a damaged coordinator keeps working while the others have no majority, and
   await runs['c']?.end('SIGKILL')
   const before = readDataId(directory('a').coordinatorPath)
   flipBitInLog('a')
-  await expect.poll(() => health('b')).toContain('! coordinator n1 has damaged files')
+  await expect.poll(() => healthAt('b')).toContain('! coordinator n1 has damaged files')
   await expect.poll(() => fetchSyncedz('a')).toContain('its coordinator: log segment')
+  // A change of a setting still succeeds, and that needs the vote of the damaged coordinator.
   expect(await command('settings --silence-timeout 2000', ['a'])).toMatchObject({ status: 0 })
   expect(readDataId(directory('a').coordinatorPath)).toBe(before)
 
+  // When n3 is back, the others have a majority, and n1 replaces its coordinator.
   node('c')
   await expect.poll(() => readDataId(directory('a').coordinatorPath)).not.toBe(before)
   await untilHealthy('a')
@@ -135,15 +138,19 @@ test('a damaged coordinator keeps working while the others have no majority, and
 
 test('a node gets its coordinator back when an interrupted removal is undone', async () => {
   const runs = await startNodes(3)
+
+  // Take the first two steps of `node remove n3`, as if the command were interrupted after them.
   await withTemporarySession(sessionAt('a'), async (client) => {
     await submitDrainOrder(client, 'n3', 'at-once')
     await client.reconfig({ leaving: '3' })
   })
   await runs['c']?.says('was removed from the ensemble')
   await expect
-    .poll(() => health('a'))
+    .poll(() => healthAt('a'))
     .toContain('! n3 runs no coordinator: it starts one unless it is drained')
   await untilVoters('a', 1, 2)
+
+  // Cancelling the drain brings the coordinator back.
   expect(await command('chain add n3', ['a'])).toMatchObject({ status: 0 })
   await untilVoters('a', 1, 2, 3)
   await untilHealthy('a')
@@ -152,10 +159,12 @@ test('a node gets its coordinator back when an interrupted removal is undone', a
 test('five nodes with five voters survive the loss of any two, and go back to three', async () => {
   const runs = await startNodes(5)
   const names = Object.keys(runs)
+  // An even number of voters is a usage error, which has status 2.
   expect(await command('scale --coordinators 4', names)).toMatchObject({ status: 2 })
   expect(await command('scale --coordinators 5 --wait', names)).toMatchObject({ status: 0 })
   await runs['a']?.says('Any two nodes may fail')
 
+  // Kill each pair of nodes. The chain and the coordinators must both take writes meanwhile.
   const client = await clientOf(names)
   const keys: string[] = []
   const allPairs = names.flatMap((one, i) => names.slice(i + 1).map((other) => [one, other]))
@@ -176,7 +185,7 @@ test('five nodes with five voters survive the loss of any two, and go back to th
 
   // The coordinator of a node that is down leaves first.
   await runs['b']?.end('SIGKILL')
-  await expect.poll(() => health('a')).toContain('n2 at 127.0.0.1 is down')
+  await expect.poll(() => healthAt('a')).toContain('n2 at 127.0.0.1 is down')
   expect(await command('scale --coordinators 3 --wait', ['a'])).toMatchObject({ status: 0 })
   await untilVoters('a', 1, 3, 4)
   await node('b').says('was removed from the ensemble')

@@ -1,8 +1,12 @@
-/** Machines are replaced and lose their disks, and their addresses change hands. */
+/**
+ * Machines are replaced, cloned or lose their disks, and other clusters take over their addresses.
+ *
+ * A test names its nodes by their directories: a, b, c and so on. The cluster names them n1, n2, n3, in the
+ * order in which they join.
+ */
 
 import { copyFileSync, cpSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { CLUSTER_ZNODE_PATHS, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
@@ -11,6 +15,7 @@ import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
+import { healthAt, startWriter, untilHealthy } from '../support/node-checks.ts'
 import {
   addressOf,
   clientOf,
@@ -39,33 +44,12 @@ async function joinNode(name: string, through: string, host = '127.0.0.1'): Prom
 }
 
 /** Returns the problems that `health` reports, which are the lines that begin with "!". */
-const problemsAt = async (name: string) => (await command('health', [name])).output.match(/^! .*/gm)
-
-const untilHealthy = (through: string) =>
-  expect.poll(async () => (await command('health', [through])).output).toContain('all is well')
-
-/** Writes until the returned function is called, which checks that every write is there. */
-async function startWriter(through: string): Promise<(reader: string) => Promise<void>> {
-  const writer = await clientOf([through])
-  const keys: string[] = []
-  let isWriting = true
-  const writing = (async () => {
-    while (isWriting) {
-      await writer.put(`k${keys.length}`, 'v')
-      keys.push(`k${keys.length}`)
-      await sleep(20)
-    }
-  })()
-  return async (reader) => {
-    isWriting = false
-    await writing
-    expect(keys.length).toBeGreaterThan(10)
-    expect(await (await clientOf([reader])).getMany(keys)).not.toContain(null)
-  }
-}
+const problemsAt = async (name: string) => (await healthAt(name)).match(/^! .*/gm)
 
 test('each of three machines is replaced in turn beside a writer, dead or alive, and nothing is lost', async () => {
   const a = await found('a')
+
+  // A removal is refused while it would lose the data, or the coordinators' majority.
   expect((await command('node remove n1', ['a'])).output).toContain('n1 may have the last copy of c0')
   const b = await joinNode('b', 'a', '127.0.0.2')
   expect((await command('node remove n1', ['a'])).output).toContain('which is not a majority')
@@ -99,6 +83,8 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   expect(await command('node remove n3', ['c'])).toMatchObject({ status: 0 })
   await joinNode('f', 'e', '127.0.0.6')
   await untilHealthy('f')
+
+  // A removal may be repeated, but its node must have existed.
   expect(await command('node remove n3', ['f'])).toMatchObject({ status: 0 })
   expect((await command('node remove n9', ['f'])).output).toContain('there is no node n9')
   const listed: { node: string; data: string }[] = JSON.parse(
@@ -127,6 +113,7 @@ test('a second cluster at the first address, with the same secret, takes no node
   await refused(node('a', ports), 'no token was given')
   await found('a', ports)
 
+  // A client or command that reaches both clusters refuses to choose one.
   const servers = ['a', 'b', 'c'].map(addressOf)
   await expect(connect({ servers, tls: {}, user: 'admin', password })).rejects.toMatchObject({
     code: 'OTHER_CLUSTER',
@@ -146,13 +133,15 @@ test('a second cluster at the first address, with the same secret, takes no node
   }
   // A session begins at a random coordinator, so repeat.
   for (let i = 0; i < 6; i++) expect((await command('node list', ['b'])).output).toMatch(/n3 .* serves c0/)
+
+  // Health names the foreign cluster.
   const { output } = await command('health', ['b'])
   expect(output).toContain(
     `another cluster answers at ${addressOf('a')} and 127.0.0.1:${ports['coordinator-port']}`,
   )
   expect(output).toContain('n1 at 127.0.0.1 has lost its address to a node of another cluster')
 
-  // While the other node is down, a node finds only the foreign coordinator.
+  // Node b restarts while c is down, so it finds only the foreign coordinator, and must skip it.
   await Promise.all(others.map((run) => run.end('SIGKILL')))
   await node('b').says('is skipped: it serves another cluster')
   await node('c').says('is ready')
@@ -173,12 +162,13 @@ test('a clone of a running node is refused before it starts anything, and health
   await untilHealthy('a')
   const client = await clientOf(['a'])
   await client.put('key', 'value')
+  // One clone will start at the address of the original, and the other at another address.
   for (const copy of ['same', 'other']) clone('b', copy)
-  const before = files('same').filter(([file]) => String(file).startsWith('coordinator'))
+  const coordinatorFiles = files('same').filter(([file]) => String(file).startsWith('coordinator'))
 
   await refused(node('same', { host: '127.0.0.2' }), 'this is a clone of n2, which runs at 127.0.0.2')
   await refused(node('other', { host: '127.0.0.9' }), 'this is a clone of n2, which runs at 127.0.0.2')
-  expect(files('same')).toEqual(expect.arrayContaining(before))
+  expect(files('same')).toEqual(expect.arrayContaining(coordinatorFiles))
   await expect
     .poll(() => problemsAt('c'))
     .toEqual(['! a clone of n2 at 127.0.0.9 was refused in the last 10 minutes: empty its directory'])
@@ -225,8 +215,10 @@ test('a spare without a coordinator is reported when it is dead, until it is rem
   expect(await command('node remove n4', ['a'])).toMatchObject({ status: 0 })
   await untilHealthy('a')
   expect((await command('status', ['a'])).output).not.toContain('n4')
-  const undo = await command('chain add n4 --no-wait', ['a'])
-  expect(undo).toEqual({ status: 1, output: expect.stringContaining('n4 was removed for good') })
+
+  // A removed node cannot be added again, and neither can an unknown one.
+  const readding = await command('chain add n4 --no-wait', ['a'])
+  expect(readding).toEqual({ status: 1, output: expect.stringContaining('n4 was removed for good') })
   expect((await command('chain add n9', ['a'])).output).toContain('start it with catenary node;')
 })
 
@@ -256,6 +248,7 @@ test('node remove says that it is half done if it fails after the drain, and so 
     await client.create(serverRegistrationPath('s4'), JSON.stringify(spare))
   })
 
+  // While the removal waits, n3 dies. The forced drain lets it go on, but n2 is now needed for a majority.
   const removal = command('node remove n2', ['a'])
   await expect.poll(async () => (await command('status', ['a'])).output).toContain('n2 is being drained')
   await c.end('SIGKILL')
@@ -268,6 +261,8 @@ test('node remove says that it is half done if it fails after the drain, and so 
 test('a lone node waits for its coordinator’s directory, and is refused with a wrong binding or secret', async () => {
   await (await found('a')).end('SIGTERM')
   const { coordinatorPath, state } = directory('a')
+
+  // The node waits while its coordinator's directory is away, as with a disk that is not mounted.
   renameSync(coordinatorPath, `${coordinatorPath}.away`)
   const waiting = node('a')
   await waiting.says('would have forgotten its votes')
@@ -275,6 +270,7 @@ test('a lone node waits for its coordinator’s directory, and is refused with a
   await waiting.says('is ready')
   await waiting.end('SIGTERM')
 
+  // It is refused if its advertised port does not lead to the port on which it listens.
   const [otherPort] = await findFreePorts(1)
   await refused(node('a', { 'bind-ports': `${state.ports.port}:${otherPort}` }), 'cannot reach itself')
 
@@ -305,6 +301,7 @@ test('a separately started server and manager skip a foreign coordinator while t
   const foreign = await found('foreign')
   await foreign.end('SIGTERM')
 
+  // The server and the manager get the addresses of both coordinators, and connect to their own.
   const coordinators = ['a', 'foreign'].map(
     (name) => `127.0.0.1:${directory(name).state.ports['coordinator-port']}`,
   )
@@ -328,6 +325,7 @@ test('a separately started server and manager skip a foreign coordinator while t
     withTemporarySession(sessionAt('a'), (client) => client.getChildren(CLUSTER_ZNODE_PATHS.manager))
   await expect.poll(candidates).toHaveLength(2)
 
+  // Their own coordinator dies, and only the foreign one answers.
   await node('foreign').says('is ready')
   await a.end('SIGKILL')
   for (const run of [server, manager])
@@ -358,12 +356,14 @@ test('a node has one name in commands, logs and metrics', async () => {
       texts.push(await httpPage(name, 'coordinator-http-port', path))
   const all = [...texts, ...runs.map(({ output }) => output)].join('\n')
   expect(all).toMatch(/catenary_raft_peer_lag_entries\{member="n\d"/)
+  // Only separately started coordinators have names such as coordinator-1.
   expect(all).not.toMatch(/coordinator-\d/)
 })
 
 test('health names a CA that expires before its certificates', async () => {
   const authority = new CertificateAuthority()
   onTestFinished(() => authority.remove())
+  // The CA of the tests has one whole day left, and so expires long before this certificate.
   const { cert, key } = authority.sign('/CN=node', { days: 365 })
   await found('a', { 'tls-cert': cert, 'tls-key': key, 'tls-ca': authority.cert })
   const { output } = await command(`health --tls-ca ${authority.cert}`, ['a'])

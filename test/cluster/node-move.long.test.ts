@@ -1,10 +1,15 @@
-/** Nodes get new addresses by `catenary node move`, and keep their data. */
+/**
+ * Nodes get new addresses by `catenary node move`, and keep their data.
+ *
+ * A test names its nodes by their directories: a, b, c and so on. The cluster names them n1, n2, n3, in the
+ * order in which they join.
+ */
 import { cpSync } from 'node:fs'
 import { join } from 'node:path'
-import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, test } from 'vitest'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
+import { startWriter, untilHealthy } from '../support/node-checks.ts'
 import {
   addressOf,
   clientOf,
@@ -26,9 +31,10 @@ useNodes()
 const NAMES = ['a', 'b', 'c'] as const
 const oldHost = (name: string) => `127.0.0.${'abc'.indexOf(name) + 1}`
 const newHost = (name: string) => `127.0.1.${'abc'.indexOf(name) + 1}`
+/** The value of `--nodes` that tells a node the new host of every node. */
 const ALL_NEW_HOSTS = NAMES.map((name, i) => `n${i + 1}=${newHost(name)}`).join(',')
 
-async function threeNodes(): Promise<[Run, Run, Run]> {
+async function startThreeNodes(): Promise<[Run, Run, Run]> {
   const a = await found('a')
   const b = node('b', { join: await tokenOf('a'), host: oldHost('b') })
   await b.says('is ready')
@@ -44,11 +50,8 @@ async function expectMove(name: string, options: Parameters<typeof move>[1]): Pr
 }
 
 /** Copies a directory as it would be on another machine, where its locks mean nothing. */
-const copy = (from: string, to: string) =>
+const copyDirectory = (from: string, to: string) =>
   cpSync(join(root, from), join(root, to), { recursive: true, filter: (file) => !/\/lock$/.test(file) })
-
-const untilHealthy = (through: string) =>
-  expect.poll(async () => (await command('health', [through])).output).toContain('all is well')
 
 /** Waits until the roster, the ensemble and every directory have these hosts, and nothing is pending. */
 async function untilSettled(names: readonly string[], hosts: readonly string[]): Promise<void> {
@@ -65,29 +68,11 @@ async function untilSettled(names: readonly string[], hosts: readonly string[]):
   expect(listed).toMatchObject(hosts.map((host) => ({ host, data: 'serves c0' })))
 }
 
-/** Writes until the returned function is called, which checks that every write is there. */
-async function startWriter(through: string): Promise<(reader: string) => Promise<void>> {
-  const writer = await clientOf([through])
-  const keys: string[] = []
-  let isWriting = true
-  const writing = (async () => {
-    while (isWriting) {
-      await writer.put(`k${keys.length}`, 'v')
-      keys.push(`k${keys.length}`)
-      await sleep(20)
-    }
-  })()
-  return async (reader) => {
-    isWriting = false
-    await writing
-    expect(keys.length).toBeGreaterThan(10)
-    expect(await (await clientOf([reader])).getMany(keys)).not.toContain(null)
-  }
-}
-
 test('each node moves in turn beside a writer, and its outdated copy does not come back', async () => {
-  const [a, b, c] = await threeNodes()
+  const [a, b, c] = await startThreeNodes()
   const checkWrites = await startWriter('a')
+
+  // A node must be stopped for a move, cannot skip the command, and cannot take another node's address.
   await refused(move('a', { host: newHost('a') }), 'is in use by process')
   await a.end('SIGTERM')
   await refused(node('a', { host: newHost('a') }), 'run `catenary node move`')
@@ -103,12 +88,14 @@ test('each node moves in turn beside a writer, and its outdated copy does not co
   // The directory of a killed node goes to another machine, while the node is still registered.
   await b.end('SIGKILL')
   await expect.poll(async () => (await command('node list', ['a'])).output).toMatch(/n2 .* down\W*$/m)
-  copy('b', 'b2')
+  copyDirectory('b', 'b2')
   const [peerPort = 0] = await findFreePorts(1)
   await expectMove('b2', { host: newHost('b'), 'peer-port': peerPort })
   const b2 = node('b2', { host: newHost('b') })
   await b2.says(REDUNDANT)
   await untilSettled(['a', 'b2', 'c'], [newHost('a'), newHost('b'), oldHost('c')])
+
+  // The directory that was left behind can neither start nor move.
   await b2.end('SIGTERM')
   await refused(node('b', { host: oldHost('b') }), `n2 has moved to ${newHost('b')}`)
   await refused(move('b', { host: '127.0.1.9' }), `n2 has moved to ${newHost('b')}`)
@@ -123,7 +110,7 @@ test('each node moves in turn beside a writer, and its outdated copy does not co
 })
 
 test('all nodes move at once after a kill, although one comes late and the others crash meanwhile', async () => {
-  const runs = await threeNodes()
+  const runs = await startThreeNodes()
   await (await clientOf(['a'])).put('first', '1')
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
 
@@ -150,6 +137,7 @@ test('all nodes move at once after a kill, although one comes late and the other
   restarted.push(start('b'))
   await untilSettled(NAMES, NAMES.map(newHost))
 
+  // The new addresses survive another kill of all nodes.
   await Promise.all(restarted.map((run) => run.end('SIGKILL')))
   await Promise.all(NAMES.map((name) => start(name).says(REDUNDANT)))
   const values = await (await clientOf(['c'])).getMany(['first', 'second'])
@@ -157,15 +145,18 @@ test('all nodes move at once after a kill, although one comes late and the other
 })
 
 test('no client that reaches the moved nodes uses the directories that they have left behind', async () => {
-  const runs = await threeNodes()
+  const runs = await startThreeNodes()
   await Promise.all(runs.map((run) => run.end('SIGTERM')))
-  for (const name of NAMES) copy(name, `${name}2`)
+
+  // The copies a2, b2 and c2 move. Then two of the old directories start, and form a majority of their own.
+  for (const name of NAMES) copyDirectory(name, `${name}2`)
   await Promise.all(
     NAMES.map((name) => expectMove(`${name}2`, { host: newHost(name), nodes: ALL_NEW_HOSTS })),
   )
   await Promise.all(NAMES.map((name) => node(`${name}2`, { host: newHost(name) }).says(REDUNDANT)))
   await Promise.all(['a', 'b'].map((name) => node(name, { host: oldHost(name) }).says('is ready')))
 
+  // Each client knows an old and a moved node. All increments must reach the moved nodes.
   const counts: number[] = []
   for (let i = 0; i < 10; i++) {
     const client = await clientOf(i % 2 === 0 ? ['a', 'a2'] : ['a2', 'a'])
@@ -173,6 +164,8 @@ test('no client that reaches the moved nodes uses the directories that they have
   }
   expect(counts).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
   expect(await (await clientOf(['a'])).get('counter')).toBeNull()
+
+  // Commands choose the moved nodes, too, and health reports the old ones.
   expect(await command('settings --auto-compact off', ['a', 'a2'])).toMatchObject({ status: 0 })
   expect((await command('settings', ['a2'])).output).toMatch(/auto-compact\W+off/)
   expect((await command('health', ['a', 'a2'])).output).toContain(`answers at ${addressOf('a')}`)
@@ -189,9 +182,16 @@ test('the only voter of two nodes with TLS moves, and the learner stays where it
   await b.end('SIGTERM')
   await a.end('SIGTERM')
 
-  const [peer = 0, client = 0] = await findFreePorts(2)
-  const nodes = `n1=localhost:${peer}:${client}`
-  await expectMove('a', { ...tls, host: 'localhost', 'peer-port': peer, 'coordinator-port': client, nodes })
+  // Only a gets a new address. Node b is told about it.
+  const [peerPort = 0, clientPort = 0] = await findFreePorts(2)
+  const nodes = `n1=localhost:${peerPort}:${clientPort}`
+  await expectMove('a', {
+    ...tls,
+    host: 'localhost',
+    'peer-port': peerPort,
+    'coordinator-port': clientPort,
+    nodes,
+  })
   await expectMove('b', { nodes }) // a node remembers its certificates
   node('a', { ...tls, host: 'localhost' })
   await node('b').says('2 of 3 copies')
@@ -202,12 +202,12 @@ test('the only voter of two nodes with TLS moves, and the learner stays where it
 })
 
 test('a copy that is given a new address while its original runs is refused for good, and harms nothing', async () => {
-  const [a, b, c] = await threeNodes()
+  const [a, b, c] = await startThreeNodes()
   await a.end('SIGTERM')
 
   // Two of the copies get their new address before the original restarts.
   for (const name of ['moved', 'unmoved', 'unmoved-without-majority', 'moved-without-majority'])
-    copy('a', name)
+    copyDirectory('a', name)
   await expectMove('moved', { host: newHost('a') })
   await expectMove('moved-without-majority', { host: newHost('a'), nodes: ALL_NEW_HOSTS })
 

@@ -1,5 +1,9 @@
 /**
- * Nodes with `--peers`, and how clients reach nodes under other addresses. The pods have a test of their own.
+ * Tests nodes that find each other by `--peers`, as pods in Kubernetes do, and how clients reach nodes under
+ * other addresses.
+ *
+ * A test names its nodes by their directories: a, b, c and so on. The cluster names them n1, n2, n3, in the
+ * order in which they join.
  */
 import { randomBytes } from 'node:crypto'
 import { once } from 'node:events'
@@ -10,6 +14,7 @@ import { expect, test } from 'vitest'
 import { generateSecret } from '../../runtime/security/secret.ts'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { lockDirectory } from '../../storage/directory/directory-lock.ts'
+import { healthAt } from '../support/node-checks.ts'
 import {
   caOf,
   clientOf,
@@ -36,8 +41,8 @@ useNodes()
 
 const USAGE_ERROR_STATUS = 2
 
-/** Returns the options of the peers a, b and c. */
-async function peerOptions() {
+/** Chooses the ports and the secret of the peers a, b and c. Returns functions that run commands for them. */
+async function preparePeers() {
   const ports = await findFreePorts(2 * NODE_NAMES.length)
   const secretFile = join(root, 'secret')
   writeFileSync(secretFile, `tls.${generateSecret()}`, { mode: 0o600 })
@@ -57,7 +62,7 @@ async function peerOptions() {
 
 /** Founds a cluster of the peers a, b and c. */
 async function foundPeers() {
-  const { start, initAt } = await peerOptions()
+  const { start, initAt } = await preparePeers()
   const runs = NODE_NAMES.map(start)
   await Promise.all(runs.map((run) => run.says('all peers are empty')))
   expect(await initAt('a').status).toBe(0)
@@ -68,6 +73,7 @@ async function foundPeers() {
 const MANIFEST = readFileSync(join(import.meta.dirname, '../../deploy/kubernetes/statefulset.yaml'), 'utf8')
 const READINESS_PATH = /readinessProbe.*path: '?([^',]+)/.exec(MANIFEST)?.[1]
 
+/** Returns the body of a health check, or the error as text. The default is the pods' readiness probe. */
 function probe(name: string, path = READINESS_PATH): Promise<string> {
   const { host, ports } = directory(name).state
   return fetch(`http://${host}:${ports['http-port']}${path}`).then((response) => response.text(), String)
@@ -101,7 +107,9 @@ function recoverAt(name: string): Run {
 }
 
 test('only one of two simultaneous commands founds the cluster, and no later one does', async () => {
-  const { start, initAt, secretFile } = await peerOptions()
+  const { start, initAt, secretFile } = await preparePeers()
+
+  // `node init` is refused until all three peers run.
   await refused(initAt('a'), 'no node waits')
   const runs = ['a', 'b'].map(start)
   await Promise.all(runs.map((run) => run.says('Waiting to join')))
@@ -109,14 +117,14 @@ test('only one of two simultaneous commands founds the cluster, and no later one
 
   runs.push(start('c'))
   await Promise.all(runs.map((run) => run.says('all peers are empty')))
-  expect((await Promise.all(['b', 'c'].map((name) => initAt(name).status))).sort()).toEqual([0, 1])
+  const exitStatuses = await Promise.all(['b', 'c'].map((name) => initAt(name).status))
+  expect(exitStatuses.sort(), 'one command succeeds, and the other fails').toEqual([0, 1])
   await Promise.all(runs.map((run) => run.says(REDUNDANT)))
   expect(runs[0]?.output).not.toContain('--join')
   await (await clientOf(NODE_NAMES)).put('key', 'value')
   const { clusterId } = directory('a').state
 
-  // All stop, and the first peer loses its directory. It neither founds a cluster, nor removes anything
-  // alone.
+  // All stop, and the first peer loses its directory. While it is alone, it does not found a new cluster.
   await Promise.all(runs.map((run) => run.end('SIGKILL')))
   renameSync(join(root, 'a'), join(root, 'old'))
   const empty = start('a')
@@ -125,6 +133,7 @@ test('only one of two simultaneous commands founds the cluster, and no later one
   const others = ['b', 'c'].map(start)
   await empty.says('n1 had this address, and has lost its directory')
   await empty.says(REDUNDANT)
+  // It has joined the same cluster as a new node, n4.
   expect(directory('a').state).toMatchObject({ number: 4, clusterId })
   expect((await command('get key', ['a'])).output).toBe('value\n')
 
@@ -137,6 +146,7 @@ test('only one of two simultaneous commands founds the cluster, and no later one
   expect(old.output).toContain('n1 was removed')
   await refused(start('a'), 'n1 was removed')
 
+  // A peer refuses to start with another secret.
   await others[0]?.end('SIGTERM')
   writeFileSync(secretFile, `tls.${generateSecret()}`)
   await refused(start('b'), 'is not the secret that this node has used')
@@ -145,6 +155,8 @@ test('only one of two simultaneous commands founds the cluster, and no later one
 test('an empty peer does not remove the node that may have the last copy', async () => {
   const { start, runs } = await foundPeers()
   expect(await command('scale --replicas 1 --yes --wait', ['a'])).toMatchObject({ status: 0 })
+
+  // Find the node with the only copy, and let it return with an empty directory.
   const listed: { node: string; data: string }[] = JSON.parse(
     (await command('node list --json', ['a'])).output,
   )
@@ -204,7 +216,8 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   await Promise.all(empty.map((run) => run.says('does not reach the coordinators')))
   await refused(recoverAt('a'), 'no running node has its coordinator', USAGE_ERROR_STATUS)
 
-  // A command is killed during the pause, which ends its lock and leaves its file.
+  // Imitate a recovery command that is killed: it holds the lock and asks the node to pause its coordinator.
+  // Then its lock ends, but its request file stays. The node must resume the same coordinator.
   const folder = join(directory('c').path, 'recovery')
   const lock = lockDirectory(folder)
   writeFileSync(join(folder, 'requested'), '')
@@ -214,16 +227,20 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   await expect.poll(() => isCoordinatorRunning('c')).toBe(true)
   expect(ensembleId()).toEqual(before)
 
+  // The recovery creates a new ensemble, so a second one is refused.
   const recovery = recoverAt('c')
   expect(await recovery.status, recovery.output).toBe(0)
   const recovered = ensembleId()
   expect(recovered).not.toEqual(before)
   await refused(recoverAt('c'), 'the coordinators have a majority')
+
+  // After the reset, the empty pods join.
   await expect
     .poll(() => command(`chain reset c0 --to n${directory('c').state.number} --yes`, ['c']))
     .toMatchObject({ status: 0 })
   await Promise.all(empty.map((run) => run.says(REDUNDANT)))
 
+  // A restart does not repeat the recovery.
   await last.end('SIGTERM')
   await start('c').says(REDUNDANT)
   expect(ensembleId()).toEqual(recovered)
@@ -233,11 +250,15 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
 test('a node starts after its files were opened to the group, and beside the variables of a Service', async () => {
   await (await found('a')).end('SIGTERM')
   const { secretFile } = directory('a')
+  // Kubernetes opens a volume's files to the group (fsGroup), and sets variables for each Service.
   chmodSync(secretFile, 0o660)
-  const links = 'export CATENARY_PORT=tcp://10.96.0.7:6379 CATENARY_REDIS_PORT=tcp://10.96.0.8:6379'
-  const run = new Run(['node', '--data', directory('a').path, '--host', '127.0.0.1'], links)
+  const serviceVariables =
+    'export CATENARY_PORT=tcp://10.96.0.7:6379 CATENARY_REDIS_PORT=tcp://10.96.0.8:6379'
+  const run = new Run(['node', '--data', directory('a').path, '--host', '127.0.0.1'], serviceVariables)
   await run.says('is ready')
   expect(statSync(secretFile).mode & 0o777).toBe(0o600)
+
+  // A secret that everybody can read is still refused.
   await run.end('SIGTERM')
   chmodSync(secretFile, 0o644)
   await refused(node('a'), 'other users of this machine can read it')
@@ -252,6 +273,7 @@ test('the certificates of both processes include the names of --tls-names', asyn
   )
   await node('a', { 'tls-names': 'store.example,*.pods.example,192.0.2.7' }).says('is ready')
   const { ports } = directory('a').state
+  // Returns the IP address above if the certificate has both it and `servername`, or else the TLS error.
   const handshake = (port: number, servername: string) => {
     const socket = connectTls({ host: '127.0.0.1', port, servername, ...caOf('a') })
     return once(socket, 'secureConnect')
@@ -269,7 +291,7 @@ test('replicas spread to new machines, and health reports a machine that still h
   await found('a')
   const token = await tokenOf('a')
   for (const name of ['b', 'c']) await node(name, { join: token }).says('is ready')
-  const health = async () => (await command('health', ['a'])).output
+  const health = () => healthAt('a')
   await expect.poll(health).toMatch(/All copies of the data are on one machine\.\nall is well/)
   await node('d', { join: token, host: '127.0.0.2' }).says('is ready')
   await expect.poll(health).toMatch(/! c0 has 2 of its 3 copies on the machine 127.0.0.1.*\n1 to look at/)
@@ -286,7 +308,7 @@ test('health tells a node of another cluster from one that is down', async () =>
   await c.end('SIGKILL')
   await found('other', directory('c').state.ports)
   await expect
-    .poll(async () => (await command('health', ['a'])).output)
+    .poll(() => healthAt('a'))
     .toContain('! n3 at 127.0.0.1 has lost its address to a node of another cluster')
 })
 
@@ -294,30 +316,33 @@ test.runIf(process.getuid?.() === 0)('commands work through one forwarded port',
   const nodes = await ThreeNodes.start()
   await nodes.untilServing(NODE_NAMES)
 
-  // The commands run in a network namespace that reaches nothing. A Unix socket leads from its port 7001 to
-  // c.
-  const [socket, value, backup] = ['socket', 'value', 'backup'].map((name) => join(root, 'a', name))
+  // The commands run in a network namespace without any route. Two forwarders, joined by a Unix socket, lead
+  // from its port 7001 to node c.
+  const socket = join(root, 'a', 'socket')
+  const valueFile = join(root, 'a', 'value')
+  const backup = join(root, 'a', 'backup')
   const forward = (from: string, to: string) =>
     `net.createServer((near) => stream.pipeline(near, net.connect(${to}), near, () => {})).listen(${from})`
   const portOfC = directory('c').state.ports.port
   const outerForwarder = forward(`'${socket}'`, `${portOfC}, '${nodes.hostOf('c')}'`)
   new Run([outerForwarder], ':', '--eval') // runs `node --eval` until the test ends
 
-  writeFileSync(value ?? '', randomBytes(500_000).toString('hex'))
+  writeFileSync(valueFile, randomBytes(500_000).toString('hex'))
   const asApp = `--url catenarys://app:${passwordOf('app')}@127.0.0.1`
   const script = `
     ip link set lo up
     "$0" --eval "${forward('7001', `'${socket}'`)}" &
     trap "kill $!" EXIT
     catenary() { "$0" ${PROGRAM} "$@"; }
-    for key in 1 2 3 4 5; do catenary put $key - ${asApp} < ${value}; done
-    catenary get 3 ${asApp} | cmp -n 1000000 - ${value}
+    for key in 1 2 3 4 5; do catenary put $key - ${asApp} < ${valueFile}; done
+    catenary get 3 ${asApp} | cmp -n 1000000 - ${valueFile}
     catenary login catenarys://admin@127.0.0.1 --password-file ${directory('a').passwordFile('admin')}
     catenary health --timeout 20s
     catenary node list
     catenary backup ${backup}
     catenary backup verify ${backup}`
 
+  // The shell gets Node.js as $1 and the script as $2. So $0 is Node.js inside the script.
   const run = new Run([], 'exec unshare --net bash -ec "$2" "$1"', script)
   expect(await run.status, run.output).toBe(0)
   expect(run.output).toMatch(/all is well.*n3 .* serves c0/s)

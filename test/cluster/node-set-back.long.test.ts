@@ -29,7 +29,7 @@ const expectHealthAt = (name: string) =>
   expect.poll(async () => (await command('health', [name])).output, SLOW_POLL)
 
 /** Runs a command at the coordinators of n1 and n2. */
-async function repair(words: string): Promise<void> {
+async function runAtCoordinators(words: string): Promise<void> {
   const states = ['a', 'b'].map((name) => directory(name).state)
   const coordinators = states.map(({ host, ports }) => `${host}:${ports['coordinator-port']}`)
   const run = new Run([
@@ -53,7 +53,8 @@ test('the chain waits for the node that has the writes, and the recovery loses n
   const restarted = node('b')
   await restarted.says(REDUNDANT)
 
-  // The founder leads the coordinators. So n2 and n3 elect a leader, and later n1 and n2 use that term again.
+  // n1 dies between two rounds of writes. It has led the coordinators, so n2 and n3 elect a leader in a new
+  // term. After n2 is set back, n1 and n2 know nothing of that term, and will use its number again.
   const writer = await clientOf(['b', 'c'])
   const keys = Array.from({ length: 20 }, (_, i) => `k${i}`)
   for (const key of keys) await writer.put(key, 'old')
@@ -68,6 +69,7 @@ test('the chain waits for the node that has the writes, and the recovery loses n
   rmSync(join(root, 'b'), { recursive: true })
   renameSync(join(root, 'snapshot'), join(root, 'b'))
 
+  // n1 and n2 have a majority, but must not serve their old values.
   node('a')
   node('b')
   await expectHealthAt('a').toContain(
@@ -77,8 +79,8 @@ test('the chain waits for the node that has the writes, and the recovery loses n
   await expectHealthAt('a').toMatch(/the coordinators have lost changes|all is well/)
 
   // The operator recovers the coordinators from the servers, and replaces n3.
-  await repair('coordinator remove 3')
-  await repair(`coordinator recover --from-servers ${['a', 'b', 'c'].map(addressOf)}`)
+  await runAtCoordinators('coordinator remove 3')
+  await runAtCoordinators(`coordinator recover --from-servers ${['a', 'b', 'c'].map(addressOf)}`)
   await node('d', { join: await tokenOf('a') }).says('is ready')
   expect(await command('node remove n3', ['a'])).toMatchObject({ status: 0 })
   await expectHealthAt('a').toContain('all is well')

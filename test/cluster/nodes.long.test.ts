@@ -1,4 +1,9 @@
-/** `catenary node` with real processes, on loopback and free ports. */
+/**
+ * Tests `catenary node` with real processes, on loopback and free ports.
+ *
+ * A test names its nodes by their directories: a, b, c and so on. The cluster names them n1, n2, n3, in the
+ * order in which they join.
+ */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -28,6 +33,7 @@ import {
 useNodes()
 
 test('a cluster grows to three copies, replaces its first node, and survives a kill of all nodes', async () => {
+  // The first node prints how to join, but no password.
   const founding = init('a')
   expect(await founding.status).toBe(0)
   const token = joinTokenIn(founding.output)
@@ -37,6 +43,8 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   expect(a.output).not.toContain(readTrimmedFile(directory('a').passwordFile('admin')))
   await (await clientOf(['a'])).put('first', '1')
 
+  // A second node adds a copy, but no vote. In ZooKeeper's words, a participant votes and an observer does
+  // not.
   const b = node('b', { join: token })
   await b.says('2 of 3 copies of the data, 1 of 3 voting coordinators. Not redundant')
   expect(await rolesAt('a')).toEqual(['1 participant', '2 observer'])
@@ -44,25 +52,29 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
     .poll(async () => (await command('health', ['b'])).output)
     .toContain('not redundant: that needs 3 voting members, not 1')
 
-  // Two nodes want the last place at the same moment, through different nodes.
+  // Two nodes join at the same moment, through different nodes. One becomes a member, and the other a spare.
   const [c, d] = [node('c', { join: token }), node('d', { join: await tokenOf('b') })]
   await Promise.all([c.says(REDUNDANT), d.says(REDUNDANT)])
   expect([c, d].filter(({ output }) => output.includes('as a spare'))).toHaveLength(1)
   expect(await rolesAt('b')).toEqual(['1 participant', '2 participant', expect.stringMatching(/[34] part/)])
 
-  // The second server began with the address of the first coordinator alone.
+  // The first node dies. Node b must go on, although it was started with only that coordinator's address.
   await a.end('SIGKILL')
   await (await clientOf(['b', 'c', 'd'])).put('second', '2')
   await b.says('3 of 3 copies of the data, 2 of 3 voting coordinators')
+
+  // When the dead coordinator is removed, the spare gets its vote.
   await withTemporarySession(sessionAt('b'), (client) => client.reconfig({ leaving: '1' }))
   await expect.poll(() => rolesAt('b')).toEqual(['2 participant', '3 participant', '4 participant'])
 
+  // All nodes are killed, and return with their data.
   await Promise.all([b, c, d].map((run) => run.end('SIGKILL')))
   const restarted = [node('d'), node('c', { join: token }), node('b')]
   await Promise.all(restarted.map((run) => run.says(REDUNDANT)))
   const values = await (await clientOf(['b', 'c', 'd'])).getMany(['first', 'second'])
   expect(values.map((value) => value?.text())).toEqual(['1', '2'])
 
+  // The first node returns as a spare, and prints no join token (cat1_...) now.
   const returned = node('a')
   await returned.says('was removed from the ensemble')
   await returned.says('as a spare')
@@ -109,9 +121,9 @@ test('a node that is refused changes nothing, on either side', async () => {
 
 test('the command of the systemd unit founds nothing in an empty directory', async () => {
   const unit = readFileSync(join(import.meta.dirname, '../../deploy/systemd/catenary.service'), 'utf8')
-  const [start = '', ...others] = unit.match(/^Exec.*/gm) ?? []
-  expect(others).toEqual([])
-  const words = start.split('/dist/cli/main.js ')[1]?.split(' ') ?? []
+  const [execLine = '', ...otherExecLines] = unit.match(/^Exec.*/gm) ?? []
+  expect(otherExecLines).toEqual([])
+  const words = execLine.split('/dist/cli/main.js ')[1]?.split(' ') ?? []
   const data = join(root, 'empty')
   mkdirSync(data) // systemd creates the StateDirectory
   const args = words.map((word) => (word === '/var/lib/catenary' ? data : word))
@@ -130,11 +142,13 @@ test('a learner gets no vote while another is dead, and a killed coordinator is 
   await c.says('2 of 3 copies of the data, 1 of 3 voting')
   await expect.poll(() => rolesAt('a')).toEqual(['1 participant', '2 observer', '3 observer'])
 
+  // Kill only the coordinator process of node a.
   const lock = join(directory('a').coordinatorPath, 'lock')
   process.kill(JSON.parse(readFileSync(lock, 'utf8')).pid, 'SIGKILL')
   await a.says('the coordinator exited, and is being restarted')
   await (await clientOf(['a', 'c'])).put('key', 'value')
   expect(await rolesAt('a')).toEqual(['1 participant', '2 observer', '3 observer'])
+  // When the dead learner returns, both learners get their votes.
   await node('b').says(REDUNDANT)
 })
 

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterAll, afterEach, beforeAll, expect, onTestFinished, test } from 'vitest'
 import type { ClusterActivity } from '../../cli/top/merge-reports.ts'
-import { catenary as run } from '../cli/run-catenary.ts'
+import { catenary } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
 
 const WAIT_OPTIONS = { timeout: STORY_TIMEOUT_MS }
@@ -24,12 +24,16 @@ afterAll(() => testing?.close({ failed }))
 
 const pathOf = (name: string) => join(testing.cluster.options.directory, name)
 
-async function catenary(...words: string[]): Promise<string> {
+/** Runs a command with the cluster's secret. It must succeed. */
+async function run(...words: string[]): Promise<string> {
   const { coordinatorAddresses, secretFile } = testing.cluster
   const env = { CATENARY_SECRET_FILE: secretFile ?? '' }
-  const { status, stdout, stderr } = await run([...words, '--coordinator', coordinatorAddresses.join()], {
-    env,
-  })
+  const { status, stdout, stderr } = await catenary(
+    [...words, '--coordinator', coordinatorAddresses.join()],
+    {
+      env,
+    },
+  )
   expect(status, stderr).toBe(0)
   return stdout
 }
@@ -48,7 +52,7 @@ async function setPassword(
   ...more: string[]
 ): Promise<void> {
   writeFileSync(pathOf('password'), password, { mode: 0o600 })
-  await catenary('user', command, user, ...more, '--password-file', pathOf('password'))
+  await run('user', command, user, ...more, '--password-file', pathOf('password'))
   await expect.poll(() => httpStatus(user, password), WAIT_OPTIONS).toBe(200)
 }
 
@@ -68,6 +72,7 @@ test(
     await setPassword('add', 'shop', 'old', 'write:')
     const earlier = await connectClients('shop', 'old')
 
+    // Both passwords work, for open connections and for new ones.
     await setPassword('passwd', 'shop', 'new', '--keep-old')
     const outdated = await connectClients('shop', 'old')
     const updated = await connectClients('shop', 'new')
@@ -76,13 +81,16 @@ test(
       expect(await redis.get('cart')).toBe('full')
     }
     expect(await httpStatus('shop', 'old')).toBe(200)
-    expect(await catenary('user', 'list')).toContain('shop still has an old password')
-    const { oldPasswordClients }: ClusterActivity = JSON.parse(await catenary('top', '--json'))
+
+    // An operator can see who still uses the old one.
+    expect(await run('user', 'list')).toContain('shop still has an old password')
+    const { oldPasswordClients }: ClusterActivity = JSON.parse(await run('top', '--json'))
     const listeners = new Set(oldPasswordClients.map(({ client }) => client.listener))
     expect(listeners).toEqual(new Set(['native', 'redis', 'http']))
-    await catenary('backup', pathOf('both.backup'))
+    await run('backup', pathOf('both.backup'))
 
-    await catenary('user', 'passwd', 'shop', '--drop-old')
+    // Dropping the old password ends only the connections that have used it.
+    await run('user', 'passwd', 'shop', '--drop-old')
     for (const { native, redis } of [earlier, outdated]) {
       await expect.poll(() => redis.status, WAIT_OPTIONS).toBe('end')
       await expect(native.get('cart')).rejects.toMatchObject(REFUSED)
@@ -92,6 +100,7 @@ test(
     await updated.native.put('cart', 'empty')
     expect(await updated.redis.get('cart')).toBe('empty')
 
+    // The metrics and the logs record this. The three Redis logins are those of `connectClients` above.
     const metrics = await (await fetchMetrics('shop', 'new')).text()
     expect(metrics).toContain('catenary_logins_accepted_total{listener="redis"} 3')
     expect(metrics).toMatch(/catenary_logins_refused_total\{listener="native",code="UNAUTHENTICATED"\} [1-9]/)
@@ -99,14 +108,15 @@ test(
     expect(logs).toContain('a new password beside the old one')
     expect(logs).toContain('drop the old password')
 
-    await catenary('restore', pathOf('both.backup'), '--tree', '--overwrite')
+    // The backup brings the old password back.
+    await run('restore', pathOf('both.backup'), '--tree', '--overwrite')
     await expect.poll(() => httpStatus('shop', 'old'), WAIT_OPTIONS).toBe(200)
     expect(await updated.redis.get('cart')).toBe('empty')
   },
 )
 
 test(
-  'requests, watches and mirrors name a revoked password, and go on when it is back',
+  'requests, watches and mirrors fail while their password is revoked, and go on when it is back',
   WAIT_OPTIONS,
   async () => {
     await setPassword('add', 'ann', 'first', 'write:')
@@ -116,6 +126,7 @@ test(
     const watch = client.watch('flag:')
     await watch.ready()
 
+    // The password changes, and another client changes the key meanwhile.
     await setPassword('passwd', 'ann', 'second')
     const other = await testing.connect({ user: 'ann', password: 'second' })
     await other.put('flag:a', '2')
@@ -126,6 +137,7 @@ test(
     await expect(mirror.entries()).rejects.toMatchObject(REFUSED)
     await expect(watch.next()).rejects.toMatchObject(REFUSED)
 
+    // The first password is set again. The mirror and the watch deliver the change that they have missed.
     await setPassword('passwd', 'ann', 'first')
     await expect.poll(() => mirror.peek('a'), WAIT_OPTIONS).toBe(2)
     expect(String((await watch.next()).value)).toBe('2')

@@ -252,13 +252,13 @@ const znodes = (
 })
 
 /** The suffix in the names of znodes that are deleted automatically. */
-export const PASSING = '-passing'
+export const TEMPORARY_SUFFIX = '-passing'
 
 const dataOf = ({ dataBytes }: Numbers) => Buffer.alloc(dataBytes, 'data')
 
 const ZNODES: readonly Command[] = [
   znodes('create', ['dataBytes', 'ttlMs'], (client, n, path) =>
-    client.create(`${path}${PASSING}`, dataOf(n), { ttlMs: n.ttlMs }),
+    client.create(`${path}${TEMPORARY_SUFFIX}`, dataOf(n), { ttlMs: n.ttlMs }),
   ),
   znodes('setData', ['dataBytes'], async (client, n, path) => {
     await client.create(path, null)
@@ -277,7 +277,7 @@ export const COMMANDS: readonly Command[] = [...NATIVE, ...REDIS, ...GATEWAY, ..
 interface EdgeCase {
   readonly name: string
   /** Whether the listener must accept this case. */
-  readonly taken: boolean
+  readonly isValid: boolean
   send(listeners: Listeners): Promise<unknown>
   /**
    * The key under which this case stores a very large value, or null. Later steps keep only a few such
@@ -300,7 +300,7 @@ export function casesOf(command: Command): EdgeCase[] {
     const isLarge = numbers.valueBytes === FIELDS.valueBytes.greatest
     return {
       name: `${name}, ${what}`,
-      taken: fields.every((field) => isTaken(field, numbers[field])),
+      isValid: fields.every((field) => isTaken(field, numbers[field])),
       send: (listeners) => send(listeners, numbers, keys),
       largeKey: isLarge ? keys.of(numbers.keyBytes) : null,
     }
