@@ -1,7 +1,7 @@
-import type { CommandModule } from 'yargs'
+import type { Command } from './command.ts'
 import type { CommandName } from './overview.ts'
 
-type CommandLoader = () => Promise<CommandModule>
+type CommandLoader = () => Promise<Command>
 export type CommandLoadersByName = Readonly<Record<CommandName, CommandLoader>>
 
 /** Other names of commands. The commands declare them as `aliases`, too. */

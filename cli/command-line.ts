@@ -1,6 +1,7 @@
-import yargs, { type CommandModule } from 'yargs'
+import yargs from 'yargs'
 import { packageVersion } from '../runtime/package-version.ts'
 import { setPrivateUmask } from '../storage/files/private-files.ts'
+import type { Command } from './command.ts'
 import { escapeDashArguments, unescapeDashArguments } from './options/dash-arguments.ts'
 import { deleteServiceLinkVariables, ignoreUnrelatedEnvVariables } from './options/env-variables.ts'
 import { addNatsOptionsToTransportUrl, refuseUnusedNatsOptions } from './options/nats-options.ts'
@@ -8,19 +9,43 @@ import { validateNumericOptions } from './options/number-ranges.ts'
 import { HELP_ALL_FLAG } from './options/option-groups.ts'
 import { usageErrorMessage } from './options/parse-values.ts'
 import { refuseRepeatedOptions } from './options/repeated-options.ts'
-import { exitWithError } from './output/exit-with-error.ts'
-import { exitOnBrokenPipe } from './output/print.ts'
+import { exitWithError, exitWithUsageError } from './output/exit-with-error.ts'
 
 const HELP_COLUMNS_MAX = 110
 
-/** Runs the command that these words of a command line name. */
-export async function runCommandLine(given: readonly string[], commands: CommandModule[]): Promise<void> {
-  setPrivateUmask()
-  exitOnBrokenPipe()
-  deleteServiceLinkVariables()
+/** yargs has refused the command line, so no command has run. */
+class RefusedCommandLine extends Error {}
 
+/**
+ * Runs the command that these words of a command line name, and ends the process if it fails.
+ * @param commands - that command, or all commands if the first word names none.
+ */
+export async function runCommandLine(words: readonly string[], commands: Command[]): Promise<void> {
+  setPrivateUmask()
+  deleteServiceLinkVariables()
+  try {
+    await createParser(words, commands).parseAsync()
+  } catch (error) {
+    if (error instanceof RefusedCommandLine) await refuseCommandLine(words, commands, error.message)
+    const usageMessage = usageErrorMessage(error)
+    if (usageMessage === null) exitWithError(error as Error)
+    exitWithUsageError(usageMessage)
+  }
+}
+
+/** Ends the process with a hint for the unknown words of a command line, or else with `message`. */
+export async function refuseCommandLine(
+  words: readonly string[],
+  commands: readonly Command[],
+  message: string,
+): Promise<never> {
+  const { explainUnknownWords } = await import('./hints/explain-words.ts')
+  exitWithUsageError((await explainUnknownWords(words, commands)) ?? message)
+}
+
+function createParser(given: readonly string[], commands: Command[]) {
   const words = escapeDashArguments(given).map((word) => (word === HELP_ALL_FLAG ? '--help' : word))
-  const parser = yargs(words)
+  return yargs(words)
     .scriptName('catenary')
     .command(commands)
     .locale('en')
@@ -45,15 +70,11 @@ export async function runCommandLine(given: readonly string[], commands: Command
     .check(refuseUnusedNatsOptions as never, true)
     .completion('completion', 'Print a completion script for bash or zsh')
     .demandCommand(1, 'Name a command')
-    .recommendCommands()
     .strict()
     .alias('h', 'help')
     .group(['config', 'help'], 'Every command:')
     .wrap(Math.min(HELP_COLUMNS_MAX, process.stdout.columns ?? HELP_COLUMNS_MAX))
-    .fail((message, error, usage) => {
-      const usageMessage = usageErrorMessage(error)
-      return exitWithError(usageMessage ?? message, usageMessage === null ? error : undefined, usage)
+    .fail((message, error: Error | undefined) => {
+      throw error ?? new RefusedCommandLine(message)
     })
-
-  await parser.parseAsync()
 }

@@ -16,10 +16,19 @@ interface Definition<Positionals extends OptionTable, Flags extends OptionTable>
   readonly examples?: Readonly<Record<string, string>>
   readonly epilogue?: string
   /** Subcommands. The user must name one, unless there is a `handler` or one of them has the alias `$0`. */
-  readonly commands?: readonly CommandModule[]
+  readonly commands?: readonly Command[]
   /** Whether the command runs a part of the store, or changes its directory. Windows refuses such a command. */
   readonly hostsStore?: boolean
   readonly handler?: (args: InferredOptionTypes<Positionals & Flags>) => void | Promise<void>
+}
+
+/** A yargs command that also tells which words it takes. The hints for a wrong command line need that. */
+export interface Command extends CommandModule {
+  /** The main name, and then the aliases. The alias `$0` marks the default subcommand. */
+  readonly names: readonly [string, ...string[]]
+  readonly argumentsMax: number
+  readonly optionNames: readonly string[]
+  readonly subcommands: readonly Command[]
 }
 
 /**
@@ -28,8 +37,16 @@ interface Definition<Positionals extends OptionTable, Flags extends OptionTable>
 export function defineCommand<
   Positionals extends OptionTable = Record<never, never>,
   Flags extends OptionTable = Record<never, never>,
->(definition: Definition<Positionals, Flags>): CommandModule {
-  const { command, aliases = [], describe, handler = () => {} } = definition
+>(definition: Definition<Positionals, Flags>): Command {
+  const {
+    command,
+    aliases = [],
+    describe,
+    positionals,
+    options,
+    commands = [],
+    handler = () => {},
+  } = definition
   const builder = (yargs: Argv) => build(yargs, definition as unknown as Definition<OptionTable, OptionTable>)
   // yargs reports the error of a rejected promise, but lets one that is thrown end the process with a stack
   // trace.
@@ -37,7 +54,19 @@ export function defineCommand<
     if (definition.hostsStore) refuseStoreOnWindows()
     return handler(args as Parameters<typeof handler>[0])
   }
-  return { command, aliases, describe, builder, handler: run }
+  const [name = '', ...argumentForms] = command.split(' ')
+  return {
+    command,
+    aliases,
+    describe,
+    builder,
+    handler: run,
+    names: [name, ...aliases],
+    argumentsMax: command.includes('..') ? Number.POSITIVE_INFINITY : argumentForms.length,
+    // yargs also takes a positional argument as an option.
+    optionNames: Object.keys({ ...positionals, ...options }),
+    subcommands: commands,
+  }
 }
 
 function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): Argv {
@@ -46,7 +75,8 @@ function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): A
   else if (commands.length === 0) yargs.hide('version')
   for (const module of commands) yargs.command(module)
   const hasDefault = handler !== undefined || commands.some(({ aliases }) => aliases?.includes('$0'))
-  if (!hasDefault) yargs.demandCommand(1, `Name a subcommand: ${namesOf(commands)}`)
+  if (!hasDefault)
+    yargs.demandCommand(1, `Name a subcommand: ${joinWithOr(commands.map(({ names }) => names[0]))}`)
   for (const [name, positional] of Object.entries(positionals)) yargs.positional(name, positional as never)
   // yargs prints groups in the order in which they are declared.
   const ungrouped = Object.keys(options).filter((name) => options[name]?.group === undefined)
@@ -73,7 +103,6 @@ function hideCollapsedGroups(yargs: Argv, options: OptionTable): void {
   if (titles.size > 0) yargs.epilogue(`${HELP_ALL_FLAG} shows more options: ${[...titles].join(', ')}.`)
 }
 
-function namesOf(commands: readonly CommandModule[]): string {
-  const names = commands.map(({ command }) => String(command).replace(/ .*/, ''))
-  return `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`
-}
+/** Joins words as in `a, b or c`. */
+export const joinWithOr = (words: readonly string[]): string =>
+  new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(words)

@@ -2,8 +2,9 @@
 
 import { readdirSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
+import { finalNameOfDraft } from '../output/output-file.ts'
 import { isWholeBackup, openBackup, readAndVerifyBackup, readBackupHeader } from './backup-file.ts'
-import { DATED_BACKUP_NAME, finalNameOfDraft } from './backup-writer.ts'
+import { DATED_BACKUP_NAME } from './backup-writer.ts'
 
 /**
  * Keeps `keep` whole backups, counted back from `newest`, and deletes what the same cluster has written before

@@ -30,7 +30,8 @@ import {
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
-import { BackupWriteError, BackupWriter } from './backup-writer.ts'
+import { OutputError } from '../output/output-file.ts'
+import { BackupWriter } from './backup-writer.ts'
 import { assignSlots, type BackupSource, listStaleSources } from './stale-copies.ts'
 import type { ZnodeBackup } from './znode-backup.ts'
 
@@ -278,7 +279,7 @@ async function copyFromAnySource(
       type = 'failed' // the server has answered, so a later error does not mean that the chain is unavailable
       return { type: 'copied', header: await copyFromResponse(writer, response, copy) }
     } catch (error) {
-      if (error instanceof BackupRefusedError || error instanceof BackupWriteError) throw error
+      if (error instanceof BackupRefusedError || error instanceof OutputError) throw error
       if (error instanceof BusyError) type = 'failed'
       problem = `${source.name}: ${(error as Error).message.trim()}`
       callbacks.onTrouble?.(`${chain} from ${problem}`)

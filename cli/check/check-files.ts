@@ -1,4 +1,4 @@
-import { readFile, writeFile } from 'node:fs/promises'
+import { readFile } from 'node:fs/promises'
 import { basename } from 'node:path'
 import { text as textOf } from 'node:stream/consumers'
 import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
@@ -11,6 +11,7 @@ import type {
   LinearizabilityVerdict,
 } from '../../workbench/sim/checker/verdict.ts'
 import { renderVerdictPage } from '../../workbench/sim/verdict-page/render.ts'
+import { writeOutputFile } from '../output/output-file.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
 import { SearchProgress } from './search-progress.ts'
 import { formatVerdictLines, verdictToJson } from './verdict-text.ts'
@@ -70,7 +71,7 @@ async function checkFile(
   const seconds = (performance.now() - startMs) / 1000
   if (options.json) printJson(verdictToJson(name, verdict, history.nilReads, seconds))
   else for (const line of formatVerdictLines(name, verdict, history.nilReads, seconds)) printToStdout(line)
-  if (options.html !== null) await writePage(options.html, name, verdict, history)
+  if (options.html !== null) writePage(options.html, name, verdict, history)
   return verdict.conclusion
 }
 
@@ -96,15 +97,17 @@ function checkHistory(history: ParsedHistory, options: CheckFilesOptions): Linea
   }
 }
 
-async function writePage(
+function writePage(
   path: string,
   name: string,
   verdict: LinearizabilityVerdict,
   history: ParsedHistory,
-): Promise<void> {
+): void {
   const about = Object.entries(history.about).map(([key, value]) => `${key} ${value}`)
   const source = about.length === 0 ? {} : { source: about.join(', ') }
-  await writeFile(path, renderVerdictPage(verdict, { title: basename(name), ...source }))
+  writeOutputFile(path, renderVerdictPage(verdict, { title: basename(name), ...source }), {
+    content: 'the page',
+  })
   printToStderr(`wrote ${path}`)
 }
 

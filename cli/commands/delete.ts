@@ -23,7 +23,7 @@ export const deleteCommand = defineCommand({
   examples: {
     '$0 delete user:1 user:2': 'deletes each key separately, not in one transaction',
     '$0 del lock --if-version 17': 'only if the key still has version 17',
-    '$0 scan --prefix tmp: --keys-only | xargs $0 delete --': 'all that begin with tmp:',
+    "$0 scan tmp: --keys-only | tr '\\n' '\\0' | xargs -0 $0 delete --": 'all that begin with tmp:',
   },
   handler: async (args) => {
     const ifVersion = args['if-version']

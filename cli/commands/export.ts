@@ -1,4 +1,4 @@
-import { createWriteStream, fchmodSync, fstatSync, type WriteStream } from 'node:fs'
+import { createWriteStream } from 'node:fs'
 import { finished } from 'node:stream/promises'
 import type { Client } from '../../client/index.ts'
 import { defineCommand } from '../command.ts'
@@ -7,10 +7,17 @@ import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { UsageError } from '../options/parse-values.ts'
 import { keyPrefixOption } from '../options/shared-options.ts'
-import { BufferedLineWriter, exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
+import { isStandardOutput, OutputError, type OutputFile, openOutputFile } from '../output/output-file.ts'
+import {
+  BufferedLineWriter,
+  exitWithSignalStatus,
+  printToStderr,
+  waitForInterrupt,
+  writeToStdout,
+} from '../output/print.ts'
 import { readKeyAsExportRecords } from '../records/export-records.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { type ImportExportRecord, recordToJsonLine } from '../records/record.ts'
+import { type ImportExportRecord, INCOMPLETE_EXPORT_LINE, recordToJsonLine } from '../records/record.ts'
 import { INCOMPLETE_EXPORT_RESP_MARKER, RespRecordEncoder } from '../records/resp.ts'
 
 export const exportCommand = defineCommand({
@@ -36,7 +43,7 @@ export const exportCommand = defineCommand({
   epilogue: [
     'It uses strong reads, page by page, in key order. Each page of a chain is a snapshot, but the whole export is not: writes made',
     'during the export may or may not be in it. Whatever was acknowledged before the export began, and not changed since, is in it.',
-    'With --format resp, the keys that begin with redis-db-1/ go to database 1, and so on. Existing keys with the same names are replaced.',
+    'A file gets its name only when it is complete. With --format resp, the keys that begin with redis-db-1/ go to database 1, and so on. Existing keys with the same names are replaced.',
   ].join(' '),
   handler: async (args) => {
     const { file, prefix } = args
@@ -45,17 +52,19 @@ export const exportCommand = defineCommand({
         'export does not connect to a Redis. Use: catenary export --format resp | redis-cli -h HOST --pipe',
       )
     const format = args.format === 'resp' ? respFormat() : JSON_FORMAT
-    const open = () => (file === '-' ? null : openOutputFile(file, args.overwrite))
+    const adviceIfExists = args.overwrite ? undefined : '--overwrite replaces it'
+    const isToStdout = isStandardOutput(file)
     let isConnected = false
     try {
       await withStoreClient(args, async (client) => {
         isConnected = true
-        await exportAll(client, { file, prefix, format, fileStream: await open() })
+        const output = isToStdout ? null : openOutputFile(file, { content: 'the export', adviceIfExists })
+        await exportAll(client, { prefix, format, output }).finally(() => output?.close())
       })
     } finally {
       // We could not connect, so write a line that marks the export as failed. Otherwise the reader of the
       // pipe would mistake the empty output for an empty store.
-      if (!isConnected && file === '-') process.stdout.write(format.failureMarker)
+      if (!isConnected && isToStdout) await writeToStdout(format.failureMarker)
     }
   },
 })
@@ -73,7 +82,7 @@ interface Format {
 const JSON_FORMAT: Format = {
   encoding: 'utf8',
   encode: (record) => `${recordToJsonLine(record)}\n`,
-  failureMarker: '',
+  failureMarker: `${INCOMPLETE_EXPORT_LINE}\n`,
 }
 
 function respFormat(): Format {
@@ -86,24 +95,25 @@ function respFormat(): Format {
 }
 
 interface ExportRun {
-  readonly file: string
   readonly prefix: string
   readonly format: Format
   /** The open file, or null for standard output. */
-  readonly fileStream: WriteStream | null
+  readonly output: OutputFile | null
 }
 
-async function exportAll(client: Client, { file, prefix, format, fileStream }: ExportRun): Promise<void> {
+async function exportAll(client: Client, { prefix, format, output }: ExportRun): Promise<void> {
+  const fileStream = output && createWriteStream('', { fd: output.fd, autoClose: false })
   const lines = new BufferedLineWriter(fileStream ?? process.stdout, format.encoding)
   const progress = new ProgressIndicator('exporting', null)
   const close = async (finalText: string) => {
     await lines.write(finalText)
     await lines.flush()
-    if (fileStream !== null) await finished(fileStream.end())
-    else await new Promise((resolve) => process.stdout.write('', resolve))
+    await (fileStream === null ? writeToStdout('') : finished(fileStream.end()))
   }
   const describeIncomplete = () =>
-    `${fileStream === null ? 'the output' : file} is incomplete: it ends after ${progress.recordCount} records`
+    output?.hasDraft
+      ? `the export is incomplete, so it was not saved as ${output.location}`
+      : 'the export is incomplete'
   let isInterrupted = false
   const copy = async () => {
     for await (const item of client.scan({ prefix })) {
@@ -123,26 +133,12 @@ async function exportAll(client: Client, { file, prefix, format, fileStream }: E
       exitWithSignalStatus(signal)
     }
   } catch (error) {
+    const { message } = output && fileStream?.errored ? new OutputError(output, error) : (error as Error)
     await close(format.failureMarker).catch(() => {}) // the output itself may be what has failed
-    throw new Error(`${(error as Error).message}\n${describeIncomplete()}`, { cause: error })
+    throw new Error(`${message}\n${describeIncomplete()}`, { cause: error })
   } finally {
     progress.stop()
   }
+  output?.finish()
   printToStderr(`exported ${progress.summary}`)
-}
-
-/** Opens the file. An existing one is only replaced if `overwrite` is set. */
-function openOutputFile(file: string, overwrite: boolean): Promise<WriteStream> {
-  const stream = createWriteStream(file, { flags: overwrite ? 'w' : 'wx' })
-  return new Promise((resolve, reject) => {
-    stream.once('open', (fd) => {
-      // An overwritten file keeps its old permissions, which may let other users read it. So restrict them,
-      // unless the target is a terminal or a pipe.
-      if (fstatSync(fd).isFile()) fchmodSync(fd, 0o600)
-      resolve(stream)
-    })
-    stream.once('error', (error: NodeJS.ErrnoException) => {
-      reject(error.code === 'EEXIST' ? new Error(`${file} exists: --overwrite replaces it`) : error)
-    })
-  })
 }

@@ -9,7 +9,7 @@ import { ADVANCED_OPTION_GROUP, inHelpGroup } from '../options/option-groups.ts'
 import { flagOption, requiredStringListOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseConsistencyOption, UsageError } from '../options/parse-values.ts'
 import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
-import { BufferedLineWriter, printErrorAndSetExitCode } from '../output/print.ts'
+import { BufferedLineWriter, printErrorAndSetExitCode, writeToStdout } from '../output/print.ts'
 
 /** The number of keys that fit into one command, even if every key has the maximum length. */
 const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX
@@ -58,7 +58,7 @@ export const getCommand = defineCommand({
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
       const printValue = async (key: string, bytes: StoredValue['value']) => {
-        if (raw) process.stdout.write(bytes)
+        if (raw) await writeToStdout(bytes)
         else if (keys.length === 1) await lines.writeLine(escapeForTerminal(bytes))
         else await lines.writeLine(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(bytes)}`)
       }

@@ -5,18 +5,19 @@ import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, stringOption } from '../options/option-kinds.ts'
 import { parseConsistencyOption, parseWholeNumber } from '../options/parse-values.ts'
+import { hintForRedisPrefix, refuseSecondPrefix } from '../options/prefix-argument.ts'
 import { keyPrefixOption } from '../options/shared-options.ts'
-import { escapeToOneLine } from '../output/bytes-as-text.ts'
-import { BufferedLineWriter } from '../output/print.ts'
+import { escapeToOneLine, quoteForMessage } from '../output/bytes-as-text.ts'
+import { BufferedLineWriter, printToStderr } from '../output/print.ts'
 import { readConsistencyOptions, storedItemToJson } from './get.ts'
 
 const PAGE_SIZE = 256
 
 export const scanCommand = defineCommand({
-  command: 'scan',
+  command: 'scan [prefix]',
   describe: 'List keys and values in byte order, of all chains',
+  positionals: keyPrefixOption,
   options: {
-    ...keyPrefixOption,
     limit: stringOption('Stop after this number of keys'),
     'keys-only': flagOption('Print keys without values'),
     ...readConsistencyOptions,
@@ -24,13 +25,14 @@ export const scanCommand = defineCommand({
     ...clusterTargetOptions,
   },
   examples: {
-    '$0 scan --prefix user: --limit 10': 'key, tab, value',
+    '$0 scan user: --limit 10': 'key, tab, value',
     '$0 scan --keys-only | wc -l': 'how many keys there are',
-    '$0 scan --prefix user: --json': 'one JSON object per line, with version and committed',
+    '$0 scan user: --json': 'one JSON object per line, with version and committed',
   },
   epilogue:
     'Each page of a chain is a snapshot, but the whole scan is not: it may or may not show writes made while it runs.',
   handler: async (args) => {
+    refuseSecondPrefix(args.prefix)
     const limit =
       args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)
     const scanOptions: ScanOptions = {
@@ -48,6 +50,8 @@ export const scanCommand = defineCommand({
         if (count >= limit) break
       }
       await lines.flush()
+      const hint = count === 0 ? hintForRedisPrefix(args.prefix) : null
+      if (hint !== null) printToStderr(`No key begins with ${quoteForMessage(args.prefix)}. ${hint}`)
     })
   },
 })

@@ -1,6 +1,7 @@
-import { closeSync, fchmodSync, fstatSync, fsyncSync, openSync, writeFileSync } from 'node:fs'
+import { fchmodSync, fstatSync } from 'node:fs'
 import { generateSecret } from '../../runtime/security/secret.ts'
 import { defineCommand } from '../command.ts'
+import { isStandardOutput, writeOutputFile } from '../output/output-file.ts'
 import { printToStdout } from '../output/print.ts'
 
 /** The file mode that lets only the owner read and write. */
@@ -24,8 +25,12 @@ export const secretCommand = defineCommand({
     'Coordinators, data servers and managers of one cluster share it. Anyone who has it can do everything.',
   handler: ({ file }) => {
     const secret = generateSecret()
-    if (file === undefined || file === '-') print(secret)
-    else writeNewFile(file, secret)
+    if (file === undefined || isStandardOutput(file)) print(secret)
+    else
+      writeOutputFile(file, `${secret}\n`, {
+        content: 'the secret',
+        adviceIfExists: 'it may be in use, so name a new file',
+      })
   },
 })
 
@@ -33,19 +38,4 @@ export const secretCommand = defineCommand({
 function print(secret: string): void {
   if (fstatSync(process.stdout.fd).isFile()) fchmodSync(process.stdout.fd, OWNER_ONLY_MODE)
   printToStdout(secret)
-}
-
-function writeNewFile(file: string, secret: string): void {
-  let descriptor: number
-  try {
-    descriptor = openSync(file, 'wx', OWNER_ONLY_MODE)
-  } catch (error) {
-    const { code, message } = error as NodeJS.ErrnoException
-    const problem =
-      code === 'EEXIST' ? 'exists, and may be in use: name a new file' : `cannot be made: ${message}`
-    throw new Error(`${file} ${problem}`, { cause: error })
-  }
-  writeFileSync(descriptor, `${secret}\n`)
-  fsyncSync(descriptor)
-  closeSync(descriptor)
 }

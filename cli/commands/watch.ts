@@ -5,6 +5,7 @@ import { jsonOption, withStoreClient } from '../connection/connect-store.ts'
 import { clusterTargetOptions } from '../connection/options.ts'
 import { flagOption, stringOption, stringOptionWithDefault } from '../options/option-kinds.ts'
 import { parseWholeNumber, UsageError } from '../options/parse-values.ts'
+import { hintForRedisPrefix, refuseSecondPrefix } from '../options/prefix-argument.ts'
 import { escapeToOneLine } from '../output/bytes-as-text.ts'
 import { BufferedLineWriter, printToStderr, waitForInterrupt } from '../output/print.ts'
 
@@ -31,10 +32,13 @@ export const watchCommand = defineCommand({
     'Changes of one chain are shown in order, and at least once: use chain and seq to detect duplicates.',
   handler: async (args) => {
     const { prefix, snapshot, json, 'from-seq': fromSeq, 'keys-only': keysOnly } = args
+    refuseSecondPrefix(prefix)
     if (snapshot && fromSeq !== undefined) throw new UsageError('use --snapshot or --from-seq, not both')
     const watchOptions = { snapshot, ...(fromSeq !== undefined && { fromSeq: parseFromSeq(fromSeq) }) }
     const limit =
       args.limit === undefined ? Number.POSITIVE_INFINITY : parseWholeNumber(args.limit, '--limit', 1)
+    const hint = prefix.includes('*') ? hintForRedisPrefix(prefix) : null
+    if (hint !== null) printToStderr(hint)
     await withStoreClient(args, async (client) => {
       const lines = new BufferedLineWriter()
       const watch = client.watch(prefix, watchOptions)

@@ -1,7 +1,8 @@
 /**
  * The terminal side of `catenary compare`: it runs experiments, prints their tables and saves their files.
  */
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { cpus } from 'node:os'
 import { join, resolve } from 'node:path'
 import { CONTENDERS } from '../../workbench/compare/description/contenders.ts'
@@ -48,6 +49,7 @@ import {
 import { parseResults, serializeResults } from '../../workbench/compare/results-file.ts'
 import { simulateExperiment } from '../../workbench/compare/simulate/simulate.ts'
 import { UsageError } from '../options/parse-values.ts'
+import { writeOutputFile } from '../output/output-file.ts'
 import {
   createInterruptAbortSignal,
   EXIT_CODE_INTERRUPTED,
@@ -113,7 +115,7 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
     const path = join(options.out, `${name}.results.json`)
     const text = serializeResults(results)
     if (results.slices.length > 0) {
-      writeFileSync(path, text)
+      writeOutputFile(path, text, { content: 'the results' })
       printToStdout(`\nRaw results: ${path}`)
       printAndSaveReport(parseResults(text), { name, out: options.out })
     } else printToStderr('Nothing was measured.')
@@ -227,7 +229,8 @@ function printEstimates(experiment: Experiment): void {
 /** Writes the charts, the CSV and the Markdown. Then it prints the tables, and ends with the advice. */
 function printAndSaveReport(results: ExperimentResults, { name, out }: { name: string; out: string }): void {
   const { tables, remarks, advice, files } = buildComparisonReport(results, name)
-  for (const [file, text] of Object.entries(files)) writeFileSync(join(out, file), text)
+  for (const [file, text] of Object.entries(files))
+    writeOutputFile(join(out, file), text, { content: 'the report' })
   if (results.description.title !== undefined) printToStdout(`\n${results.description.title}`)
   for (const table of tables) printToStdout(`\n${formatReportTable(table)}`)
   printToStdout(`\n${formatParagraphs(remarks)}`)

@@ -8,9 +8,13 @@ import type { Arguments } from 'yargs'
 /** The mark: a character that no command-line argument can contain. */
 const MARK = '\0'
 
+/** Returns the words before `--`. Only they can be options. */
+export const wordsBeforeDashes = (words: readonly string[]): readonly string[] =>
+  words.includes('--') ? words.slice(0, words.indexOf('--')) : words
+
 export function escapeDashArguments(words: readonly string[]): string[] {
-  const end = words.indexOf('--')
-  const [before, after] = end < 0 ? [words, []] : [words.slice(0, end), words.slice(end + 1)]
+  const before = wordsBeforeDashes(words)
+  const after = words.slice(before.length + 1)
   const withMark = (word: string) => `${MARK}${word}`
   return [
     ...before.map((word) => (word === '-' || word === 'help' ? withMark(word) : word)),

@@ -3,6 +3,7 @@
  * the command line is checked, because environment variables and an options file may be meant for several
  * calls.
  */
+import { wordsBeforeDashes } from './dash-arguments.ts'
 import { UsageError } from './parse-values.ts'
 
 /**
@@ -24,8 +25,7 @@ export function refuseOptionsExcept(names: readonly string[], reason: string): v
 
 /** Lists the options on the command line. yargs also takes `--no-name`, `--name=value` and `--camelCase`. */
 export function optionsOnCommandLine(): string[] {
-  const words = process.argv.slice(2)
-  return (words.includes('--') ? words.slice(0, words.indexOf('--')) : words)
+  return wordsBeforeDashes(process.argv.slice(2))
     .flatMap((word) => /^--(?:no-)?([^=]+)/.exec(word)?.[1] ?? [])
     .map((name) => name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`))
 }

@@ -4,23 +4,43 @@
  */
 
 import { once } from 'node:events'
+import { writeFileSync } from 'node:fs'
+import { Socket } from 'node:net'
 import { constants } from 'node:os'
 import type { Writable } from 'node:stream'
 import Table from 'cli-table3'
 import { escapeLine, escapeOutput } from '../../protocol/escape-text.ts'
 import { withoutPasswords } from './hide-passwords.ts'
+import { OutputError, STDOUT_FD } from './output-file.ts'
 
 /** Exit status of a program that SIGPIPE has ended, so that a script with `pipefail` notices. */
 const EXIT_CODE_BROKEN_PIPE = 141
 const BUFFERED_CHARS_MAX = 64 * 1024
 
-/** Exits quietly when the reader of standard output closes the pipe, as `head` does. */
-export function exitOnBrokenPipe(): void {
-  for (const stream of [process.stdout, process.stderr]) {
-    stream.on('error', (error: NodeJS.ErrnoException) => {
-      if (error.code === 'EPIPE') process.exit(EXIT_CODE_BROKEN_PIPE)
-      throw error
-    })
+/**
+ * Ends the command with a message and a failing status as soon as its output cannot be written: the disk is
+ * full, or the reader has closed the pipe.
+ */
+export function exitOnOutputError(): void {
+  const exit = ({ code }: NodeJS.ErrnoException) => process.exit(code === 'EPIPE' ? EXIT_CODE_BROKEN_PIPE : 1)
+  process.stderr.on('error', exit)
+  process.stdout.on('error', (error) => {
+    const { message } = new OutputError({ content: 'the rest', location: 'the standard output' }, error)
+    printToStderr(`catenary: the output is incomplete, because ${message}`)
+    exit(error)
+  })
+  // Pipes and terminals are sockets. Into a file, Node.js ignores that a filling disk took only a part of a
+  // write, and it reports an error so late that `process.exit` can come first.
+  if (process.stdout instanceof Socket) return
+  const stdout: Writable = process.stdout
+  stdout._write = (chunk: Buffer, _encoding, done) => {
+    try {
+      writeFileSync(STDOUT_FD, chunk)
+    } catch (error) {
+      stdout.emit('error', error)
+      return done(error as Error)
+    }
+    done()
   }
 }
 
@@ -76,6 +96,13 @@ export class BufferedLineWriter {
 export const printToStdout = (text: string): void => {
   process.stdout.write(`${escapeOutput(text)}\n`)
 }
+
+/** Writes to standard output without escaping, and resolves when this and all earlier output has left. */
+export const writeToStdout = (chunk: Uint8Array | string): Promise<void> =>
+  new Promise((resolve) => {
+    // After an error, `exitOnOutputError` ends the process.
+    process.stdout.write(chunk, (error) => error ?? resolve())
+  })
 
 /** Moves the cursor to the top left corner, and erases the screen. */
 export const clearTerminal = (): void => {

@@ -51,6 +51,9 @@ const MEMBER_FIELDS = {
   list: { name: 'values', example: '["value"]' },
 } as const satisfies Record<CollectionType, { readonly name: string; readonly example: string }>
 
+/** The last line of a failed export. `import` refuses it, so that a pipeline of the two fails as a whole. */
+export const INCOMPLETE_EXPORT_LINE = '{"error":"this export is incomplete"}'
+
 /** The input is not a record. The message says what is wrong with it. */
 export class InvalidRecordError extends Error {}
 
@@ -58,7 +61,10 @@ export class InvalidRecordError extends Error {}
 export function parseImportRecord(bytes: Buffer): ImportExportRecord {
   if (!isUtf8(bytes))
     throw new InvalidRecordError('not UTF-8; give such keys and values as keyBase64 and valueBase64')
-  const data = parseObject(bytes.toString('utf8'))
+  const line = bytes.toString('utf8')
+  if (line === INCOMPLETE_EXPORT_LINE)
+    throw new InvalidRecordError('the export that wrote this input has failed, so keys are missing')
+  const data = parseObject(line)
   const unknown = Object.keys(data).find((name) => !FIELD_NAMES.has(name))
   if (unknown !== undefined)
     throw new InvalidRecordError(`unknown field "${unknown}"; the fields are ${[...FIELD_NAMES].join(', ')}`)

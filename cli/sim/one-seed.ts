@@ -1,4 +1,4 @@
-import { mkdirSync, writeFileSync } from 'node:fs'
+import { mkdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { truncateLongWords } from '../../workbench/sim/checker/explain/text.ts'
 import { describeScheduledFault, type FaultPlan } from '../../workbench/sim/faults/plan.ts'
@@ -7,7 +7,8 @@ import { shrinkFaultPlan } from '../../workbench/sim/faults/shrink.ts'
 import type { SimulationResult } from '../../workbench/sim/result.ts'
 import { type SimulationOptions, simulate } from '../../workbench/sim/simulate.ts'
 import { renderVerdictPage } from '../../workbench/sim/verdict-page/render.ts'
-import { writeHistoryFile } from '../../workbench/sim/write-history.ts'
+import { formatHistoryFile } from '../../workbench/sim/write-history.ts'
+import { writeOutputFile } from '../output/output-file.ts'
 import { printJson, printToStderr, printToStdout } from '../output/print.ts'
 import { describeCodeRevision } from './code-revision.ts'
 import { formatSimulationFailure, replayCommandLine } from './replay-command.ts'
@@ -124,9 +125,10 @@ async function shrinkFailingRun(
 function writeFailure(folder: string, result: SimulationResult): void {
   mkdirSync(folder, { recursive: true })
   const { failure, history, znodeHistory, plan, seed } = result
-  const write = (file: string, text: string) => writeFileSync(join(folder, file), text)
-  writeHistoryFile(join(folder, 'history.ndjson'), history, { seed })
-  writeHistoryFile(join(folder, 'znodes.ndjson'), znodeHistory, { seed }, 'znodes')
+  const write = (file: string, text: string) =>
+    writeOutputFile(join(folder, file), text, { content: 'the failed run' })
+  write('history.ndjson', formatHistoryFile(history, { seed }))
+  write('znodes.ndjson', formatHistoryFile(znodeHistory, { seed }, 'znodes'))
   write('plan.json', planToJson(plan))
   if (failure?.verdict) write('history.html', renderVerdictPage(failure.verdict, { title: `Seed ${seed}` }))
 }

@@ -1,12 +1,15 @@
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { text as readText } from 'node:stream/consumers'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { type Client, connect } from '../../client/index.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { useCountedTime } from '../support/counted-time.ts'
 import { FakeCluster, fakeChain, fakeMap } from '../support/fake-server.ts'
-import { catenary, eachOf } from './run-catenary.ts'
+import { catenary, eachOf, MAIN } from './run-catenary.ts'
 
 useCountedTime()
 
@@ -162,7 +165,63 @@ test('export does not replace an existing file', async () => {
 
 test('scan prints the keys of a prefix in order, up to its limit', async () => {
   for (const name of ['c', 'a', 'b']) await client.put(`scan:${name}`, name)
-  expect((await run(['scan', '--prefix', 'scan:', '--limit', '2'])).stdout).toBe('scan:a\ta\nscan:b\tb\n')
+  expect((await run(['scan', 'scan:', '--limit', '2'])).stdout).toBe('scan:a\ta\nscan:b\tb\n')
+})
+
+test('scan takes one prefix, and says why a pattern of Redis finds nothing', async () => {
+  await client.put('sc:1', 'v')
+  expect(await run(['scan', '--prefix', 'sc:'])).toEqual({ status: 0, stdout: 'sc:1\tv\n', stderr: '' })
+  expect((await run(['scan', 'sc:*'])).stderr).toContain('a prefix, and not a pattern')
+  expect(await run(['scan', 'sc:', '--prefix', 'other:'])).toMatchObject({ status: 2, stdout: '' })
+})
+
+/** Runs a line of bash in a new folder. Files may grow to `kibMax`, so a disk fills in the middle of a write. */
+async function runOnSmallDisk(line: string, kibMax = 1) {
+  const folder = mkdtempSync(join(directory, 'small-'))
+  const script = `set -o pipefail; ulimit -f ${kibMax}; catenary() { "$NODE" "$MAIN" "$@"; }; ${line}`
+  const env = { PATH: process.env['PATH'], NODE: process.execPath, MAIN, CATENARY_SERVERS: servers }
+  const child = spawn('bash', ['-c', script], { cwd: folder, env, stdio: ['ignore', 'pipe', 'pipe'] })
+  const [stdout, stderr, [status]] = await Promise.all([
+    readText(child.stdout),
+    readText(child.stderr),
+    once(child, 'close'),
+  ])
+  return { status, stdout, stderr, files: readdirSync(folder) }
+}
+
+test('output that cannot be written ends a command with a sentence and a failing status', async () => {
+  await client.put('full:short', 'x'.repeat(2000))
+  await client.put('full:very-long', 'x'.repeat(500_000))
+  const cases: [line: string, status: number][] = [
+    ['catenary export --prefix full: > /dev/full', 1],
+    ['catenary export /dev/full --prefix full:', 1],
+    ['catenary export --prefix full: | true', 141],
+    ['catenary scan full:short > cut', 1],
+    ['catenary get full:short --raw > cut', 1],
+    ['catenary get --help > /dev/full', 1],
+  ]
+  await eachOf(cases, async ([line, status]) => {
+    const ended = await runOnSmallDisk(line)
+    expect(ended.status, line).toBe(status)
+    expect(ended.stderr, line).toMatch(/^catenary: .*cannot be written to .*\(E[A-Z]+\)\n(.*incomplete\n)?$/)
+  })
+})
+
+test('a full disk leaves no part of a file, and the file that was to be replaced', async () => {
+  await client.put('part:1', 'x'.repeat(2000))
+  expect(await runOnSmallDisk('catenary export new --prefix part:')).toMatchObject({ status: 1, files: [] })
+  expect(await runOnSmallDisk('catenary secret new', 0)).toMatchObject({ status: 1, files: [] })
+  expect(
+    await runOnSmallDisk('echo before > old; catenary export old --overwrite --prefix part: || cat old'),
+  ).toMatchObject({ stdout: 'before\n', files: ['old'] })
+})
+
+test('import refuses the output of an export that has failed', async () => {
+  const failed = await catenary(['export', '--servers', '127.0.0.1:1', '--timeout', '50ms'])
+  expect(await run(['import', '-'], failed.stdout)).toMatchObject({
+    status: 1,
+    stderr: expect.stringContaining('the export that wrote this input has failed'),
+  })
 })
 
 test('import: a bad line stops it, with file, line and reason, and says where to go on', async () => {

@@ -161,6 +161,8 @@ test('a usage error exits with status 2, and says what is expected', async () =>
   const cases: [args: string[], expectedError: RegExp][] = [
     [['--json'], /Name a command/],
     [['gte'], /Did you mean get/],
+    [['ls'], /catenary scan PREFIX --keys-only/],
+    [['-h', 'db1', '-p', '6379', 'get', 'k'], /--url catenary:/],
     [['get'], /Missing arguments/],
     [['get', 'k', '--nope'], /Unknown argument: nope/],
     [['get', 'k', '--read-policy', 'random'], /Choices: "spread"/],

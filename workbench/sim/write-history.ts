@@ -2,12 +2,16 @@ import { writeFileSync } from 'node:fs'
 import type { HistoryEvent, HistoryHeader } from './checker/operations.ts'
 
 /** Writes events as a history that `catenary check` reads. */
-export function writeHistoryFile(
-  file: string,
+export function writeHistoryFile(file: string, ...history: Parameters<typeof formatHistoryFile>): void {
+  writeFileSync(file, formatHistoryFile(...history))
+}
+
+/** Returns the text of such a file. */
+export function formatHistoryFile(
   events: readonly HistoryEvent[],
   about: Readonly<Record<string, string | number>>,
   model: HistoryHeader['model'] = 'transactions',
-): void {
+): string {
   const header: HistoryHeader = { format: 'catenary-history', version: 1, model, about }
-  writeFileSync(file, `${[header, ...events].map((line) => JSON.stringify(line)).join('\n')}\n`)
+  return `${[header, ...events].map((line) => JSON.stringify(line)).join('\n')}\n`
 }

@@ -5,12 +5,7 @@ import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { readClusterMetadata } from '../../../server/node/cluster/cluster-metadata.ts'
 import { probeCoordinators } from '../../../server/node/cluster/coordinator-probe.ts'
 import { countBackupKeys, isWholeBackup } from '../../backup/backup-file.ts'
-import {
-  isStandardOutput,
-  isStoredInFile,
-  namesDirectory,
-  resolveBackupPath,
-} from '../../backup/backup-writer.ts'
+import { isStoredInFile, namesDirectory, resolveBackupPath } from '../../backup/backup-writer.ts'
 import { toBackupClusterInfo } from '../../backup/cluster-info.ts'
 import { recordBackup } from '../../backup/last-backup.ts'
 import { deleteOldBackups } from '../../backup/retention.ts'
@@ -35,6 +30,7 @@ import { type ClusterTarget, resolveClusterTarget } from '../../connection/targe
 import { znodeCommandOptions } from '../../coordinators/znodes.ts'
 import { flagOption, numberOption, requiredStringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
+import { isStandardOutput } from '../../output/output-file.ts'
 import { exitWithSignalStatus, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
 import { surveyServerStatuses } from '../../recover/from-servers.ts'

@@ -1,4 +1,3 @@
-import { writeFile } from 'node:fs/promises'
 import { pathToFileURL } from 'node:url'
 import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 import { NotGradableError } from '../../../workbench/learn/grade/contract.ts'
@@ -6,6 +5,7 @@ import type { LinearizabilityVerdict } from '../../../workbench/sim/checker/verd
 import { defineCommand } from '../../command.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { parseDurationMs } from '../../options/parse-values.ts'
+import { writeOutputFile } from '../../output/output-file.ts'
 import { printJson, printToStderr, printToStdout } from '../../output/print.ts'
 import { labEventTimeoutOption, studentFilePositional, withStudentFileErrorReporting } from './student.ts'
 
@@ -74,6 +74,8 @@ async function writeVerdict(
 ): Promise<void> {
   if (verdict === null) return printToStderr('clients saw nothing wrong: no page was written')
   const { renderVerdictPage } = await import('../../../workbench/sim/verdict-page/render.ts')
-  await writeFile(path, renderVerdictPage(verdict, { title: 'What the clients saw', source }))
+  writeOutputFile(path, renderVerdictPage(verdict, { title: 'What the clients saw', source }), {
+    content: 'the page',
+  })
   printToStderr(`wrote ${path}`)
 }

@@ -1,0 +1,184 @@
+/**
+ * The files that commands write. A file gets its name only when it is complete and durable, so a full disk or
+ * Ctrl-C leaves neither a part of it nor a damaged older file.
+ */
+import {
+  closeSync,
+  existsSync,
+  fstatSync,
+  fsyncSync,
+  linkSync,
+  openSync,
+  realpathSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs'
+import { basename, dirname, join } from 'node:path'
+import { getSystemErrorMap } from 'node:util'
+import { isWindows } from '../../runtime/supported-systems.ts'
+
+export const STDOUT_FD = 1
+
+/** Names an output in messages, such as `the backup` and `monday.backup`. */
+export interface OutputName {
+  readonly content: string
+  readonly location: string
+}
+
+/** An output cannot be written on this machine. */
+export class OutputError extends Error {
+  constructor({ content, location }: OutputName, cause: unknown) {
+    const { errno = 0, code, message } = cause as NodeJS.ErrnoException
+    const [, description] = getSystemErrorMap().get(errno) ?? []
+    const reason = description === undefined ? message : `${description} (${code})`
+    super(`${content} cannot be written to ${location}: ${reason}`, { cause })
+  }
+}
+
+export interface OutputFile extends OutputName {
+  readonly fd: number
+  /** Whether `fd` is a draft beside the path. A pipe or a device is written directly. */
+  readonly hasDraft: boolean
+  /** Syncs the draft, and gives it its name. */
+  finish(): void
+  /** Call this in any case. It removes the draft, unless that is complete. */
+  close(): void
+}
+
+interface OutputFileOptions {
+  /** Names the content in messages, such as `the backup`. */
+  readonly content: string
+  /** The advice for the case that the file exists. Without it, the file is replaced. */
+  readonly adviceIfExists?: string | undefined
+}
+
+/**
+ * Writes a whole file, or leaves the path as it was.
+ * @throws {OutputError} the disk is full, for example.
+ */
+export function writeOutputFile(path: string, text: string, options: OutputFileOptions): void {
+  const file = openOutputFile(path, options)
+  try {
+    tryWrite(file, () => writeFileSync(file.fd, text))
+    file.finish()
+  } finally {
+    file.close()
+  }
+}
+
+/** @throws if the file exists and may not be replaced, or if its draft cannot be created. */
+export function openOutputFile(path: string, { content, adviceIfExists }: OutputFileOptions): OutputFile {
+  const name = { content, location: path }
+  const existing = tryWrite(name, () => statOf(path))
+  if (adviceIfExists !== undefined && (existing?.isFile() || existing?.isBlockDevice()))
+    throw new Error(`${path} exists: ${adviceIfExists}`)
+  if (existing !== undefined && (!existing.isFile() || isStandardOutput(path))) return openWithoutDraft(name)
+  const target = existing === undefined ? path : realpathSync(path) // a symbolic link stays one
+  const draft = join(dirname(target), `.${basename(target)}.${process.pid}.partial`)
+  const fd = tryWrite(name, () => openSync(draft, 'w'))
+  const removeDraft = () => rmSync(draft, { force: true })
+  process.once('exit', removeDraft)
+  let isOpen = true
+  let isComplete = false
+  return {
+    fd,
+    hasDraft: true,
+    ...name,
+    finish() {
+      tryWrite(name, () => syncIfPossible(fd))
+      isOpen = false
+      tryWrite(name, () => closeSync(fd)) // a network file system may report a full disk only now
+      isComplete = true
+      process.off('exit', removeDraft)
+      try {
+        if (adviceIfExists === undefined) renameSync(draft, target)
+        else renameWithoutReplacing(draft, target)
+      } catch (cause) {
+        throw new Error(`${(cause as Error).message}; ${content} is in ${draft}`, { cause })
+      }
+      tryWrite(name, () => syncDirectory(dirname(target)))
+    },
+    close() {
+      process.off('exit', removeDraft)
+      try {
+        if (isOpen) closeSync(fd)
+      } catch {} // the error that has ended the command says more
+      if (!isComplete) removeDraft()
+    },
+  }
+}
+
+function openWithoutDraft(name: OutputName): OutputFile {
+  const fd = tryWrite(name, () => openSync(name.location, 'w'))
+  return {
+    fd,
+    hasDraft: false,
+    ...name,
+    finish: () => tryWrite(name, () => syncIfPossible(fd)),
+    close: () => closeSync(fd),
+  }
+}
+
+/** Returns the name that a draft gets when it is complete, or null if this is not the name of a draft. */
+export const finalNameOfDraft = (name: string): string | null =>
+  /^\.(.+)\.\d+\.partial$/.exec(name)?.[1] ?? null
+
+/** Whether a path is `-`, or another name of the standard output, such as `/dev/stdout`. */
+export function isStandardOutput(path: string): boolean {
+  if (path === '-') return true
+  const named = statOf(path)
+  const stdout = fstatSync(STDOUT_FD)
+  return named?.dev === stdout.dev && named.ino === stdout.ino
+}
+
+export const statOf = (path: string) => statSync(path, { throwIfNoEntry: false })
+
+/** @throws {OutputError} `work` has failed. */
+export function tryWrite<Result>(name: OutputName, work: () => Result): Result {
+  try {
+    return work()
+  } catch (cause) {
+    throw new OutputError(name, cause)
+  }
+}
+
+function renameWithoutReplacing(from: string, to: string): void {
+  try {
+    linkSync(from, to) // unlike a rename, a link never replaces a file
+  } catch {
+    // Object stores, SMB shares and FAT have no hard links, and each reports that with another code.
+    if (existsSync(to)) throw new Error(`${to} was created by another program in the meantime`)
+    renameSync(from, to)
+  }
+  rmSync(from, { force: true })
+}
+
+const hasCode = (error: unknown, ...codes: string[]) =>
+  codes.includes((error as NodeJS.ErrnoException).code ?? '')
+
+/** Pipes and some mounts cannot sync at all. Every other error means that data may be lost. */
+export function syncIfPossible(fd: number): void {
+  try {
+    fsyncSync(fd)
+  } catch (error) {
+    if (!hasCode(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error
+  }
+}
+
+function syncDirectory(path: string): void {
+  if (isWindows()) return // Node.js cannot sync a directory there
+  let fd: number
+  try {
+    fd = openSync(path, 'r')
+  } catch (error) {
+    if (hasCode(error, 'EACCES')) return // a directory for backups may allow nothing but adding files
+    throw error
+  }
+  try {
+    syncIfPossible(fd)
+  } finally {
+    closeSync(fd)
+  }
+}

@@ -1,0 +1,97 @@
+/** Tests the hints for the words of other tools, and for typing errors. */
+import { existsSync } from 'node:fs'
+import { expect, test } from 'vitest'
+import yargs from 'yargs'
+import { asksForHelpOverview, hasFalseHelpFlag, loadCommands } from '../../cli/commands.ts'
+import { explainUnknownWords } from '../../cli/hints/explain-words.ts'
+import { FOREIGN_WORDS } from '../../cli/hints/foreign-words.ts'
+import { escapeDashArguments } from '../../cli/options/dash-arguments.ts'
+import { REDIS_COMMANDS_BY_NAME } from '../../server/redis/registry.ts'
+
+const commands = await loadCommands('')
+const explain = (line: string) => explainUnknownWords(line.split(' '), commands)
+
+/** Returns why yargs refuses a command line, or null if it accepts it. The command does not run. */
+async function whyRefused(line: string): Promise<string | null> {
+  const accepted = new Error('accepted')
+  const parser = yargs(escapeDashArguments(line.split(' ')))
+    .command(commands)
+    .strict()
+    .exitProcess(false)
+    .fail(false)
+    .middleware(() => {
+      throw accepted
+    })
+  try {
+    await parser.parseAsync()
+    return null
+  } catch (error) {
+    return error === accepted ? null : (error as Error).message
+  }
+}
+
+test('every command, option and page that a hint names exists', async () => {
+  expect(await whyRefused('get KEY --no-such-option')).toMatch(/Unknown argument/)
+  for (const { hint } of FOREIGN_WORDS) {
+    const ours = [...hint.matchAll(/(?:`|xargs -0 )catenary ([^`|]+?) ?(?=[`|])/g)]
+    expect(ours, hint).not.toEqual([])
+    // xargs adds the keys after `--`.
+    for (const [, line = ''] of ours)
+      expect.soft(await whyRefused(line.replace(/--$/, '-- KEY')), line).toBeNull()
+    for (const [, name = ''] of hint.matchAll(/`redis-cli (\w+)/g))
+      expect(REDIS_COMMANDS_BY_NAME.has(name), name).toBe(true)
+    for (const [page] of hint.matchAll(/docs\/\S+\.md/g))
+      expect(existsSync(new URL(`../../${page}`, import.meta.url)), page).toBe(true)
+  }
+})
+
+test('every word of the table is refused, and gets its hint', async () => {
+  const ARGUMENTS: Record<string, string> = { get: 'k', delete: 'k', put: 'k v', scan: 'k', backup: 'x' }
+  for (const { typed, hint } of FOREIGN_WORDS) {
+    for (const entry of typed) {
+      const [first = '', ...others] = (entry.startsWith('-') ? `get ${entry}` : entry).split(' ')
+      const line = [first, ARGUMENTS[first] ?? [], ...others].flat().join(' ')
+      expect(await whyRefused(line), line).not.toBeNull()
+      expect(await explain(line), line).toContain(hint)
+    }
+  }
+})
+
+test.each<[line: string, expected: RegExp]>([
+  ['keys user:*', /^catenary has no command "keys".\n`catenary scan PREFIX --keys-only`[^\n]*$/],
+  ['set k v EX 10', /^catenary put does not take EX.\n.*--expires-in 10s/],
+  ['put k v --ttl=10', /^catenary put does not take --ttl.\n.*--expires-in 10s/],
+  ['del --prefix user:', /xargs -0 catenary delete/],
+  ['kv get -recurse user/', /^[^\n]*\n`catenary scan PREFIX`[^\n]*$/],
+  ['snapshot restore x.db', /^[^\n]*\n`catenary restore FILE`[^\n]*$/],
+  ['--endpoints db1:2379 member list', /no command "member".*node list.*--url/s],
+  ['-h db1 -p 6379 -a hunter2 ping', /^(?!.*hunter2).*catenary health.*--url.*--password-file/s],
+  ['get k -http-addr=db1:8500', /--url/],
+  ['put k -hello', /Put -- before/],
+  ['--raw get k', /^Give the options after the command/],
+  ['HSET h f v', /redis-cli -h HOST -p 6379 hset/],
+  ['GET k', /Did you mean get\?$/],
+  ['stauts', /Did you mean status\?$/],
+  ['user lst', /Did you mean list\?$/],
+  ['user get ann', /^catenary user has no command "get".\nUse add, passwd, .* or list.$/],
+  ['stop', /^catenary has no command "stop".$/],
+  ['xadd s * f v', /^catenary has no command "xadd".$/],
+])('`catenary %s` is explained', async (line, expected) => {
+  expect(await explain(line)).toMatch(expected)
+})
+
+test.each(['put ex', 'get k --nope', 'server --id n1 -p 7001', 'put k v -- --ttl', 'node --data d --nope'])(
+  '`catenary %s` gets no hint, which would mislead',
+  async (line) => {
+    expect(await explain(line)).toBeNull()
+  },
+)
+
+test('-h asks for help, unless a host follows it', () => {
+  for (const line of ['-h', 'get -h', '-h get', 'get -h --json', 'get -help', 'put -- -h x'])
+    expect(hasFalseHelpFlag(line.split(' ')), line).toBe(false)
+  for (const line of ['-h db1 ping', 'get k -h 10.0.0.1', 'members -http-addr=db1']) {
+    expect(hasFalseHelpFlag(line.split(' ')), line).toBe(true)
+    expect(asksForHelpOverview(line.split(' ')), line).toBe(false)
+  }
+})
