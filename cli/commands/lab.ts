@@ -17,9 +17,9 @@ import { UsageError } from '../options/parse-values.ts'
 import { parseAddress, splitCommaList } from '../options/shared-options.ts'
 import { optionsOnCommandLine, refuseOptionsExcept, refuseOptionsIfGiven } from '../options/unused-options.ts'
 import { printToStderr, printToStdout } from '../output/print.ts'
-import { collectHealthForLiveView } from './health.ts'
 import { labBoardCommand } from './lab/board.ts'
 import { gradeCommand } from './lab/grade.ts'
+import { createLiveReports } from './lab/live-reports.ts'
 import { labPortOption, serveLabPageUntilInterrupt } from './lab/serve.ts'
 
 const options = {
@@ -81,13 +81,17 @@ async function serve(args: Arguments): Promise<void> {
     toHttpCredentials(target),
     await findReachableHttpAddresses(target),
   )
-  const health = ({ servers }: ClientListenerAddresses) =>
-    collectHealthForLiveView({
-      ...given,
-      servers: servers.length > 0 ? servers : target.servers,
-      likelyCoordinators: target.coordinators,
-    })
-  await serveLabPageUntilInterrupt({ port, watch, health, keys: { connect: () => connectStore(given) } })
+  const targetAt = ({ servers }: ClientListenerAddresses) => ({
+    ...given,
+    servers: servers.length > 0 ? servers : target.servers,
+    likelyCoordinators: target.coordinators,
+  })
+  await serveLabPageUntilInterrupt({
+    port,
+    watch,
+    ...createLiveReports(targetAt),
+    keys: { connect: () => connectStore(given) },
+  })
 }
 
 /** Shows the processes whose http ports or native ports are named. */
@@ -103,13 +107,15 @@ async function serveForAddresses(args: Arguments, addresses: readonly string[]):
   const httpCredentials = target.user
     ? { authorization: buildBasicAuthHeader(target.user), tls: target.tls }
     : toHttpCredentials({ ...target, ticket: null, whyNoServerAnswered: null })
-  const health = ({ servers, coordinators }: ClientListenerAddresses) =>
-    collectHealthForLiveView({ ...target, servers, likelyCoordinators: coordinators })
   const keys = { connect: ({ servers }: ClientListenerAddresses) => connectStore({ ...target, servers }) }
   await serveLabPageUntilInterrupt({
     port: args.port,
     watch: statusPollerOptions(target, httpCredentials, addresses),
-    health,
+    ...createLiveReports(({ servers, coordinators }) => ({
+      ...target,
+      servers,
+      likelyCoordinators: coordinators,
+    })),
     keys,
   })
 }

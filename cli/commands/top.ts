@@ -4,12 +4,10 @@ import { ACTIVITY_LIMITS } from '../../protocol/activity.ts'
 import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { jsonOption } from '../connection/connect-store.ts'
-import { type DiscoveredClusterTarget, discoverCluster } from '../connection/discover-cluster.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { clearTerminal, printJson, printToStdout, runUntilInterrupt } from '../output/print.ts'
-import { fetchReport, findReportSources, type ReportSource } from '../top/fetch-reports.ts'
+import { ActivityReader } from '../top/activity-reader.ts'
 import { formatActivity } from '../top/format-activity.ts'
-import { type ClusterActivity, mergeReports } from '../top/merge-reports.ts'
 
 const options = {
   ...jsonOption,
@@ -18,14 +16,6 @@ const options = {
 } as const
 
 type Arguments = InferredOptionTypes<typeof options>
-
-interface Cluster {
-  readonly target: DiscoveredClusterTarget
-  readonly sources: readonly ReportSource[]
-}
-
-/** Looking for new processes costs each server a login, so it is not done for every refresh. */
-const REFRESHES_PER_SEARCH = 5
 
 export const topCommand = defineCommand({
   command: 'top',
@@ -50,36 +40,20 @@ export const topCommand = defineCommand({
 })
 
 async function printOnce(args: Arguments): Promise<void> {
-  const activity = await fetchActivity(await findCluster(args))
+  const activity = await new ActivityReader().read(resolveClusterTarget(args))
   if (!activity.answered.some(({ kind }) => kind === 'server')) process.exitCode = 1
   if (args.json) printJson(activity)
   else printToStdout(formatActivity(activity))
 }
 
 async function refreshForever(args: Arguments): Promise<never> {
-  let cluster = await findCluster(args)
+  const target = resolveClusterTarget(args)
+  const reader = new ActivityReader()
   for (;;) {
-    for (let i = 0; i < REFRESHES_PER_SEARCH; i++) {
-      const [activity] = await Promise.all([fetchActivity(cluster), sleep(ACTIVITY_LIMITS.windowMs)])
-      const { columns, rows } = process.stdout
-      clearTerminal()
-      // A pseudo-terminal may have no size.
-      printToStdout(formatActivity(activity, columns > 0 && rows > 0 ? { columns, rows } : undefined))
-    }
-    // If the cluster is down, the next refresh says so for each process.
-    cluster = await findCluster(args).catch(() => cluster)
+    const [activity] = await Promise.all([reader.read(target), sleep(ACTIVITY_LIMITS.windowMs)])
+    const { columns, rows } = process.stdout
+    clearTerminal()
+    // A pseudo-terminal may have no size.
+    printToStdout(formatActivity(activity, columns > 0 && rows > 0 ? { columns, rows } : undefined))
   }
-}
-
-async function findCluster(args: Arguments): Promise<Cluster> {
-  const target = await discoverCluster(resolveClusterTarget(args))
-  return { target, sources: await findReportSources(target) }
-}
-
-/** @throws if the user is not an admin. */
-async function fetchActivity({ target, sources }: Cluster): Promise<ClusterActivity> {
-  const answers = await Promise.all(sources.map((source) => fetchReport(target, source)))
-  for (const answer of answers)
-    if (answer.type === 'forbidden') throw new Error(`top needs an admin: ${answer.reason}`)
-  return mergeReports(answers)
 }

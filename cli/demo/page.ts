@@ -6,7 +6,7 @@ import {
   type RunningLabServer,
   startLabServer,
 } from '../../workbench/console/lab-server.ts'
-import { collectHealthForLiveView } from '../commands/health.ts'
+import { createLiveReports } from '../commands/lab/live-reports.ts'
 import { connectStore } from '../connection/connect-store.ts'
 import { toHttpCredentials } from '../connection/discover-cluster.ts'
 import { nativePortCredentials, resolveClusterTarget } from '../connection/target.ts'
@@ -36,7 +36,7 @@ export async function serveDemoWebPage(
       credentials: nativePortCredentials(target) ?? {},
       ...access,
     },
-    health: ({ coordinators }) => collectHealthForLiveView({ ...target, likelyCoordinators: coordinators }),
+    ...createLiveReports(({ coordinators }) => ({ ...target, likelyCoordinators: coordinators })),
     keys: { connect: () => connectStore(target) },
     controls: {
       busy,

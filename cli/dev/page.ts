@@ -6,7 +6,7 @@ import { clusterMemberCredentials } from '../../runtime/security/link-authentica
 import type { DevStore } from '../../server/node/local/dev-store.ts'
 import { buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import { type RunningLabServer, startLabServer } from '../../workbench/console/lab-server.ts'
-import { collectHealthForLiveView } from '../commands/health.ts'
+import { createLiveReports } from '../commands/lab/live-reports.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { readSecretOption } from '../options/secret-option.ts'
 
@@ -28,6 +28,6 @@ export function serveDevWebPage(
       authorization: secret && buildClusterMemberAuthHeader(secret),
     },
     keys: { connect: () => connect(url, login), areOpen: secret === null },
-    health: () => collectHealthForLiveView(resolveClusterTarget(args)),
+    ...createLiveReports(() => resolveClusterTarget(args)),
   })
 }

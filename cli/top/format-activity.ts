@@ -26,7 +26,7 @@ export function formatActivity(
   const columns = Math.min(COLUMNS_MAX, screen.columns)
   const summary = [
     `${answered.length} of ${answered.length + unanswered.length} data servers and coordinators answered.`,
-    ...unanswered.map(({ kind, name, reason }) => escapeLine(`! ${kind} ${name} did not answer: ${reason}`)),
+    ...unanswered.map((process) => `! ${describeUnanswered(process)}`),
   ]
   const sections = [clientSection(activity), keySection(activity), slowSection(activity)]
   if (activity.holders.length > 0) sections.push(holderSection(activity))
@@ -46,7 +46,10 @@ export function formatActivity(
   return [...summary, ...tables].map((line) => shorten(line, columns)).join('\n')
 }
 
-const clientSection = ({ clients }: ClusterActivity): Section => ({
+export const describeUnanswered = ({ kind, name, reason }: ClusterActivity['unanswered'][number]): string =>
+  escapeLine(`${kind} ${name} did not answer: ${reason}`)
+
+export const clientSection = ({ clients }: ClusterActivity): Section => ({
   title: 'Busiest clients',
   head: [...CLIENT_HEAD, 'requests/s', 'writes/s', 'errors/s', 'password'],
   rows: clients.map(({ client, requestsPerSecond, writesPerSecond, errorsPerSecond }) => [
@@ -79,7 +82,7 @@ const slowSection = ({ slowRequests }: ClusterActivity): Section => ({
   ]),
 })
 
-const holderSection = ({ holders }: ClusterActivity): Section => ({
+export const holderSection = ({ holders }: ClusterActivity): Section => ({
   title: 'Mirrors and caches, and how long writes have waited for them',
   head: ['prefixes', 'waited', 'longest', 'late', 'paused', ...CLIENT_HEAD],
   rows: holders.map(({ client, prefixes, hasCache, waitedMs, longestWaitMs, lateCount, pausedForMs }) => [

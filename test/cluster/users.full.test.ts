@@ -2,6 +2,8 @@ import { readdirSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { createLiveReports } from '../../cli/commands/lab/live-reports.ts'
+import { resolveClusterTarget } from '../../cli/connection/target.ts'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { catenary as run } from '../cli/run-catenary.ts'
@@ -69,6 +71,20 @@ describe('a cluster with a secret', () => {
     const { status } = await catenary('user', 'remove', 'ann')
     expect(status).toBe(0)
     await until('ann is out', () => ann.status === 'end')
+  })
+
+  test('the live page lists the clients only for an admin', async () => {
+    const { cluster } = testing
+    const passwordFile = join(cluster.options.directory, 'bob.password')
+    writeFileSync(passwordFile, 'geheim\n', { mode: 0o600 })
+    await catenary('user', 'add', 'bob', 'write:', '--password-file', passwordFile)
+    const readActivity = (login: object) => {
+      const target = resolveClusterTarget({ servers: cluster.address('n1'), timeout: '60s', ...login })
+      return createLiveReports(() => target).activity({ servers: [], coordinators: [] })
+    }
+    const refusal = () => readActivity({ user: 'bob', 'password-file': passwordFile }).catch(String)
+    await expect.poll(refusal).toMatch(/needs an admin/)
+    expect(await readActivity({ 'secret-file': cluster.secretFile })).toMatchObject({ unanswered: [] })
   })
 
   test('data, logs, backups and exports are readable by the account of the process alone', async () => {

@@ -45,11 +45,11 @@ export function fetchStatusText({
     const host = hostname.replace(/^\[|\]$/g, '')
     const request = httpGet({ host, port: Number(port), path, authorization, tls }, (response) => {
       if (response.statusCode === 401) return fail(LOGIN_REQUIRED_MESSAGE)
-      if (response.statusCode !== 200) return fail(`it answers ${response.statusCode}`)
+      if (response.statusCode !== 200) return fail(`it answers with HTTP status ${response.statusCode}`)
       response.setEncoding('utf8')
       response.on('data', (part: string) => {
         text += part
-        if (text.length > RESPONSE_LENGTH_MAX) fail('it says too much for a process of a cluster')
+        if (text.length > RESPONSE_LENGTH_MAX) fail('its answer is too long for a process of a cluster')
       })
       response.on('error', (error) => fail(error.message))
       response.on('end', () => {

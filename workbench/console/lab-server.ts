@@ -9,10 +9,11 @@ import type { Client } from '../../client/index.ts'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../runtime/http/guard.ts'
+import { type KeyCall, sendJson } from '../../server/http/call.ts'
 import { KeyApi } from '../../server/http/key-api.ts'
 import { builtPageDirectory, readPageFileResponse } from '../learn/page/serve/page-files.ts'
 import { sendFirstMembers } from './collection-members.ts'
-import type { LiveHealthReport, LiveStoryLine, LiveStreamEvent } from './snapshot.ts'
+import type { LiveActivity, LiveHealthReport, LiveStoryLine, LiveStreamEvent } from './snapshot.ts'
 import {
   type ClientListenerAddresses,
   ClusterStatusPoller,
@@ -36,6 +37,11 @@ export interface LabServerOptions {
   readonly controls?: Controls
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
   readonly health?: (addresses: ClientListenerAddresses) => Promise<LiveHealthReport>
+  /**
+   * Reads the clients and the mirrors of `catenary top`, and rejects if the command's user is not an admin. It
+   * needs `keys`, because the same secret protects both.
+   */
+  readonly activity?: (addresses: ClientListenerAddresses) => Promise<LiveActivity>
   /** Lets the page read and write keys, with the grants of the client that `connect` opens. */
   readonly keys?: {
     readonly connect: (addresses: ClientListenerAddresses) => Promise<Client>
@@ -77,7 +83,7 @@ class LabServer implements RunningLabServer {
   readonly #options: LabServerOptions
   /** A request to kill or restart a process must carry this token. The page gets it in the event stream. */
   readonly #controlToken = randomBytes(16).toString('hex')
-  /** The secret that gives access to the keys, or null if none is needed. Only the fragment of `url` has it. */
+  /** The secret for the keys and the clients, or null if none is needed. Only the fragment of `url` has it. */
   readonly #keysSecret: string | null
   readonly #poller: ClusterStatusPoller | null
   readonly #keyApi: KeyApi | null
@@ -87,6 +93,8 @@ class LabServer implements RunningLabServer {
   #polling: Promise<void> = Promise.resolve()
   /** The health check in progress. All viewers share it. */
   #health: Promise<LiveHealthReport> | null = null
+  /** The read of the activity in progress. All viewers share it. */
+  #activity: Promise<LiveActivity> | null = null
 
   constructor(options: LabServerOptions) {
     this.#options = options
@@ -99,7 +107,10 @@ class LabServer implements RunningLabServer {
         ? null
         : new KeyApi({
             connect: () => keys.connect(poller.clientAddresses),
-            routes: { '/live/members': sendFirstMembers },
+            routes: {
+              '/live/members': sendFirstMembers,
+              '/live/activity': (call) => this.#sendActivity(call, poller),
+            },
             onFault: crashOnBug,
           })
   }
@@ -145,7 +156,10 @@ class LabServer implements RunningLabServer {
       equalsInConstantTime(headers.authorization ?? '', `Bearer ${this.#keysSecret}`)
     )
       return UNRESTRICTED_PRINCIPAL
-    throw new StoreError('FORBIDDEN', 'to see keys, open the whole address that the command has printed')
+    throw new StoreError(
+      'FORBIDDEN',
+      'to see keys and clients, open the whole address that the command has printed',
+    )
   }
 
   async #pollUntilClosed(poller: ClusterStatusPoller): Promise<void> {
@@ -168,7 +182,6 @@ class LabServer implements RunningLabServer {
     if (snapshot === null) return
     const { controls } = this.#options
     const event: LiveStreamEvent = {
-      type: 'look',
       snapshot,
       story,
       controls:
@@ -183,7 +196,7 @@ class LabServer implements RunningLabServer {
     if (path === '/live/act') return this.#killOrRestart(request, response)
     if (path === '/student') return this.#askStudent(request, response)
     if (request.method !== 'GET' && request.method !== 'HEAD')
-      return void response.writeHead(405, PLAIN_TEXT).end('only GET\n')
+      return void response.writeHead(405, PLAIN_TEXT).end('use GET here\n')
     if (path === '/live/events' && this.#poller !== null) return this.#addViewer(request, response)
     if (path === '/live/health') return this.#sendHealth(response)
     const isLivePage = path === '/' && this.#poller !== null
@@ -206,9 +219,22 @@ class LabServer implements RunningLabServer {
     const { health } = this.#options
     if (health === undefined || this.#poller === null)
       return void response.writeHead(404, PLAIN_TEXT).end('no cluster is connected\n')
-    this.#health ??= health(this.#poller.clientAddresses)
-    await sendJson(response, this.#health)
-    this.#health = null
+    this.#health ??= health(this.#poller.clientAddresses).finally(() => {
+      this.#health = null
+    })
+    await sendResult(response, this.#health)
+  }
+
+  async #sendActivity({ response }: KeyCall, { clientAddresses }: ClusterStatusPoller): Promise<void> {
+    const { activity } = this.#options
+    if (activity === undefined) throw new StoreError('NOT_SERVING', 'this page cannot ask for the clients')
+    this.#activity ??= activity(clientAddresses).finally(() => {
+      this.#activity = null
+    })
+    const result = await this.#activity.catch((error: Error) => {
+      throw error instanceof StoreError ? error : new StoreError('NOT_SERVING', error.message)
+    })
+    sendJson(response, 200, result)
   }
 
   async #askStudent(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -219,14 +245,14 @@ class LabServer implements RunningLabServer {
       return void response
         .writeHead(403, PLAIN_TEXT)
         .end('only the page of `catenary lab board` may ask this\n')
-    await sendJson(response, student(await readJson(request, STUDENT_REQUEST_CHARACTERS_MAX)))
+    await sendResult(response, student(await readJson(request, STUDENT_REQUEST_CHARACTERS_MAX)))
   }
 
   #addViewer(request: IncomingMessage, response: ServerResponse): void {
     if (this.#viewers.size >= VIEWERS_MAX)
       return void response
         .writeHead(503, PLAIN_TEXT)
-        .end('too many watch already; close some of those pages\n')
+        .end('too many pages show this cluster; close some of them\n')
     response.writeHead(200, { 'content-type': 'text/event-stream', 'cache-control': 'no-store' })
     if (request.method === 'HEAD') return void response.end()
     this.#viewers.add(response)
@@ -239,12 +265,12 @@ class LabServer implements RunningLabServer {
     const { controls } = this.#options
     const refuse = (status: number, why: string) =>
       void response.writeHead(status, PLAIN_TEXT).end(`${why}\n`)
-    if (request.method !== 'POST') return refuse(405, 'only POST')
+    if (request.method !== 'POST') return refuse(405, 'use POST here')
     if (controls === undefined)
       return refuse(403, 'this cluster was not started here: use your own tools on it')
     const controlRequest = await readControlRequest(request)
     if (controlRequest === null)
-      return refuse(400, 'wants JSON: {"token", "process", "do": "kill" or "restart"}')
+      return refuse(400, 'the body must be JSON: {"token", "process", "do": "kill" or "restart"}')
     if (!equalsInConstantTime(controlRequest.token, this.#controlToken))
       return refuse(403, 'wrong token: reload the page')
     if (!controls.processes().some(({ name }) => name === controlRequest.process))
@@ -289,9 +315,10 @@ async function readJson(request: IncomingMessage, charactersMax: number): Promis
   }
 }
 
-async function sendJson(response: ServerResponse, answer: Promise<unknown>): Promise<void> {
+/** Sends the result as JSON, or the reason for its failure as text. */
+async function sendResult(response: ServerResponse, result: Promise<unknown>): Promise<void> {
   try {
-    const body = JSON.stringify(await answer)
+    const body = JSON.stringify(await result)
     response.writeHead(200, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
   } catch (error) {
     response.writeHead(502, PLAIN_TEXT).end(`${(error as Error).message}\n`)

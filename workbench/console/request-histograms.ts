@@ -45,7 +45,7 @@ export function subtractRequestHistograms(
   return reads.count < 0 || writes.count < 0 ? null : { reads, writes }
 }
 
-/** The rates of these servers together. */
+/** Computes the rates and latencies of these servers together, from their requests within `seconds`. */
 export function computeLiveRatesAndLatencies(
   servers: readonly RequestLatencyHistograms[],
   seconds: number,

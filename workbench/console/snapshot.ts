@@ -104,7 +104,6 @@ export interface LiveStoryLine {
 
 /** One event of `/live/events`. */
 export interface LiveStreamEvent {
-  readonly type: 'look'
   readonly snapshot: LiveClusterSnapshot
   /** The new lines of the story. The first event carries all lines that are still kept. */
   readonly story: readonly LiveStoryLine[]
@@ -119,12 +118,22 @@ export interface LiveProcessControls {
   readonly busy: string | null
 }
 
-/** The answer of `/live/health`: what `catenary health` prints. */
-export interface LiveHealthReport {
+export interface LiveTable {
+  readonly head: readonly string[]
+  readonly rows: readonly (readonly (string | number)[])[]
+}
+
+/** The answer of `/live/health`: what `catenary health` prints. Its table has a row for each process. */
+export interface LiveHealthReport extends LiveTable {
   /** The command line that runs the same checks. */
   readonly command: string
   readonly problems: readonly string[]
-  readonly head: readonly string[]
-  /** One row for each process. */
-  readonly rows: readonly (readonly (string | number)[])[]
+}
+
+/** The answer of `/live/activity`: the clients and the mirrors of `catenary top`. */
+export interface LiveActivity {
+  /** One sentence for each process that did not answer. */
+  readonly unanswered: readonly string[]
+  /** A table is cut if there may be more rows than it has. */
+  readonly tables: readonly (LiveTable & { readonly title: string; readonly isCut: boolean })[]
 }

@@ -204,7 +204,8 @@ export class ClusterStatusPoller {
   ): PolledProcess {
     if (parsed !== null) this.#lastStatusByAddress.set(address, parsed)
     const lastStatus = this.#lastStatusByAddress.get(address) ?? null
-    const error = answer.error ?? (parsed === null ? 'what answers there is no process of a cluster' : null)
+    const error =
+      answer.error ?? (parsed === null ? 'the program at this address is not part of a cluster' : null)
     let misses = parsed === null ? MISSES_MAX : 0
     if (answer.isLate === true) misses = (this.#missCounts.get(address) ?? 0) + 1
     this.#missCounts.set(address, misses)

@@ -27,8 +27,8 @@ const chainSnapshot = (
   ...EMPTY_SNAPSHOT,
   chains: [{ chain: 'c0', epoch, members, joining, slots: [], moving: null }],
 })
-const serverSnapshot = (more: object) => {
-  const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...more }), 'a:1')
+const serverSnapshot = (overrides: object) => {
+  const answer = parseProcessStatus(JSON.stringify({ ...serverStatus('n1'), ...overrides }), 'a:1')
   if (answer?.type !== 'server') throw new Error('not a server')
   return { ...EMPTY_SNAPSHOT, servers: [{ ...answer.server, rates: null }] }
 }
@@ -55,9 +55,9 @@ describe('the description of changes between two snapshots', () => {
 
   test('reports slots that move, and a chain that is removed', () => {
     const slots = [[0, 99]] as const
-    const c0 = (more: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
+    const c0 = (overrides: Partial<LiveChainConfig>): LiveClusterSnapshot => ({
       ...EMPTY_SNAPSHOT,
-      chains: [{ chain: 'c0', epoch: 1, members: [], joining: null, slots, moving: null, ...more }],
+      chains: [{ chain: 'c0', epoch: 1, members: [], joining: null, slots, moving: null, ...overrides }],
     })
     const moving = c0({ moving: { from: 'c0', to: 'c1', slots } })
     expect(changeTexts(c0({}), moving)).toEqual(['slots 0-99 begin to move from c0 to c1'])
@@ -129,5 +129,5 @@ test('rates and latencies are those of the time between two readings', () => {
   expect(rates).toMatchObject({ readsPerSecond: 50, writesPerSecond: 0, writeP50Ms: null })
   expect(rates?.readP50Ms).toBeLessThanOrEqual(1)
   expect(rates?.readP99Ms).toBeGreaterThan(1)
-  expect(subtractRequestHistograms(after, before), 'a process that has started anew').toBeNull()
+  expect(subtractRequestHistograms(after, before), 'a process that has restarted').toBeNull()
 })

@@ -9,7 +9,7 @@ import {
 } from '../../../workbench/console/ui/link-traffic.ts'
 import { coordinatorStatus, serverStatus } from './fake-cluster.ts'
 
-const MOMENT = { atMs: 10_000, leaseLengthMs: 2000 }
+const LEASE_TIMING = { atMs: 10_000, leaseLengthMs: 2000 }
 
 /**
  * Builds a snapshot of the chain n1 -> n2 -> n3, in which n3 is not polled. `addedEntries` counts the entries
@@ -47,7 +47,7 @@ function snapshot({ atMs = 1, addedEntries = 0, incarnation = 1 } = {}): LiveClu
 
 test('a live snapshot becomes a view that the board can draw', () => {
   const polled = snapshot()
-  const { servers, coordinators, configs } = liveSnapshotToClusterView(polled, null, MOMENT)
+  const { servers, coordinators, configs } = liveSnapshotToClusterView(polled, null, LEASE_TIMING)
   expect(configs[0]?.members.map(({ server }) => server)).toEqual(['n1', 'n2', 'n3'])
   expect(servers.map(({ name, state }) => `${name} ${state}`)).toEqual(['n1 up', 'n2 up', 'n3 silent'])
   expect(servers[0]).toMatchObject({
@@ -81,7 +81,7 @@ test('servers that are only in other chains are left out', () => {
   const { servers } = liveSnapshotToClusterView(
     { ...polled, chains: [...polled.chains, other] },
     'c1',
-    MOMENT,
+    LEASE_TIMING,
   )
   expect(servers.map(({ name }) => name)).toEqual(['n2'])
 })
@@ -100,7 +100,7 @@ test('a process that is silent has no role', () => {
     })),
     coordinators: polled.coordinators.map((each) => ({ ...each, answers: false, role: 'silent' as const })),
   }
-  const { servers, coordinators } = liveSnapshotToClusterView(silent, null, MOMENT)
+  const { servers, coordinators } = liveSnapshotToClusterView(silent, null, LEASE_TIMING)
   expect(servers[0]).toMatchObject({ state: 'silent', lease: null, replicas: [] })
   expect(coordinators[0]).toMatchObject({ state: 'silent', raft: null, manages: false })
   expect(missingStatusReason(silent, 'n1')).toBe('refused')
@@ -126,7 +126,7 @@ test('the traffic of each link is computed from two snapshots', () => {
   expect(queriesPerSecond(now)).toBe(50)
   expect(
     queriesPerSecond(snapshot({ atMs: 3000, addedEntries: 50, incarnation: 2 })),
-    'another incarnation counts anew',
+    'a restarted server counts from zero',
   ).toBeNull()
 })
 

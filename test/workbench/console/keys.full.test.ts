@@ -1,4 +1,4 @@
-/** Uses the keys of the live page in a browser, beside another client. */
+/** Uses the keys and the list of clients of the live page in a browser, beside another client. */
 
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -9,6 +9,8 @@ import { join } from 'node:path'
 import { pino } from 'pino'
 import type { Browser } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import { createLiveReports } from '../../../cli/commands/lab/live-reports.ts'
+import { resolveClusterTarget } from '../../../cli/connection/target.ts'
 import { type Client, connect } from '../../../client/index.ts'
 import { type DevStore, startDevStore } from '../../../server/node/local/dev-store.ts'
 import { type RunningLabServer, startLabServer } from '../../../workbench/console/lab-server.ts'
@@ -22,12 +24,14 @@ let browser: Browser
 
 beforeAll(async () => {
   store = await startDevStore({ directory, logger: pino({ level: 'silent' }) })
-  const open = () => connect(`catenary://127.0.0.1:${store.ports.native}`, { timeoutMs: 60_000 })
+  const url = `catenary://127.0.0.1:${store.ports.native}`
+  const open = () => connect(url, { timeoutMs: 60_000, name: 'shop-7' })
   client = await open()
   lab = await startLabServer({
     port: 0,
     watch: { addresses: [`127.0.0.1:${store.ports.http}`] },
     keys: { connect: open },
+    ...createLiveReports(() => resolveClusterTarget({ url, timeout: '60s' })),
   })
   browser = await startBrowser()
 })
@@ -49,10 +53,14 @@ async function openPage(url = lab.url) {
   await page.goto(url)
   const card = page.getByRole('region', { name: /^(new )?key$/ })
   const press = (name: string) => page.getByRole('button', { name, exact: true }).click()
-  const choose = (start: string) =>
-    page.getByRole('region', { name: 'keys' }).getByText(start, { exact: true }).click()
+  const choose = (name: string) =>
+    page.getByRole('region', { name: 'keys' }).getByText(name, { exact: true }).click()
   return { page, card, press, choose }
 }
+
+const keyUrl = (name: string) => lab.url.replace('#', `#keys&key=${name}&`)
+
+const storedText = async (key: string) => (await client.get(key))?.text()
 
 test('an edit is conditional on the version that was shown, and another client’s change arrives', async () => {
   await client.put('app:greeting', 'hello', { expiresInMs: 3_600_000 })
@@ -64,7 +72,7 @@ test('an edit is conditional on the version that was shown, and another client�
   await press('Save')
   await card.getByText('11 bytes').waitFor()
   const saved = await client.get('app:greeting')
-  expect(`${saved}`).toBe('grüß dich')
+  expect(saved?.text()).toBe('grüß dich')
   expect(saved?.expiresAt).toEqual(expect.any(Date))
 
   await press('Edit')
@@ -73,10 +81,10 @@ test('an edit is conditional on the version that was shown, and another client�
   await card.getByText('theirs').waitFor()
   await press('Save')
   await card.getByText('Nothing was written').waitFor()
-  expect(`${await client.get('app:greeting')}`).toBe('theirs')
+  expect(await storedText('app:greeting')).toBe('theirs')
   await card.getByText('Go on from version').click()
   await press('Save')
-  await expect.poll(async () => `${await client.get('app:greeting')}`).toBe('mine')
+  await expect.poll(() => storedText('app:greeting')).toBe('mine')
 
   await client.put('app:new', '')
   await page.getByRole('region', { name: 'changes' }).getByText('app:new').waitFor()
@@ -89,7 +97,7 @@ test('an edit is conditional on the version that was shown, and another client�
 
 test('markup, binary values and collections are shown as data, and an edit keeps every other byte', async () => {
   const binaryKey = Buffer.from([0x62, 0xff, 0x00])
-  await client.put(binaryKey, Buffer.from('a\r\n'))
+  await client.put(binaryKey, Buffer.from('a\0\n'))
   await client.put('<i>key', '<b>value</b>')
   await client.hash('team').set({ '<i>ada': '<b>engineer' })
   const { page, card, press, choose } = await openPage()
@@ -100,13 +108,63 @@ test('markup, binary values and collections are shown as data, and an edit keeps
   expect(await page.locator('main i, main b').count()).toBe(0)
   await choose('b\\xff\\x00')
   await press('Edit')
-  expect(await card.getByLabel('value').inputValue()).toBe('61 0d 0a')
-  await card.getByLabel('value').fill('61 0d 0a f')
+  expect(await card.getByLabel('value').inputValue()).toBe('61 00 0a')
+  await card.getByLabel('value').fill('61 00 0a f')
   await press('Save')
-  await card.getByText('two hexadecimal digits').waitFor()
-  await card.getByLabel('value').fill('61 0d 0a ff')
+  await card.getByText('This value is binary').waitFor()
+  await card.getByLabel('value').fill('61 00 0a ff')
   await press('Save')
-  await expect.poll(async () => [...((await client.get(binaryKey))?.value ?? [])]).toEqual([97, 13, 10, 255])
+  await expect.poll(async () => [...((await client.get(binaryKey))?.value ?? [])]).toEqual([97, 0, 10, 255])
+})
+
+test('JSON is shown indented, and the page asks before it becomes invalid', async () => {
+  const stored = '{"isOn":true,"id":9007199254740993}'
+  await client.put('flag:a', stored)
+  const { card, press } = await openPage(keyUrl('flag:a'))
+  expect(await card.locator('pre').textContent()).toBe('{\n  "isOn": true,\n  "id": 9007199254740993\n}')
+  await press('Edit')
+  const editor = card.getByLabel('value')
+  const indented = await editor.inputValue()
+  await editor.fill('{"isOn":false,}')
+  await press('Save')
+  await card.getByRole('alertdialog').getByText('not valid JSON').waitFor()
+  await press('Keep editing')
+  expect(await storedText('flag:a')).toBe(stored)
+  await editor.fill(indented.replace('true', 'false'))
+  await press('Save')
+  await card.getByText('"isOn": false').and(card.locator('pre')).waitFor()
+  expect(await storedText('flag:a')).toBe(stored.replace('true', 'false'))
+
+  await press('Edit')
+  await editor.fill('off')
+  await press('Save')
+  await press('Save anyway')
+  await expect.poll(() => storedText('flag:a')).toBe('off')
+})
+
+test('a key has a URL, its text keeps CRLF, and an unsaved edit survives Back and Forward', async () => {
+  const name = 'a #1 100%?ü'
+  await client.put(name, 'one\r\ntwo\r\n')
+  const { page, card, press, choose } = await openPage()
+  await choose(name)
+  expect(new URL(page.url()).hash).toBe('#keys&key=a%20%231%20100%25%3F%C3%BC')
+  await press('Edit')
+  expect(await card.getByLabel('value').inputValue()).toBe('one\ntwo\n')
+  await card.getByLabel('value').fill('one\nnew\ntwo\n')
+  await page.goBack()
+  await page.getByText('You have not saved').waitFor()
+  await page.goForward()
+  await press('Save')
+  await expect.poll(() => storedText(name)).toBe('one\r\nnew\r\ntwo\r\n')
+})
+
+test('the tab of the cluster lists the mirrors of `catenary top`', async () => {
+  const mirror = await client.view('mirrored:').mirror()
+  onTestFinished(() => mirror.close())
+  const { page } = await openPage(lab.url.replace('#', '#cluster&'))
+  const row = page.getByRole('row', { name: /^mirrored: .*shop-7$/ })
+  // A mirror leaves the list when nobody reads it.
+  await expect.poll(() => mirror.sync().then(() => row.count())).toBe(1)
 })
 
 test('keys come in pages, and a new key replaces none', async () => {
@@ -122,19 +180,21 @@ test('keys come in pages, and a new key replaces none', async () => {
   await card.getByText('this key exists').waitFor()
 })
 
-test('keys need the secret of the printed address, which the page keeps over a reload', async () => {
+test('keys and clients need the secret of the printed address, which the page keeps out of its URLs', async () => {
   const secret = lab.url.split('secret=')[1] ?? expect.fail(lab.url)
   const bare = `http://127.0.0.1:${lab.port}`
-  for (const path of ['/kv', '/kv/team', '/changes', '/live/members?key=team&type=hash'])
+  for (const path of ['/kv', '/kv/team', '/changes', '/live/activity', '/live/members?key=team&type=hash'])
     expect((await fetch(bare + path)).status, path).toBe(403)
   expect(await (await fetch(bare)).text()).not.toContain(secret)
-  const { page } = await openPage(bare)
-  await page.getByText('open the whole address').waitFor()
+  await client.put('linked', 'the linked value')
+  const link = `${bare}/#keys&key=linked`
+  const { page, card } = await openPage(link)
+  await card.getByText('open the whole address').waitFor()
   await page.goto(lab.url)
-  await page.getByText('live', { exact: true }).waitFor()
-  expect(page.url()).not.toContain(secret)
+  await card.getByText('the linked value').waitFor()
+  expect(page.url()).toBe(link)
   await page.reload()
-  await page.getByText('live', { exact: true }).waitFor()
+  await card.getByText('the linked value').waitFor()
   await page.goto(`${bare}/#12/live`)
   await page.getByRole('button', { name: 'Submit a command' }).waitFor()
 })
@@ -152,5 +212,5 @@ test('the page of another site can neither read nor write at a port without a lo
       document.head.append(Object.assign(document.createElement('script'), { src: '${url}', onload, onerror }))),
   ]).then((all) => all.map(({ status }) => status))`)
   expect(outcomes).toEqual(Array(4).fill('rejected'))
-  expect(`${await client.get('script')}`).toBe('window.hasRun = true')
+  expect(await storedText('script')).toBe('window.hasRun = true')
 })

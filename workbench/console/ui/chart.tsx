@@ -1,6 +1,7 @@
 import { useEffect, useRef } from 'preact/hooks'
 import uPlot from 'uplot'
 import 'uplot/dist/uPlot.min.css'
+import { formatTimeOfDay } from './words.ts'
 
 interface ChartLine {
   readonly label: string
@@ -29,7 +30,11 @@ export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
   useEffect(() => {
     const element = container.current
     if (element === null) return
-    const newPlot = new uPlot(optionsOf(element, unit, lines), [[]] as unknown as uPlot.AlignedData, element)
+    const newPlot = new uPlot(
+      plotOptions(element, unit, lines),
+      [[]] as unknown as uPlot.AlignedData,
+      element,
+    )
     plot.current = newPlot
     const observer = new ResizeObserver(() => newPlot.setSize({ width: element.clientWidth, height: HEIGHT }))
     observer.observe(element)
@@ -59,9 +64,9 @@ export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
   )
 }
 
-const timeText = (seconds: number) => new Date(seconds * 1000).toLocaleTimeString('en-GB')
+const timeText = (seconds: number) => formatTimeOfDay(seconds * 1000)
 
-function optionsOf(element: HTMLElement, unit: string, lines: readonly ChartLine[]): uPlot.Options {
+function plotOptions(element: HTMLElement, unit: string, lines: readonly ChartLine[]): uPlot.Options {
   const style = getComputedStyle(element)
   const colour = (name: string) => style.getPropertyValue(name).trim()
   const axis = {

@@ -23,7 +23,7 @@ import type {
 
 /** The number of log entries that a server's card has room for. */
 const LOG_ENTRIES_MAX = 9
-const NOT_ASKED = 'not among the addresses that are asked'
+const NOT_ASKED = 'the page does not know its address, so it is not asked'
 
 /** Maps the role names that a server reports in `/status` to the names that the page uses. */
 const ROLES: Readonly<Record<string, ReplicaRole>> = {

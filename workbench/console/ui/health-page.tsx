@@ -1,13 +1,12 @@
 /** Shows the results of `catenary health`, and refreshes them regularly. */
-import { useEffect, useState } from 'preact/hooks'
 import type { LiveHealthReport } from '../snapshot.ts'
+import { Table } from './table.tsx'
+import { usePolled } from './use-polled.ts'
 
 const REFRESH_MS = 3_000
 
-type HealthResult = LiveHealthReport | { readonly error: string }
-
 export function HealthPage() {
-  const health = useHealth()
+  const health = usePolled(fetchHealth, REFRESH_MS)
   if (health === null) return <p class="loading">All processes are being checked…</p>
   if ('error' in health)
     return (
@@ -27,26 +26,7 @@ export function HealthPage() {
           ))}
         </ul>
       </div>
-      <div class="live-table">
-        <table>
-          <thead>
-            <tr>
-              {head.map((name) => (
-                <th key={name}>{name}</th>
-              ))}
-            </tr>
-          </thead>
-          <tbody>
-            {rows.map((row) => (
-              <tr key={row[0]}>
-                {row.map((cell, i) => (
-                  <td key={head[i]}>{cell}</td>
-                ))}
-              </tr>
-            ))}
-          </tbody>
-        </table>
-      </div>
+      <Table head={head} rows={rows} />
       <p class="hint">
         This page repeats <code>{command}</code> every few seconds.
       </p>
@@ -58,20 +38,10 @@ export function HealthPage() {
 const withCodeSpans = (text: string) =>
   text.split('`').map((part, i) => (i % 2 === 0 ? part : <code key={part}>{part}</code>))
 
-function useHealth(): HealthResult | null {
-  const [health, setHealth] = useState<HealthResult | null>(null)
-  useEffect(() => {
-    const timer = setTimeout(() => void fetchHealth().then(setHealth), health === null ? 0 : REFRESH_MS)
-    return () => clearTimeout(timer)
-  }, [health])
-  return health
-}
-
-async function fetchHealth(): Promise<HealthResult> {
-  try {
-    const response = await fetch('/live/health')
-    return response.ok ? ((await response.json()) as LiveHealthReport) : { error: await response.text() }
-  } catch {
-    return { error: 'the server of this page cannot be reached.' }
-  }
+async function fetchHealth(): Promise<LiveHealthReport> {
+  const response = await fetch('/live/health').catch(() => {
+    throw new Error('the server of this page does not answer.')
+  })
+  if (!response.ok) throw new Error(await response.text())
+  return response.json()
 }

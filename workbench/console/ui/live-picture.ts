@@ -16,8 +16,8 @@ import type {
 } from '../snapshot.ts'
 import { missingStatusReason } from './cluster-view.ts'
 import { formatCompactNumber } from './compact-number.ts'
-import { counted } from './keys/words.ts'
 import { computeLinkTraffic, replicaCounterRatePerSecond } from './link-traffic.ts'
+import { counted } from './words.ts'
 
 export interface LiveFacts {
   readonly snapshot: LiveClusterSnapshot

@@ -10,12 +10,13 @@ import type {
   LiveRatesAndLatencies,
   LiveStoryLine,
 } from '../snapshot.ts'
+import { ActivityView } from './activity-view.tsx'
 import { TimeSeriesChart } from './chart.tsx'
 import { liveSnapshotToClusterView } from './cluster-view.ts'
-import { counted } from './keys/words.ts'
 import { type LiveFacts, processControl, withLiveFacts } from './live-picture.ts'
 import { killOrRestartProcess, type LiveStreamState, type RatesAndLatenciesSample } from './live-stream.ts'
 import { SlotMapView } from './slot-map.tsx'
+import { counted, formatTimeOfDay } from './words.ts'
 
 export function LiveView({ state }: { readonly state: LiveStreamState }) {
   const [isDetailed, setIsDetailed] = useState(false)
@@ -25,7 +26,7 @@ export function LiveView({ state }: { readonly state: LiveStreamState }) {
     <>
       {isLost && (
         <p class="notice" role="alert">
-          The server of this page does not answer, so the picture is old.
+          The server of this page does not answer, so the picture may be out of date.
         </p>
       )}
       {snapshot !== null && <LiveFigure state={state} snapshot={snapshot} isDetailed={isDetailed} />}
@@ -37,6 +38,7 @@ export function LiveView({ state }: { readonly state: LiveStreamState }) {
       {isDetailed && <SlotMapView chains={snapshot?.chains ?? []} />}
       <Charts samples={samples} />
       <StoryList story={story} />
+      <ActivityView />
     </>
   )
 }
@@ -88,7 +90,7 @@ function LiveFigure({
           {problem}
         </p>
       )}
-      {controls?.busy != null && <p class="live-busy">No buttons yet: {controls.busy}.</p>}
+      {controls?.busy != null && <p class="live-note">No buttons yet: {controls.busy}.</p>}
       <ChainSelector configs={view.configs} chosen={chosen} onChoose={setChosen} />
       <Figure picture={withLiveFacts(picture, facts)} label="The processes of the cluster" />
       {isDetailed && chain !== null && <ChainLine chain={chain} />}
@@ -99,7 +101,7 @@ function LiveFigure({
 
 function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChainConfig }) {
   return (
-    <p class="live-busy">
+    <p class="live-note">
       Chain <b>{chain}</b> is in epoch {epoch} and has {counted(members.length, 'member')}. A link shows the
       entries (→) and the commits (←) of each second
       {joining !== null && <span class="live-joining">; {joining} is joining</span>}
@@ -154,7 +156,7 @@ function Charts({ samples }: { readonly samples: readonly RatesAndLatenciesSampl
   }, [samples])
   if (samples.every((sample) => sample.rates === null))
     return (
-      <p class="live-busy">
+      <p class="live-note">
         Rates and latencies appear when the http ports of the servers have answered twice.
       </p>
     )
@@ -165,8 +167,6 @@ function Charts({ samples }: { readonly samples: readonly RatesAndLatenciesSampl
     </div>
   )
 }
-
-const timeText = (atMs: number) => new Date(atMs).toLocaleTimeString('en-GB')
 
 function StoryList({ story }: { readonly story: readonly LiveStoryLine[] }) {
   const list = useRef<HTMLOListElement>(null)
@@ -180,7 +180,7 @@ function StoryList({ story }: { readonly story: readonly LiveStoryLine[] }) {
       <ol class="live-story" ref={list} tabIndex={0} aria-live="polite">
         {story.map((line, i) => (
           <li key={`${line.atMs} ${i}`} class={line.kind}>
-            <time>{timeText(line.atMs)}</time> {line.text}
+            <time>{formatTimeOfDay(line.atMs)}</time> {line.text}
           </li>
         ))}
       </ol>

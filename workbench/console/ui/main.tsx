@@ -7,16 +7,17 @@ import '../../learn/page/ui/style/figure.css'
 import { Logo } from '../../learn/page/ui/parts/logo.tsx'
 import { Tabs } from '../../learn/page/ui/parts/tabs.tsx'
 import { HealthPage } from './health-page.tsx'
-import { rememberSecret } from './keys/api.ts'
+import { toLine } from './keys/bytes.ts'
 import { KeysView } from './keys/keys-view.tsx'
+import { askBeforeDiscardingUnsaved } from './keys/unsaved.ts'
+import { rememberSecret } from './request.ts'
+import { formatRoute, parseFragment, type Route, routeToTab, TABS } from './route.ts'
 import './live.css'
 import { useLiveStream } from './live-stream.ts'
 import { LiveView } from './live-view.tsx'
 
-const TABS = { keys: 'Keys', cluster: 'Cluster', health: 'Health' }
-type Tab = keyof typeof TABS
-
-function LivePage({ tab }: { readonly tab: Tab }) {
+function LivePage({ route }: { readonly route: Route }) {
+  const { tab } = route
   // A browser has few connections to one server, so the cluster is followed only after it was asked for.
   const [hasSeenCluster, setHasSeenCluster] = useState(false)
   if (tab === 'cluster' && !hasSeenCluster) setHasSeenCluster(true)
@@ -25,12 +26,12 @@ function LivePage({ tab }: { readonly tab: Tab }) {
     <>
       <header class="top-bar">
         <Logo href="#keys" title="The keys of this store" />
-        <Tabs label="pages" tabs={TABS} chosen={tab} onChoose={(next) => location.assign(`#${next}`)} />
+        <Tabs label="pages" tabs={TABS} chosen={tab} onChoose={(next) => navigate(routeToTab(next))} />
         <span class="spring" />
         <a href="/course">Course</a>
       </header>
       <main class="page live">
-        {tab === 'keys' && <KeysView />}
+        {tab === 'keys' && <KeysView route={route} navigate={navigate} />}
         {tab === 'cluster' && <LiveView state={cluster} />}
         {tab === 'health' && <HealthPage />}
       </main>
@@ -38,23 +39,32 @@ function LivePage({ tab }: { readonly tab: Tab }) {
   )
 }
 
-/** Matches `#TAB&secret=SECRET`, with both parts optional. The lookahead keeps `secret` from being a tab. */
-const TAB_AND_SECRET = /^#?(\w+(?![\w=]))?&?(?:secret=(\w+))?$/
+const TITLE = document.title
+let shownRoute = routeToTab('keys')
 
-/** Shows the tab that the address names. Any other address names a part of the course. */
+function show(route: Route): void {
+  shownRoute = route
+  document.title = route.panel?.type === 'key' ? `${toLine(route.panel.name)} – ${TITLE}` : TITLE
+  render(<LivePage route={route} />, document.getElementById('app') ?? document.body)
+}
+
+/** Shows a route, and puts it into the address bar. Back returns to the present one, unless it is replaced. */
+function navigate(route: Route, { replace = false } = {}): void {
+  const fragment = formatRoute(route)
+  if (replace || fragment === location.hash) history.replaceState(null, '', fragment)
+  else history.pushState(null, '', fragment)
+  show(route)
+}
+
+/** Shows what the address names, and takes the secret out of the address. */
 function openAddress(): void {
-  const match = TAB_AND_SECRET.exec(location.hash)
-  const [, name = 'keys', secret] = match ?? []
-  const tab = name === 'live' ? 'cluster' : name // `#live` is an alias
-  if (match === null || !Object.hasOwn(TABS, tab))
-    return location.replace(`/course${location.search}${location.hash}`)
-  if (secret !== undefined) {
-    rememberSecret(secret)
-    history.replaceState(null, '', `#${tab}`)
-  }
-  const root = document.getElementById('app') ?? document.body
-  if (secret !== undefined) render(null, root) // unmount, so that everything is read with the new secret
-  render(<LivePage tab={tab as Tab} />, root)
+  const parsed = parseFragment(location.hash)
+  if (parsed === null) return location.replace(`/course${location.search}${location.hash}`)
+  // A user whose link was refused pastes the address with the secret, and still wants to see the linked key.
+  const route = parsed.route ?? shownRoute
+  if (parsed.secret === null) return show(route)
+  rememberSecret(parsed.secret)
+  navigate(route, { replace: true })
 }
 
 const dark = matchMedia('(prefers-color-scheme: dark)')
@@ -64,5 +74,6 @@ function followSystemTheme(): void {
 
 dark.addEventListener('change', followSystemTheme)
 addEventListener('hashchange', openAddress)
+addEventListener('beforeunload', askBeforeDiscardingUnsaved)
 followSystemTheme()
 openAddress()

@@ -1,6 +1,9 @@
 /** The calls of docs/using/HTTP.md, which the page's web server answers with its own login. */
-import { percentEncode } from '../../../../protocol/percent-encoding.ts'
-import { fromJsonField, toBytes } from './bytes.ts'
+import { getJson, requestOrThrow } from '../request.ts'
+import { SEPARATORS } from '../route.ts'
+import { counted } from '../words.ts'
+import { fromJsonField, percentEncodeBytes, toBytes } from './bytes.ts'
+import { isJsonText } from './value-text.ts'
 
 type Json = Readonly<Record<string, unknown>>
 
@@ -19,8 +22,10 @@ export type ListEntry = StoredKey | { readonly name: string; readonly type: 'gro
 export const isGroup = (entry: ListEntry): entry is Exclude<ListEntry, StoredKey> => entry.type === 'group'
 
 export interface KeyContent extends StoredKey {
-  /** Null for a collection. */
+  /** The value, or the beginning of a long one. Null for a collection. */
   readonly value: string | null
+  /** Whether the whole value is valid JSON. */
+  readonly isJson: boolean
   /** The first members of a collection, with their values cut short. */
   readonly members: readonly { readonly field: string; readonly value: string; readonly isCut: boolean }[]
 }
@@ -32,38 +37,17 @@ export interface KeyChange {
   readonly deleted: boolean
 }
 
-export const SEPARATORS = ':/'
-const PRECONDITION_FAILED = 412
+/** The unit of a key's size, by its type. Sets and sorted sets count members. */
+const SIZE_UNITS: Readonly<Record<string, string>> = { string: 'byte', hash: 'field', list: 'item' }
 
-/** Keeps the secret in `sessionStorage`. Unlike a cookie, that is not shared with servers on other ports. */
-export const rememberSecret = (secret: string): void => sessionStorage.setItem('secret', secret)
-
-const encodeForUrl = (bytes: string): string => percentEncode(toBytes(bytes))
-
-/** @throws {Error} with a sentence for the user. A condition that does not hold is not an error. */
-async function requestOrThrow(url: string, init: RequestInit & { headers?: Record<string, string> } = {}) {
-  const headers = { ...init.headers, authorization: `Bearer ${sessionStorage.getItem('secret')}` }
-  const indefiniteNote = ' The write may have happened.'
-  const response = await fetch(url, { ...init, headers }).catch(() => {
-    throw new Error(
-      `The server of this page does not answer.${init.method === undefined ? '' : indefiniteNote}`,
-    )
-  })
-  if (response.ok || response.status === PRECONDITION_FAILED) return response
-  const { message = response.statusText, outcome = '' } =
-    (await response.json().catch(() => ({}))).error ?? {}
-  throw new Error(
-    `${message[0]?.toUpperCase()}${message.slice(1)}.${outcome === 'indefinite' ? indefiniteNote : ''}`,
-  )
-}
-
-const getJson = async (url: string) => (await requestOrThrow(url)).json()
+export const describeSize = ({ type, size }: StoredKey): string => counted(size, SIZE_UNITS[type] ?? 'member')
 
 const toStoredKey = (item: Json) => ({ ...item, name: fromJsonField(item, 'key') }) as unknown as StoredKey
 
+/** Reads one page of the keys and the groups of a prefix. */
 export async function listKeys(prefix: string, after: string | null) {
-  const from = after === null ? '' : `&after=${encodeForUrl(after)}`
-  const url = `/kv?keysOnly&separators=${encodeForUrl(SEPARATORS)}&prefix=${encodeForUrl(prefix)}${from}`
+  const from = after === null ? '' : `&after=${percentEncodeBytes(after)}`
+  const url = `/kv?keysOnly&separators=${percentEncodeBytes(SEPARATORS)}&prefix=${percentEncodeBytes(prefix)}${from}`
   const { items, next }: { items: Json[]; next: string | null } = await getJson(url)
   const entries = items.map((item): ListEntry => {
     const name = fromJsonField(item, 'prefix')
@@ -74,17 +58,18 @@ export async function listKeys(prefix: string, after: string | null) {
 
 /** Reads a key with all that is known about it, in one step. Returns null if it is absent. */
 export async function readKey(name: string): Promise<KeyContent | null> {
-  const [item]: Json[] = (await getJson(`/kv?limit=1&prefix=${encodeForUrl(name)}`)).items
+  const [item]: Json[] = (await getJson(`/kv?limit=1&prefix=${percentEncodeBytes(name)}`)).items
   if (item === undefined || fromJsonField(item, 'key') !== name) return null
   const key = toStoredKey(item)
-  if (key.type === 'string') return { ...key, value: fromJsonField(item, 'value'), members: [] }
-  const found: Json[] = await getJson(`/live/members?type=${key.type}&key=${encodeForUrl(name)}`)
+  const isJson = typeof item['value'] === 'string' && isJsonText(item['value'])
+  if (key.type === 'string') return { ...key, value: fromJsonField(item, 'value'), isJson, members: [] }
+  const found: Json[] = await getJson(`/live/members?type=${key.type}&key=${percentEncodeBytes(name)}`)
   const members = found.map((member) => ({
     field: fromJsonField(member, 'field') ?? '',
     value: fromJsonField(member, 'value') ?? '',
     isCut: member['isCut'] === true,
   }))
-  return { ...key, value: null, members }
+  return { ...key, value: null, isJson, members }
 }
 
 /**
@@ -97,8 +82,8 @@ export async function writeKey(name: string, value: string | null, etag: string 
   if (name === '.' || name === '..') throw new Error('A browser cannot put this key into an address.')
   const headers = etag === null ? { 'if-none-match': '*' } : { 'if-match': `"${etag}"` }
   const response = await (value === null
-    ? requestOrThrow(`/kv/${encodeForUrl(name)}`, { method: 'DELETE', headers })
-    : requestOrThrow(`/kv/${encodeForUrl(name)}?keepExpiry`, {
+    ? requestOrThrow(`/kv/${percentEncodeBytes(name)}`, { method: 'DELETE', headers })
+    : requestOrThrow(`/kv/${percentEncodeBytes(name)}?keepExpiry`, {
         method: 'PUT',
         headers,
         body: toBytes(value),
@@ -111,7 +96,7 @@ export async function writeKey(name: string, value: string | null, etag: string 
  * change can be missed. An `EventSource` could not send the secret.
  */
 export async function* followChanges(prefix: string, signal: AbortSignal): AsyncGenerator<KeyChange[]> {
-  const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${encodeForUrl(prefix)}`, { signal })
+  const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${percentEncodeBytes(prefix)}`, { signal })
   if (body === null) return
   const reader = body.pipeThrough(new TextDecoderStream()).getReader()
   let unfinishedLine = ''

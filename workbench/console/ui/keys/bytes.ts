@@ -1,4 +1,5 @@
 /** Converts keys and values for display and editing. They are strings with one character for each byte. */
+import { percentEncode } from '../../../../protocol/percent-encoding.ts'
 
 export const toBytes = (bytes: string): Uint8Array<ArrayBuffer> =>
   Uint8Array.from(bytes, (char) => char.charCodeAt(0))
@@ -34,6 +35,7 @@ export function toText(bytes: string): string | null {
 }
 
 const hexOf = (char: string): string => char.charCodeAt(0).toString(16).padStart(2, '0')
+const byteOf = (hex: string): string => String.fromCharCode(Number.parseInt(hex, 16))
 const escaped = (bytes: string): string => Array.from(bytes, (char) => `\\x${hexOf(char)}`).join('')
 
 /** Formats bytes as one line. Control characters and invisible formatting characters are escaped as `\xNN`. */
@@ -41,13 +43,11 @@ export const toLine = (bytes: string): string =>
   toText(bytes)?.replace(/[\p{Cc}\p{Cf}]/gu, (char) => escaped(fromText(char))) ??
   bytes.replace(/[^ -~]/g, escaped)
 
-/**
- * Returns the text of a value if an editor would keep it exactly. A browser's editor drops carriage returns.
- */
-export function toEditableText(bytes: string): string | null {
-  const text = toText(bytes)
-  return text === null || /(?![\n\t])\p{Cc}/u.test(text) ? null : text
-}
+export const percentEncodeBytes = (bytes: string): string => percentEncode(toBytes(bytes))
+
+/** Reads a part of a URL. A `%` without two hexadecimal digits stands for itself, as people may type it. */
+export const percentDecodeBytes = (text: string): string =>
+  fromText(text).replace(/%([0-9a-f]{2})/gi, (_, pair: string) => byteOf(pair))
 
 export const toHex = (bytes: string): string => Array.from(bytes, hexOf).join(' ')
 
@@ -55,5 +55,5 @@ export const toHex = (bytes: string): string => Array.from(bytes, hexOf).join(' 
 export function fromHex(text: string): string | null {
   const digits = text.replace(/\s/g, '')
   if (digits.length % 2 === 1 || /[^0-9a-f]/i.test(digits)) return null
-  return digits.replace(/../g, (pair) => String.fromCharCode(Number.parseInt(pair, 16)))
+  return digits.replace(/../g, byteOf)
 }

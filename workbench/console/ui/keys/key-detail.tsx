@@ -1,16 +1,13 @@
 /** Shows one key, and changes it. Each change is conditional on the version that the user has seen. */
-import { useEffect, useRef, useState } from 'preact/hooks'
-import { type KeyContent, writeKey } from './api.ts'
-import { fromHex, fromText, SHOWN_BYTES_MAX, toEditableText, toHex, toLine } from './bytes.ts'
-import { expiryInWords, sizeInWords } from './words.ts'
+import { useMemo, useState } from 'preact/hooks'
+import { describeSize, type KeyContent, writeKey } from './api.ts'
+import { SHOWN_BYTES_MAX, toHex, toLine } from './bytes.ts'
+import { Card, Editor, SaveButtons, useWrite } from './key-form.tsx'
+import { type Edit, type SeenVersion, unsaved } from './unsaved.ts'
+import { toEditableValue, toShownText, whyNotJson } from './value-text.ts'
 
-/** A change that the user has begun. It is based on `version`. Without a text, it is a deletion. */
-interface Draft {
-  readonly version: number
-  readonly etag: string
-  readonly text: string | null
-  readonly isHex: boolean
-}
+/** A change that the user has begun. */
+type Draft = Edit | (SeenVersion & { readonly type: 'deletion' })
 
 interface KeyDetailProps {
   readonly name: string
@@ -21,16 +18,16 @@ interface KeyDetailProps {
 }
 
 export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
-  const [draft, setDraft] = useState<Draft | null>(null)
+  const [draft, setDraft] = useDraft(name)
   const { problem, isBusy, write } = useWrite()
-  const save = async ({ etag, text, isHex }: Draft) => {
-    const parse = isHex ? parseHex : fromText
-    const attempt = () => writeKey(name, text === null ? null : parse(text), etag)
+  const apply = async (change: Draft) => {
+    const attempt = () =>
+      writeKey(name, change.type === 'edit' ? change.original.encode(change.text) : null, change.etag)
     const conflict = 'Nothing was written, because somebody else has changed this key.'
     if (await write(attempt, conflict)) setDraft(null)
     onWritten()
   }
-  const isOutdated = draft !== null && !isBusy && draft.etag !== content?.etag
+  const isOutdated = draft !== null && !isBusy && content !== undefined && draft.etag !== content?.etag
   return (
     <Card label="key" problem={error ?? problem}>
       <h2>
@@ -38,7 +35,7 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
       </h2>
       {content === null && <p class="hint">This key does not exist.</p>}
       {content && <Facts content={content} />}
-      {content && (draft?.text == null || isOutdated) && <Value content={content} />}
+      {content && (draft?.type !== 'edit' || isOutdated) && <Content content={content} />}
       {isOutdated && (
         <p class="notice" role="status">
           This key has changed since you began with version {draft.version}.{' '}
@@ -53,141 +50,75 @@ export function KeyDetail({ name, content, error, onWritten }: KeyDetailProps) {
           )}
         </p>
       )}
-      {draft?.text != null && <Editor text={draft.text} onInput={(text) => setDraft({ ...draft, text })} />}
-      <p class="keys-tools">
-        {draft !== null ? (
-          <>
-            <button
-              type="button"
-              class={draft.text === null ? 'danger' : 'primary'}
-              disabled={isBusy}
-              onClick={() => void save(draft)}
-            >
-              {draft.text === null ? 'Delete for good' : 'Save'}
-            </button>
-            <button type="button" onClick={() => setDraft(null)}>
-              Cancel
-            </button>
-          </>
-        ) : (
-          content && <Actions content={content} onBegin={setDraft} />
-        )}
-      </p>
+      {draft === null && content && <Actions content={content} onBegin={setDraft} />}
+      {draft?.type === 'edit' && (
+        <>
+          <Editor text={draft.text} onInput={(text) => setDraft({ ...draft, text })} />
+          {draft.original.note !== null && <p class="hint">{draft.original.note}</p>}
+          <SaveButtons
+            label="Save"
+            isDisabled={isBusy || content === undefined}
+            text={draft.text}
+            findJsonProblem={() => (content?.isJson ? whyNotJson(draft.text) : null)}
+            onSave={() => void apply(draft)}
+            onCancel={() => setDraft(null)}
+          />
+        </>
+      )}
+      {draft?.type === 'deletion' && (
+        <p class="keys-tools">
+          <button type="button" class="danger" disabled={isBusy} onClick={() => void apply(draft)}>
+            Delete for good
+          </button>
+          <button type="button" onClick={() => setDraft(null)}>
+            Cancel
+          </button>
+        </p>
+      )}
     </Card>
   )
+}
+
+/** Holds the draft of a key. An edit that has changed the text is also kept while the key is not shown. */
+function useDraft(name: string): [Draft | null, (draft: Draft | null) => void] {
+  const [draft, setDraft] = useState<Draft | null>(unsaved.editsByKey.get(name) ?? null)
+  const setAndKeep = (next: Draft | null) => {
+    if (next?.type === 'edit' && next.text !== next.original.text) unsaved.editsByKey.set(name, next)
+    else unsaved.editsByKey.delete(name)
+    setDraft(next)
+  }
+  return [draft, setAndKeep]
 }
 
 function Actions({ content, onBegin }: { readonly content: KeyContent; onBegin(draft: Draft): void }) {
   const { value, version, etag, size } = content
   const edit = (bytes: string) => {
-    const text = toEditableText(bytes)
-    onBegin({ version, etag, text: text ?? toHex(bytes), isHex: text === null })
+    const original = toEditableValue(bytes)
+    onBegin({ type: 'edit', version, etag, original, text: original.text })
   }
   return (
-    <>
+    <p class="keys-tools">
       {value !== null && size <= SHOWN_BYTES_MAX && (
         <button type="button" onClick={() => edit(value)}>
           Edit
         </button>
       )}
       <span class="spring" />
-      <button
-        type="button"
-        class="danger"
-        onClick={() => onBegin({ version, etag, text: null, isHex: false })}
-      >
+      <button type="button" class="danger" onClick={() => onBegin({ type: 'deletion', version, etag })}>
         Delete
       </button>
-    </>
+    </p>
   )
 }
-
-export function NewKey({ prefix, onCreated }: { readonly prefix: string; onCreated(key: string): void }) {
-  const [name, setName] = useState(prefix)
-  const [text, setText] = useState('')
-  const { problem, isBusy, write } = useWrite()
-  const create = async () => {
-    const conflict = 'Nothing was written, because this key exists.'
-    if (await write(() => writeKey(fromText(name), fromText(text), null), conflict)) onCreated(fromText(name))
-  }
-  return (
-    <Card label="new key" problem={problem}>
-      <input
-        type="text"
-        aria-label="key"
-        placeholder="key"
-        value={name}
-        onInput={({ currentTarget }) => setName(currentTarget.value)}
-      />
-      <Editor text={text} onInput={setText} />
-      <p class="keys-tools">
-        <button type="button" class="primary" disabled={isBusy || name === ''} onClick={() => void create()}>
-          Create
-        </button>
-      </p>
-    </Card>
-  )
-}
-
-function useWrite() {
-  const [problem, setProblem] = useState<string | null>(null)
-  const [isBusy, setIsBusy] = useState(false)
-  const write = async (attempt: () => Promise<boolean>, conflict: string): Promise<boolean> => {
-    setIsBusy(true)
-    try {
-      const isApplied = await attempt()
-      setProblem(isApplied ? null : conflict)
-      return isApplied
-    } catch (error) {
-      setProblem((error as Error).message)
-      return false
-    } finally {
-      setIsBusy(false)
-    }
-  }
-  return { problem, isBusy, write }
-}
-
-function parseHex(text: string): string {
-  const bytes = fromHex(text)
-  if (bytes === null) throw new Error('This value is binary: write each byte as two hexadecimal digits.')
-  return bytes
-}
-
-function Card(props: {
-  readonly label: string
-  readonly problem: string | null
-  readonly children: preact.ComponentChildren
-}) {
-  const card = useRef<HTMLElement>(null)
-  // On a phone, the card is above the list.
-  useEffect(() => card.current?.scrollIntoView({ block: 'nearest' }), [])
-  return (
-    <section class="keys-card" aria-label={props.label} ref={card}>
-      {props.children}
-      {props.problem !== null && (
-        <p class="notice" role="alert">
-          {props.problem}
-        </p>
-      )}
-    </section>
-  )
-}
-
-const Editor = ({ text, onInput }: { readonly text: string; onInput(text: string): void }) => (
-  <textarea
-    aria-label="value"
-    placeholder="value"
-    rows={8}
-    spellcheck={false}
-    value={text}
-    onInput={({ currentTarget }) => onInput(currentTarget.value)}
-  />
-)
 
 function Facts({ content }: { readonly content: KeyContent }) {
-  const { type, version } = content
-  const facts = { type, size: sizeInWords(content), version, expires: expiryInWords(content) }
+  const { type, isJson, version, expiresAt } = content
+  const facts = {
+    type: isJson ? `${type}, JSON` : type,
+    size: describeSize(content),
+    version,
+    expires: expiresAt === undefined ? 'never' : new Date(expiresAt).toLocaleString('en-GB'),
+  }
   return (
     <dl>
       {Object.entries(facts).map(([name, fact]) => (
@@ -200,28 +131,11 @@ function Facts({ content }: { readonly content: KeyContent }) {
   )
 }
 
-function Value({ content: { value, members, size, type } }: { readonly content: KeyContent }) {
-  if (value === null)
-    return (
-      <>
-        <div class="keys-value">
-          <table>
-            <tbody>
-              {members.map((member, i) => (
-                <tr key={i}>
-                  <th>{type === 'list' ? i : toLine(member.field)}</th>
-                  <td>{`${toLine(member.value)}${member.isCut ? '…' : ''}`}</td>
-                </tr>
-              ))}
-            </tbody>
-          </table>
-        </div>
-        <p class="hint">
-          {members.length < size && `These are the first ${members.length}. `}A Redis client can change them.
-        </p>
-      </>
-    )
-  const text = toEditableText(value)
+const Content = ({ content }: { readonly content: KeyContent }) =>
+  content.value === null ? <Members {...content} /> : <Value {...content} value={content.value} />
+
+function Value({ value, isJson, size }: KeyContent & { readonly value: string }) {
+  const text = useMemo(() => toShownText(value, isJson), [value, isJson])
   return (
     <>
       <pre class="keys-value">{text ?? toHex(value)}</pre>
@@ -234,3 +148,23 @@ function Value({ content: { value, members, size, type } }: { readonly content: 
     </>
   )
 }
+
+const Members = ({ members, size, type }: KeyContent) => (
+  <>
+    <div class="keys-value">
+      <table>
+        <tbody>
+          {members.map((member, i) => (
+            <tr key={i}>
+              <th>{type === 'list' ? i : toLine(member.field)}</th>
+              <td>{`${toLine(member.value)}${member.isCut ? '…' : ''}`}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+    <p class="hint">
+      {members.length < size && `These are the first ${members.length}. `}A Redis client can change them.
+    </p>
+  </>
+)

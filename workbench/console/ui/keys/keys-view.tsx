@@ -1,56 +1,36 @@
 /** Browses the keys by prefix. Only one page of them is in the browser at a time. */
-import { useRef, useState } from 'preact/hooks'
-import { isGroup, type KeyChange, type ListEntry, listKeys, readKey, SEPARATORS } from './api.ts'
+import { useMemo, useState } from 'preact/hooks'
+import { parentOf, type Route, routeToKey } from '../route.ts'
+import { describeSize, isGroup, type KeyChange, type ListEntry, listKeys, readKey } from './api.ts'
 import { fromText, toLine, toText } from './bytes.ts'
-import { KeyDetail, NewKey } from './key-detail.tsx'
+import { KeyDetail } from './key-detail.tsx'
+import { NewKey } from './new-key.tsx'
+import { unsaved } from './unsaved.ts'
 import { useChanges, useFresh } from './use-fresh.ts'
-import { sizeInWords } from './words.ts'
 
-/** The content of the side panel: an existing key, or the form for a new one. */
-type Choice = { readonly type: 'key'; readonly name: string } | { readonly type: 'new-key' }
+interface KeysViewProps {
+  readonly route: Route
+  navigate(route: Route, options?: { readonly replace: boolean }): void
+}
 
 const CHANGES_SHOWN = 8
 
-export function KeysView() {
-  const [prefix, setPrefix] = useState('')
-  /** The key after which each page begins, from the second page up to the one that is shown. */
-  const [pageStarts, setPageStarts] = useState<readonly string[]>([])
-  const [chosen, setChosen] = useState<Choice | null>(null)
-  const chooseKey = (name: string) => setChosen({ type: 'key', name })
-  const recentChanges = useRef<readonly KeyChange[]>([])
-  const after = pageStarts.at(-1) ?? null
-  const name = chosen?.type === 'key' ? chosen.name : null
-  const [page, relist] = useFresh(JSON.stringify([prefix, after]), () => listKeys(prefix, after))
-  const [content, reread] = useFresh(name ?? '', async () => (name === null ? null : readKey(name)))
-  // Here `useFresh` only limits how often the list of changes is redrawn.
-  const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recentChanges.current)
+export function KeysView({ route, navigate }: KeysViewProps) {
+  const { prefix, panel } = route
+  const name = panel?.type === 'key' ? panel.name : null
+  const paging = usePaging(prefix)
+  const { page, content, changes, isLive, refresh } = useLiveKeys({ prefix, after: paging.after, name })
   const { entries = [], hasMore = false } = page.value ?? {}
-  const affectsPage = ({ key, deleted }: KeyChange) => {
-    // Inside a listed group, only a deletion can change the page: it may remove the group.
-    if (entries.some((entry) => isGroup(entry) && key.startsWith(entry.name))) return deleted
-    return key > (after ?? '') && (!hasMore || key <= (entries.at(-1)?.name ?? ''))
-  }
-  const isLive = useChanges(prefix, (arrived) => {
-    // Null means that changes may have been missed.
-    if (arrived === null || arrived.some(affectsPage)) relist()
-    if (arrived === null || arrived.some(({ key }) => key === name)) reread()
-    recentChanges.current = [...recentChanges.current, ...(arrived ?? [])].slice(-CHANGES_SHOWN)
-    showChanges()
+  const chooseKey = (key: string) => navigate(routeToKey(key, prefix))
+  const routeToPrefix = (next: string) => ({
+    ...route,
+    prefix: next,
+    panel: name?.startsWith(next) ? panel : null,
   })
-  const browse = (next: string) => {
-    recentChanges.current = []
-    setPrefix(next)
-    setPageStarts([])
-    if (!name?.startsWith(next)) setChosen(null)
-  }
-  const onWritten = () => {
-    relist()
-    reread()
-  }
+  const browse = (next: string) => navigate(routeToPrefix(next))
   const onCreated = (key: string) => {
-    if (!key.startsWith(prefix)) browse('')
-    chooseKey(key)
-    onWritten()
+    navigate(routeToKey(key, prefix), { replace: true })
+    refresh()
   }
   return (
     <div class="keys">
@@ -65,12 +45,15 @@ export function KeysView() {
           spellcheck={false}
           autocapitalize="off"
           value={toText(prefix) ?? toLine(prefix)}
-          onInput={({ currentTarget }) => browse(fromText(currentTarget.value))}
+          onInput={({ currentTarget }) =>
+            navigate(routeToPrefix(fromText(currentTarget.value)), { replace: true })
+          }
         />
-        <button type="button" onClick={() => setChosen({ type: 'new-key' })}>
+        <button type="button" onClick={() => navigate({ ...route, panel: { type: 'new-key' } })}>
           New key
         </button>
       </div>
+      <UnsavedNotice route={route} navigate={navigate} />
       <section class="keys-page" aria-label="keys">
         {page.error !== undefined && (
           <p class="notice" role="alert">
@@ -91,19 +74,15 @@ export function KeysView() {
             </li>
           ))}
         </ul>
-        {(hasMore || after !== null) && (
+        {(hasMore || paging.after !== null) && (
           <p class="keys-tools">
-            <button
-              type="button"
-              disabled={after === null}
-              onClick={() => setPageStarts(pageStarts.slice(0, -1))}
-            >
+            <button type="button" disabled={paging.after === null} onClick={paging.goBack}>
               Previous
             </button>
             <button
               type="button"
               disabled={!hasMore}
-              onClick={() => setPageStarts([...pageStarts, entries.at(-1)?.name ?? ''])}
+              onClick={() => paging.goPast(entries.at(-1)?.name ?? '')}
             >
               Next
             </button>
@@ -117,10 +96,16 @@ export function KeysView() {
             name={name}
             content={content.value}
             error={content.error}
-            onWritten={onWritten}
+            onWritten={refresh}
           />
         ) : (
-          chosen?.type === 'new-key' && <NewKey prefix={toText(prefix) ?? ''} onCreated={onCreated} />
+          panel !== null && (
+            <NewKey
+              prefix={toText(prefix) ?? ''}
+              onCreated={onCreated}
+              onCancel={() => navigate({ ...route, panel: null })}
+            />
+          )
         )}
         <Changes changes={changes} isLive={isLive} onChoose={chooseKey} />
       </div>
@@ -128,10 +113,71 @@ export function KeysView() {
   )
 }
 
-/** Returns `user:` for `user:42:`, and the empty prefix for `user:`. */
-function parentOf(prefix: string): string {
-  const separatorAt = [...prefix.slice(0, -1)].findLastIndex((char) => SEPARATORS.includes(char))
-  return prefix.slice(0, separatorAt + 1)
+/** Remembers the key after which each page of a prefix begins, up to the page that is shown. */
+function usePaging(prefix: string) {
+  const [paging, setPaging] = useState({ prefix, starts: [] as readonly string[] })
+  const starts = paging.prefix === prefix ? paging.starts : []
+  return {
+    after: starts.at(-1) ?? null,
+    goBack: () => setPaging({ prefix, starts: starts.slice(0, -1) }),
+    goPast: (key: string) => setPaging({ prefix, starts: [...starts, key] }),
+  }
+}
+
+interface ShownKeys {
+  readonly prefix: string
+  /** The key after which the page begins, or null for the first page. */
+  readonly after: string | null
+  /** The key that is open. */
+  readonly name: string | null
+}
+
+/** Reads a page of keys and the open key, and reads them again when a change affects them. */
+function useLiveKeys({ prefix, after, name }: ShownKeys) {
+  const [page, relist] = useFresh(JSON.stringify([prefix, after]), () => listKeys(prefix, after))
+  const [content, reread] = useFresh(name ?? '', async () => (name === null ? null : readKey(name)))
+  const recent = useMemo(() => ({ changes: [] as readonly KeyChange[] }), [prefix])
+  // Here `useFresh` only limits how often the list of changes is redrawn.
+  const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recent.changes)
+  const { entries = [], hasMore = false } = page.value ?? {}
+  const affectsPage = ({ key, deleted }: KeyChange) => {
+    // Inside a listed group, only a deletion can change the page: it may remove the group.
+    if (entries.some((entry) => isGroup(entry) && key.startsWith(entry.name))) return deleted
+    return key > (after ?? '') && (!hasMore || key <= (entries.at(-1)?.name ?? ''))
+  }
+  const isLive = useChanges(prefix, (arrived) => {
+    // Null means that changes may have been missed.
+    if (arrived === null || arrived.some(affectsPage)) relist()
+    if (arrived === null || arrived.some(({ key }) => key === name)) reread()
+    recent.changes = [...recent.changes, ...(arrived ?? [])].slice(-CHANGES_SHOWN)
+    showChanges()
+  })
+  const refresh = () => {
+    relist()
+    reread()
+  }
+  return { page, content, changes, isLive, refresh }
+}
+
+/** Links to the unsaved changes that are not on the screen. */
+function UnsavedNotice({ route, navigate }: KeysViewProps) {
+  const { panel } = route
+  const links = [...unsaved.editsByKey.keys()]
+    .filter((name) => panel?.type !== 'key' || name !== panel.name)
+    .map((name) => ({ text: toLine(name), target: routeToKey(name, route.prefix) }))
+  if (unsaved.newKey !== null && panel?.type !== 'new-key')
+    links.push({ text: 'a new key', target: { ...route, panel: { type: 'new-key' } } })
+  if (links.length === 0) return null
+  return (
+    <p class="notice keys-unsaved" role="status">
+      You have not saved:
+      {links.map(({ text, target }) => (
+        <button key={text} type="button" class="link" onClick={() => navigate(target)}>
+          {text}
+        </button>
+      ))}
+    </p>
+  )
 }
 
 function EntryButton(props: { readonly entry: ListEntry; readonly isChosen: boolean; onPress(): void }) {
@@ -145,7 +191,7 @@ function EntryButton(props: { readonly entry: ListEntry; readonly isChosen: bool
         // A new version is a new element, which flashes.
         <span key={entry.version} class="hint arrives">
           {entry.type !== 'string' && `${entry.type}, `}
-          {sizeInWords(entry)}
+          {describeSize(entry)}
           {entry.expiresAt !== undefined && ', expires'}
         </span>
       )}

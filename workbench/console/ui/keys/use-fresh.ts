@@ -1,5 +1,6 @@
 /** Keeps what the page shows of the keys up to date, at a cost that does not grow with the rate of writes. */
 import { useEffect, useRef, useState } from 'preact/hooks'
+import { useIsVisible } from '../use-polled.ts'
 import { followChanges, type KeyChange } from './api.ts'
 
 /** The least time between two reads of the same thing, and between two attempts to follow the changes. */
@@ -63,14 +64,9 @@ export function useChanges(
   onChanges: (changes: readonly KeyChange[] | null) => void,
 ): boolean {
   const [isLive, setIsLive] = useState(false)
-  const [isHidden, setIsHidden] = useState(document.hidden)
+  const isVisible = useIsVisible()
   const listener = useRef(onChanges)
   listener.current = onChanges
-  useEffect(() => {
-    const onVisibilityChange = () => setIsHidden(document.hidden)
-    document.addEventListener('visibilitychange', onVisibilityChange)
-    return () => document.removeEventListener('visibilitychange', onVisibilityChange)
-  }, [])
   useEffect(() => {
     const controller = new AbortController()
     const follow = async () => {
@@ -91,8 +87,8 @@ export function useChanges(
         await sleep(RECONNECT_MS)
       }
     }
-    if (!isHidden) void keepFollowing()
+    if (isVisible) void keepFollowing()
     return () => controller.abort()
-  }, [prefix, isHidden])
+  }, [prefix, isVisible])
   return isLive
 }

@@ -41,13 +41,11 @@ async function startFakeCluster() {
 const EVENTS_MAX = 500
 const DATA_PREFIX = 'data: '
 
-type PollEvent = LiveStreamEvent & { type: 'look' }
-
 /** Reads the stream until an event satisfies `wanted`. */
 async function waitForEvent(
   lab: RunningLabServer,
-  wanted: (event: PollEvent) => boolean,
-): Promise<PollEvent> {
+  wanted: (event: LiveStreamEvent) => boolean,
+): Promise<LiveStreamEvent> {
   const controller = new AbortController()
   const response = await fetch(`http://127.0.0.1:${lab.port}/live/events`, { signal: controller.signal })
   const reader = (response.body as ReadableStream<Uint8Array>)
@@ -65,7 +63,7 @@ async function waitForEvent(
         if (!message.startsWith(DATA_PREFIX)) continue
         eventCount++
         const event = JSON.parse(message.slice(DATA_PREFIX.length)) as LiveStreamEvent
-        if (event.type === 'look' && wanted(event)) return event
+        if (wanted(event)) return event
       }
     }
     throw new Error('the stream ended, or showed nothing of the kind')

@@ -1,0 +1,32 @@
+/** Gives the live page the results of `catenary health` and `catenary top`. */
+import { ACTIVITY_LIMITS } from '../../../protocol/activity.ts'
+import type { LabServerOptions } from '../../../workbench/console/lab-server.ts'
+import type { LiveActivity } from '../../../workbench/console/snapshot.ts'
+import type { ClientListenerAddresses } from '../../../workbench/console/status-poller.ts'
+import type { ClusterTarget } from '../../connection/target.ts'
+import { ActivityReader } from '../../top/activity-reader.ts'
+import { clientSection, describeUnanswered, holderSection } from '../../top/format-activity.ts'
+import type { ClusterActivity } from '../../top/merge-reports.ts'
+import { collectHealthForLiveView } from '../health.ts'
+
+/** @param targetAt - returns the cluster and its login, given the addresses that its processes report now. */
+export function createLiveReports(
+  targetAt: (addresses: ClientListenerAddresses) => ClusterTarget,
+): Required<Pick<LabServerOptions, 'health' | 'activity'>> {
+  const reader = new ActivityReader()
+  return {
+    health: (addresses) => collectHealthForLiveView(targetAt(addresses)),
+    activity: async (addresses) => toLiveActivity(await reader.read(targetAt(addresses))),
+  }
+}
+
+const toLiveActivity = (activity: ClusterActivity): LiveActivity => ({
+  unanswered: activity.unanswered.map(describeUnanswered),
+  tables: [clientSection(activity), holderSection(activity)].map(({ title, head, rows }) => ({
+    title,
+    head,
+    rows: rows.slice(0, ACTIVITY_LIMITS.rowsMax),
+    // Each process has cut its own report at this length, too.
+    isCut: rows.length >= ACTIVITY_LIMITS.rowsMax,
+  })),
+})

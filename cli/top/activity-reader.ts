@@ -1,0 +1,46 @@
+/** Reads the activity of a cluster again and again, for `catenary top` and for the live page. */
+import { StoreError } from '../../protocol/errors.ts'
+import { type DiscoveredClusterTarget, discoverCluster } from '../connection/discover-cluster.ts'
+import type { ClusterTarget } from '../connection/target.ts'
+import { fetchReport, findReportSources, type ReportSource } from './fetch-reports.ts'
+import { type ClusterActivity, mergeReports } from './merge-reports.ts'
+
+interface Cluster {
+  readonly target: DiscoveredClusterTarget
+  readonly sources: readonly ReportSource[]
+  readonly foundAtMs: number
+}
+
+/** Looking for new processes costs each server a login, so it is not done for every read. */
+const SEARCH_EVERY_MS = 10_000
+
+export class ActivityReader {
+  #cluster: Cluster | null = null
+
+  /**
+   * Asks all processes, which count for two seconds before they answer.
+   * @throws if the user is not an admin, or if no data server has ever answered.
+   */
+  async read(given: ClusterTarget): Promise<ClusterActivity> {
+    this.#cluster = await this.#findCluster(given)
+    const { target, sources } = this.#cluster
+    const answers = await Promise.all(sources.map((source) => fetchReport(target, source)))
+    for (const answer of answers)
+      if (answer.type === 'forbidden')
+        throw new StoreError('FORBIDDEN', `listing the clients needs an admin: ${answer.reason}`)
+    return mergeReports(answers)
+  }
+
+  async #findCluster(given: ClusterTarget): Promise<Cluster> {
+    const known = this.#cluster
+    if (known !== null && performance.now() < known.foundAtMs + SEARCH_EVERY_MS) return known
+    try {
+      const target = await discoverCluster(given)
+      return { target, sources: await findReportSources(target), foundAtMs: performance.now() }
+    } catch (error) {
+      if (known === null) throw error
+      // If the cluster is down, the activity says so for each process.
+      return { ...known, foundAtMs: performance.now() }
+    }
+  }
+}

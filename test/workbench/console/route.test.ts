@@ -1,0 +1,29 @@
+import { expect, test } from 'vitest'
+import { fromText } from '../../../workbench/console/ui/keys/bytes.ts'
+import { formatRoute, parseFragment, routeToKey, routeToTab } from '../../../workbench/console/ui/route.ts'
+
+/** Returns the route of a fragment after it has passed through the address bar. */
+const open = (fragment: string) => parseFragment(new URL(fragment, 'http://127.0.0.1/').hash)
+
+test.each(['user:1', 'a#b?c/d', '100%41', ' a+b ', 'a&secret=b', '..', fromText('größe/鍵'), '\xff\0\r\n'])(
+  'the key %j has an address',
+  (name) => {
+    for (const route of [routeToKey(name), routeToKey(name, ''), routeToKey(name, name)])
+      expect(open(formatRoute(route))).toEqual({ route, secret: null })
+  },
+)
+
+test('an address may be typed without escapes', () => {
+  expect(open('#keys&key=größe/50% off')?.route).toEqual({
+    tab: 'keys',
+    prefix: fromText('größe/'),
+    panel: { type: 'key', name: fromText('größe/50% off') },
+  })
+})
+
+test('the printed addresses give their secret, and those of the course are not routes', () => {
+  expect(open('#secret=0a')).toEqual({ route: null, secret: '0a' })
+  expect(open('#cluster&secret=0a')).toEqual({ route: routeToTab('cluster'), secret: '0a' })
+  expect(open('')).toEqual({ route: routeToTab('keys'), secret: null })
+  expect(open('#12/live')).toBeNull()
+})

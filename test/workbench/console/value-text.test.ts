@@ -1,0 +1,81 @@
+import fc from 'fast-check'
+import { describe, expect, test } from 'vitest'
+import { fromText, toText } from '../../../workbench/console/ui/keys/bytes.ts'
+import { toEditableValue, toShownText } from '../../../workbench/console/ui/keys/value-text.ts'
+
+const ODD_JSON = String.raw`{"b":9007199254740993,"2":1.0,"b":1e3,"s":"\u00e9\/ {\",:\\","e":[],"n":[{},-0]}`
+
+/** Returns the stored text after the user has replaced a part of the editor's text. */
+function afterEdit(stored: string, from: string, to: string): string | null {
+  const { text, encode } = toEditableValue(fromText(stored))
+  expect(text).toContain(from)
+  return toText(encode(text.replace(from, to)))
+}
+
+test('saving without an edit changes no byte', () => {
+  const pieces = ['\r', '\n', '\r\n', '\ufeff', ' ', 'é', '\0', '{', '}', '[', ']', '"a"', ':', ',', '1.0']
+  const texts = fc.oneof(
+    fc.array(fc.constantFrom(...pieces)).map((parts) => parts.join('')),
+    fc
+      .tuple(fc.constantFrom('', '\ufeff', ' '), fc.json(), fc.constantFrom(...pieces, ''))
+      .map((parts) => parts.join('')),
+  )
+  const anyBytes = fc.uint8Array().map((bytes) => String.fromCharCode(...bytes))
+  fc.assert(
+    fc.property(fc.oneof(texts.map(fromText), anyBytes), (bytes) => {
+      const { text, encode } = toEditableValue(bytes)
+      expect(text, 'a browser would change a carriage return').not.toContain('\r')
+      expect(encode(text)).toBe(bytes)
+    }),
+    { numRuns: 1000 },
+  )
+})
+
+describe('JSON', () => {
+  test('is indented, and keeps every token', () => {
+    expect(toShownText(fromText(`\ufeff${ODD_JSON}`), true)).toBe(String.raw`{
+  "b": 9007199254740993,
+  "2": 1.0,
+  "b": 1e3,
+  "s": "\u00e9\/ {\",:\\",
+  "e": [],
+  "n": [
+    {},
+    -0
+  ]
+}`)
+  })
+
+  test('is indented as far as it is shown, and not at all if it is very deep', () => {
+    expect(toShownText('{"a":["b, c', true)).toBe('{\n  "a": [\n    "b, c')
+    const deep = '['.repeat(50_000) + ']'.repeat(50_000)
+    expect(toShownText(deep, true)).toBe(deep)
+    expect(toEditableValue(deep).text).toBe(deep)
+  })
+
+  test.each([
+    [ODD_JSON, ODD_JSON.replace('1.0', '2.0')],
+    ['\ufeff{"a":1.0}\r\n', '\ufeff{"a":2.0}\r\n'],
+    ['{"a": 1.0, "b": [1, 2]}', '{"a": 2.0, "b": [1, 2]}'],
+    ['{ "a" : 1.0 }', '{ "a" : 2.0 }'],
+    ['{\r\n\t"a": 1.0\r\n}\r\n', '{\r\n\t"a": 2.0\r\n}\r\n'],
+  ])('%j keeps its layout in an edit', (stored, expected) => {
+    expect(afterEdit(stored, '1.0', '2.0')).toBe(expected)
+  })
+
+  test('that has become invalid is saved as it was typed', () => {
+    expect(afterEdit('{"a":1}', '1', 'b c')).toBe('{\n  "a": b c\n}')
+  })
+})
+
+test.each([
+  ['a\r\nb\r\n', 'b', 'x\ny', 'a\r\nx\r\ny\r\n'],
+  ['a\r\nb', 'b', 'b\nc', 'a\r\nb\r\nc'],
+  ['a\rb\r', 'a', 'new\na', 'new\ra\rb\r'],
+  ['a\nb\r\nc\nd\r', 'b', 'x', 'a\nx\r\nc\nd\r'],
+  ['a\nb\r\nc\nd\r', 'a\n', '', 'b\r\nc\nd\r'],
+  ['a\nb\r\nc\nd\n', 'a\nb\nc', 'x\ny\nb\nz', 'x\ny\nb\r\nz\nd\n'],
+  ['a\rb\nc', 'b', '', 'a\r\rc'],
+])('in %j, an edit of %j to %j keeps the line ends', (stored, from, to, expected) => {
+  expect(afterEdit(stored, from, to)).toBe(expected)
+})
