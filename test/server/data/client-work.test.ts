@@ -16,11 +16,13 @@ import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
 const [id, chain, key, incarnation] = [asServerId('n1'), asChainId('c0'), asKey('k'), asIncarnation(1)]
 const ITERATIONS_MAX = 200
+/** Each script takes longer than the 20 ms that all client work may take in one iteration. */
 const SCRIPT_MS = 70
 const unexpected = (error: unknown) => {
   throw error
 }
 
+/** The bytes of the script hold the number of its call, so that the server can record which one ran. */
 const script = (call: number, bytes = 1) =>
   ({ type: 'call', keys: [key], payload: new Uint8Array(bytes).fill(call) }) as const
 const writeRequest = (call: number, bytes = 1): ClientToServerMessage => ({
@@ -146,6 +148,7 @@ test('a read that waits for the scheduler is not answered by a replica that is n
   const { server, send, iterate, iterateToEnd, replies } = await startServer()
   server.dropLease()
   send('a', numbers(3).map(readRequest))
+  // Within two iterations the barrier passes and the first read runs. The other two wait for the scheduler.
   expect([iterate(), iterate()].flat()).toEqual([0])
   server.loseSession()
   expect(iterateToEnd()).toEqual([])
@@ -179,6 +182,7 @@ test('if a client cannot be held back, its link is broken before its requests fi
   send('a', [writeRequest(0)])
   send('b', [writeRequest(1)])
   const [payload = new Uint8Array(0)] = encodeClientPayloads([writeRequest(2, 8 * 1024 * 1024)])
+  // The client ignores the pause, and sends 256 MiB. Only the two earlier scripts may still run.
   for (const _ of numbers(32)) server.incoming.onPayload('a', payload, UNRESTRICTED_PRINCIPAL)
   expect(linkEvents).toContain('a refused')
   expect(iterateToEnd()).toEqual(oneInEach(2))
@@ -195,6 +199,7 @@ test.each([
   clock.ms += QUEUED_MS_MAX
   send('a', [request(31)])
   expect(iterateToEnd()).toEqual([[0], [31]])
+  // Calls 1 to 29 have waited for too long. The request for the map is answered however late it is.
   expect(replies.filter(({ type }) => type === 'failed')).toHaveLength(29)
   expect(replies).toContainEqual({ to: 'a', type: 'map-reply' })
 })

@@ -37,11 +37,14 @@ function start(errorMs = 0) {
   }
 }
 
-test('a majority outvotes the oldest clock, and a minority does not', () => {
+test('a majority outvotes the oldest clock', () => {
   const yearAhead = start(YEAR_MS)
   yearAhead.sampleClocks({ errorMs: 0, trustedSinceMs: 100 }, { errorMs: 0, trustedSinceMs: 200 })
   expect(yearAhead.agreedErrorMs()).toBe(0)
   expect(yearAhead.sensor.isProvenWrong).toBe(true)
+})
+
+test('a minority does not outvote the others, even if its clock is the oldest', () => {
   const accurate = start()
   accurate.sampleClocks({ errorMs: YEAR_MS, trustedSinceMs: -5_000 }, { errorMs: 0, trustedSinceMs: 200 })
   expect(accurate.agreedErrorMs()).toBe(0)

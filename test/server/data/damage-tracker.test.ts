@@ -15,27 +15,34 @@ test('the status is given even if no file descriptor is left to list the files t
   expect(new DamageTracker(server).status.aside).toEqual([])
 })
 
-const member = (server: string, incarnation = 2) => ({ server, incarnation, serving: true, leaving: false })
+const INCARNATION = 2
+const member = (server: string, incarnation = INCARNATION) => ({
+  server,
+  incarnation,
+  serving: true,
+  leaving: false,
+})
 const HEALTHY_CHAIN = { chain: 'c0', slots: ALL_SLOTS, members: [member('n1'), member('n2')] }
 
 test.each([
-  ['two others serve', true, HEALTHY_CHAIN],
-  ['it has joined since', true, { ...HEALTHY_CHAIN, members: [member('n1'), member('n4')] }],
-  ['one member serves', false, { ...HEALTHY_CHAIN, members: [member('n1')] }],
-  [
-    'its earlier incarnation is a member',
-    false,
-    { ...HEALTHY_CHAIN, members: [member('n1'), member('n4', 1)] },
-  ],
-  ['the chain is being restored', false, { ...HEALTHY_CHAIN, lastMembers: ['n1', 'n4'] }],
-  ['the chain has gone on alone', false, { ...HEALTHY_CHAIN, wentOnAlone: { epoch: 3 } }],
-  ['another chain is not known yet', false, { ...HEALTHY_CHAIN, slots: [[0, 99]] }],
-])('if %s, n4 deletes its damaged log: %s', (_, deletes, config) => {
+  { action: 'deletes', when: 'two others serve', change: {} },
+  { action: 'deletes', when: 'it has joined since', change: { members: [member('n1'), member('n4')] } },
+  { action: 'keeps', when: 'one member serves', change: { members: [member('n1')] } },
+  {
+    action: 'keeps',
+    when: 'its earlier incarnation is a member',
+    change: { members: [member('n1'), member('n4', INCARNATION - 1)] },
+  },
+  { action: 'keeps', when: 'the chain is being restored', change: { lastMembers: ['n1', 'n4'] } },
+  { action: 'keeps', when: 'the chain has gone on alone', change: { wentOnAlone: { epoch: 3 } } },
+  { action: 'keeps', when: 'another chain is not known yet', change: { slots: [[0, 99]] } },
+])('n4 $action its damaged log if $when', ({ action, change }) => {
+  const config = { ...HEALTHY_CHAIN, ...change }
   const damage = { marks: () => [], deleteLogs: vi.fn() }
   const environment = { damage, savedState: { options: { replicationFactor: 3 } } }
-  const server = { id: 'n4', environment, view: { chains: [config] }, replicas: { incarnation: 2 } }
+  const server = { id: 'n4', environment, view: { chains: [config] }, replicas: { incarnation: INCARNATION } }
   new DamageTracker(server as unknown as DataServerForDamage).onTick()
-  expect(damage.deleteLogs).toHaveBeenCalledTimes(Number(deletes))
+  expect(damage.deleteLogs).toHaveBeenCalledTimes(action === 'deletes' ? 1 : 0)
 })
 
 const C0 = asChainId('c0')
@@ -60,6 +67,14 @@ test('a marked replica is notified of damage once, and once more each time its s
     expect(tellDamaged).toHaveBeenCalledTimes(storeCount)
     tracker.setAside(C0, 'damaged')
   }
+})
+
+test('the mark is cleared when a rebuild ends', () => {
+  const { tracker } = restartWithMark()
+  expect(tracker.reasonFor(C0)).toBe('old')
+  tracker.setAside(C0, 'damaged')
+  tracker.onRepaired(C0)
+  expect(tracker.reasonFor(C0)).toBeNull()
 })
 
 test('the mark stays if the last batch of a rebuild meets damage', () => {

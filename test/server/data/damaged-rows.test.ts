@@ -1,8 +1,8 @@
 /** Tests a server whose store has a damaged row, through its Redis listener. No other server has a copy. */
 import { expect, onTestFinished, test } from 'vitest'
-import { asChainId, asKey, type LogPosition } from '../../../protocol/ids.ts'
+import { asChainId, asKey } from '../../../protocol/ids.ts'
 import type { ReplicationProtocolName } from '../../../protocol/replication.ts'
-import { DamageableStore } from '../../../workbench/sim/server/damageable-store.ts'
+import { DamageableVolatileStore } from '../../support/damageable-volatile-store.ts'
 import { protocolOf } from '../../support/protocols.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
@@ -12,15 +12,8 @@ const FIELD_COUNT = 300
 const NAMES_AND_VALUES = Array.from({ length: 2 * FIELD_COUNT }, (_, i) => `field ${i}`)
 const DAMAGED = /^-ERR a row that this request needs is damaged on n1/
 
-class Store extends DamageableStore {
-  readonly overlayBytes = 0
-  readonly waitingBatchCount = 0
-  flush = (): Promise<LogPosition> => Promise.resolve(this.meta.applied)
-  close = (): Promise<void> => Promise.resolve()
-}
-
 async function start(protocol: ReplicationProtocolName = 'craq') {
-  const store = new Store()
+  const store = new DamageableVolatileStore()
   const solo = await startSoloServer({
     proxies: true,
     protocol: protocolOf(protocol),
@@ -43,6 +36,7 @@ async function start(protocol: ReplicationProtocolName = 'craq') {
 test('commands, transactions and scripts that need a damaged row fail as a whole', async () => {
   const { redis, damage, server } = await start()
   damage('balance')
+  // Not even `pcall` may catch the error, and the earlier SET of the script must be undone.
   const guarded = `redis.call('SET', 'other', 'x'); pcall(redis.pcall, 'GET', 'balance'); return 'went on'`
   for (const words of [
     ['GET', 'balance'],
@@ -62,6 +56,7 @@ test('commands, transactions and scripts that need a damaged row fail as a whole
   expect(await redis.ask('EXEC')).toContain('is damaged on n1')
   expect(await redis.ask('SCAN', '0')).toContain('is damaged on n1')
 
+  // The failed requests have written nothing, and other keys still work.
   expect(await redis.ask('EXISTS', 'other')).toBe(':0\r\n')
   expect(await redis.ask('EVAL', `return redis.call('INCR', 'count')`, '1', 'count')).toBe(':1\r\n')
   expect(server.status()).toMatchObject({
@@ -87,6 +82,7 @@ test('a SET of a hash whose root is lost leaves none of its fields behind', asyn
     return store.keysToDamage('item').filter((key) => key.includes('field'))
   }
   for (const key of ['hash', 'hash2']) await redis.ask('HSET', key, ...NAMES_AND_VALUES)
+  expect(storedKeys()).toHaveLength(2 * FIELD_COUNT)
   damage('hash')
   damage(storedKeys().find((key) => !key.includes('hash2')) ?? expect.fail('no such field is stored'))
   expect(await redis.ask('SET', 'hash', 'plain')).toBe('+OK\r\n')

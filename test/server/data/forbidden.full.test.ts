@@ -87,6 +87,7 @@ test('a hash or a script needs the role over its keys', async () => {
   const script = (...keys: string[]) => client.script("return redis.call('EXISTS', KEYS[1])", { keys })
   expect(await script('users/h')).toBe(1)
   await expect(script('users/h', 'public/h')).rejects.toMatchObject({ code })
+  // A script may also use keys that it has not declared. Their grants are checked while it runs.
   const undeclared = (...args: string[]) => client.script('return redis.call(unpack(ARGV))', { args })
   expect(await undeclared('HLEN', 'public/h')).toBe(1)
   await expect(undeclared('DEL', 'public/h')).rejects.toThrow("can't access")
@@ -98,7 +99,7 @@ test('a waiting watch shows no more changes once its grant is revoked', async ()
   const bob = await connected({ user: 'bob', password })
   const changes = bob.watch('orders/')[Symbol.asyncIterator]()
   const next = changes.next()
-  next.catch(() => {})
+  next.catch(() => {}) // it may reject before the assertion below awaits it
   await expect
     .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.waiting.count)
     .toBeGreaterThan(0)
@@ -138,30 +139,43 @@ test('a user with many waiting requests leaves room for others, and frees it all
   await expect.poll(() => waiting()).toBe(0)
 })
 
-test('a user who floods the server with writes leaves room for the writes of others', () => {
-  const chain = asChainId('c0')
-  const put = (call: number, key: string, bytes: number) => {
-    const [value, expiry] = [new Uint8Array(bytes), { type: 'keep' }] as const
-    const command = { type: 'put', key: asKey(key), value, expiry, condition: null } as const
-    return { type: 'write', call, chain, identity: null, command } as const
-  }
-  for (const [key, bytes, count] of [
-    ['users/small', 1, 70_000],
-    ['users/large', 8 * 1024 * 1024, 40],
-  ] as const) {
-    const messages = Array.from({ length: count }, (_, call) => put(call, key, bytes))
-    solo.server.incoming.onBatch('client-a', { type: 'client', messages }, ann)
+test.each([
+  { flood: 'many small writes', key: 'users/small', bytes: 1, count: 70_000 },
+  { flood: 'large writes', key: 'users/large', bytes: 8 * 1024 * 1024, count: 40 },
+])(
+  'a user who floods the server with $flood leaves room for the writes of others',
+  async ({ key, bytes, count }) => {
+    const chain = asChainId('c0')
+    const put = (call: number, key: string, bytes: number) => {
+      const [value, expiry] = [new Uint8Array(bytes), { type: 'keep' }] as const
+      const command = { type: 'put', key: asKey(key), value, expiry, condition: null } as const
+      return { type: 'write', call, chain, identity: null, command } as const
+    }
+    const replica = replicaIn(solo.server, chain) ?? expect.fail('the server has no replica')
+    // The writes of an earlier flood must not use up the user's quota.
+    await expect.poll(() => replica.log.dirtyBytes + replica.waitingWrites.count).toBe(0)
+    // A write that was taken is in the log, or waits to enter it.
+    const countTakenWrites = () => replica.log.last + replica.waitingWrites.count
+    const takenBefore = countTakenWrites()
+    const flood = Array.from({ length: count }, (_, call) => put(call, key, bytes))
+    solo.server.incoming.onBatch('client-a', { type: 'client', messages: flood }, ann)
     takeAllRequests()
+    // The server has taken a part of the flood, and refused the rest.
+    expect(countTakenWrites() - takenBefore).toBeGreaterThan(0)
+    expect(countTakenWrites() - takenBefore).toBeLessThan(count)
+
+    const otherKey = `orders/${bytes}`
+    const otherWrite = put(1, otherKey, 1)
     solo.server.incoming.onBatch(
       'client-m',
-      { type: 'client', messages: [put(1, `orders/${bytes}`, 1)] },
+      { type: 'client', messages: [otherWrite] },
       CLUSTER_MEMBER_PRINCIPAL,
     )
     takeAllRequests()
-    expect(replicaIn(solo.server, chain)?.log.isDirty(asKey(`orders/${bytes}`))).toBe(true)
+    expect(replica.log.isDirty(asKey(otherKey))).toBe(true)
     solo.server.onDown('client-a')
-  }
-})
+  },
+)
 
 describe('connect() reports at once', () => {
   const cases: Record<string, { options: Partial<ConnectOptions>; message: RegExp }> = {
@@ -179,8 +193,11 @@ describe('connect() reports at once', () => {
       await expect(refused).rejects.toThrow(message)
     })
 
-  test('that a password needs a user, and that a login over NATS belongs to the broker', async () => {
+  test('that a password needs a user', async () => {
     await expect(connected({ password })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+  })
+
+  test('that a login over NATS belongs to the broker', async () => {
     const transport = 'nats://127.0.0.1:1'
     await expect(connected({ user: 'ann', password, transport })).rejects.toThrow(/log in at the broker/)
   })

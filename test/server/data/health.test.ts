@@ -42,6 +42,7 @@ class Link {
   }
 }
 
+/** Returns a link that has been measured. It reports no state until its first probes are answered. */
 function warmedUpLink(roundTripMs = 1): Link {
   const link = new Link(roundTripMs)
   expect(link.runTicks(60)).toEqual(new Set([undefined, 'answers']))
@@ -100,27 +101,34 @@ describe('a link', () => {
 
   test('has jitter after two spikes, but not after one fault', () => {
     const link = warmedUpLink()
-    const jitters = [300, 1, 200, 1].map((roundTripMs) => {
+    const jitterAfter = (roundTripMs: number) => {
       link.roundTripMs = roundTripMs
       link.runTicks(12)
       return link.sensor.health?.jitterMs
-    })
-    // The jitter is the smaller spike of 200 ms, less the usual round trip of 1 ms.
-    expect(jitters).toEqual([undefined, undefined, undefined, 199])
+    }
+    // A spike counts when it has ended.
+    expect(jitterAfter(300)).toBeUndefined()
+    expect(jitterAfter(1)).toBeUndefined()
+    expect(jitterAfter(200)).toBeUndefined()
+    // The jitter is the smaller spike, less the usual round trip.
+    expect(jitterAfter(1)).toBe(200 - 1)
   })
 
-  test('that breaks is dialled again a few times, and late bytes do not clear a refused connection', () => {
+  test('that breaks is dialled again three times in a row, and then no more', () => {
     const link = warmedUpLink()
-    const dialsAgain = Array.from({ length: 4 }, () => link.breakConnection())
-    expect(dialsAgain).toEqual([true, true, true, false])
+    for (let redial = 1; redial <= 3; redial++) expect(link.breakConnection(), `redial ${redial}`).toBe(true)
+    expect(link.breakConnection()).toBe(false)
+  })
 
+  test('stays refused although late bytes of the dead process arrive', () => {
+    const link = warmedUpLink()
     link.breakConnection({ isRefused: true, afterMs: 1 })
     link.roundTripMs = null
     link.sensor.onHeard()
     expect(link.runTicks(20)).toEqual(new Set(['refuses']))
   })
 
-  test('a refused connection is not evidence against an incarnation that has never answered', () => {
+  test('that has never answered does not count as refused, because the refusal may be about an earlier incarnation', () => {
     const link = new Link(1)
     link.breakConnection({ isRefused: true })
     expect(link.sensor.health).toBeNull()
@@ -148,18 +156,25 @@ describe('a disk', () => {
     expect(probesIn(600, new DiskSensor(), { isSpare: true })).toBe(2)
   })
 
-  test('is probed while a store is written for long', () => {
+  test('is probed once a second while a store is written for long', () => {
     expect(probesIn(30, new DiskSensor(), { isWriting: true })).toBe(3)
   })
 
   test('ignores a spike, shows lasting slowness, and is probed until it is quick', () => {
     const disk = new DiskSensor()
-    disk.onSync()(900)
+    const endSyncAfter = (ms: number) => disk.onSync()(ms)
+
+    // One quick probe shows that this was a spike.
+    endSyncAfter(900)
     expect(probesIn(100, disk)).toBe(1)
     expect(disk.syncMs).toBe(0)
-    disk.onSync()(200)
+
+    // Now the probes are slow, too.
+    endSyncAfter(200)
     probesIn(100, disk, { syncMs: 200 })
     expect(disk.syncMs).toBe(200)
+
+    // The sensor reports the median of seven samples, so it needs four quick probes.
     expect(probesIn(100, disk)).toBe(4)
     expect(disk.syncMs).toBe(1)
   })
@@ -167,6 +182,7 @@ describe('a disk', () => {
   test('shows the age of a running sync, and begins no second one', () => {
     const disk = new DiskSensor()
     const onEnded = disk.onSync()
+    // The age counts from the first tick, so 21 ticks make it 2,000 ms.
     expect(probesIn(21, disk, { isSpare: true })).toBe(0)
     expect(disk.runningMs).toBe(2000)
     expect(disk.syncMs).toBe(2000)
@@ -205,6 +221,7 @@ test('a report counts as changed only if a state has changed, or a number has ch
   })
   const published = reportOf()
   expect(classifyHealthReportChange(published, null)).toBe('state')
+  // A duration must change by at least 10 ms, and by a factor of 1.3.
   expect(classifyHealthReportChange(reportOf({ syncMs: 9 }, { roundTripMs: 100 }), published)).toBe('nothing')
   expect(classifyHealthReportChange(reportOf({ syncMs: 12 }), published)).toBe('numbers')
   expect(classifyHealthReportChange(reportOf({ links: {} }), published)).toBe('numbers')

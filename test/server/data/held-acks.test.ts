@@ -5,7 +5,7 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { decodeServerToClientBatch, encodeClientBatch } from '../../../protocol/codec/client-codec.ts'
-import { asChainId, asKey, asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
+import { asChainId, asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import { openHttpListener } from '../../../runtime/http/listener.ts'
 import { backupRoute } from '../../../server/data/backup/backup-route.ts'
@@ -46,9 +46,9 @@ async function commitAtTailOnly(name: string, text: string | null): Promise<numb
 test('a backup has a committed write whose ack is held back', async () => {
   const { server } = cluster.node('n1')
   const store = storeAt('n1')
-  const page = (after: Key | null) => store.scan({ prefix: asKey(''), after, limit: 100 })
+  // A store in memory has no snapshots, so this one copies the items.
   vi.spyOn(store, 'openSnapshot').mockImplementation(() => {
-    const items = page(null)
+    const items = store.scan({ prefix: asKey(''), after: null, limit: 100 })
     return {
       applied: store.meta.applied,
       keyCount: items.length,
@@ -77,13 +77,21 @@ test('a backup has a committed write whose ack is held back', async () => {
 })
 
 test.each([
-  [[['KEYS', '*']], ['k', 'old']],
-  [[['SCAN', '0']], ['0', 'k', 'old']],
-  [[['DBSIZE']], [':2']],
-  [[['EVAL_RO', "return redis.call('dbsize')", '0']], [':2']],
-  [[['MULTI'], ['DBSIZE'], ['EXEC']], [':2']],
-  [[['INFO', 'keyspace']], ['# Keyspace', 'db0:keys=2,expires=0,avg_ttl=0']],
-])('%j counts the new key', async (requests, expected) => {
+  { name: 'KEYS', requests: [['KEYS', '*']], expected: ['k', 'old'] },
+  { name: 'SCAN', requests: [['SCAN', '0']], expected: ['0', 'k', 'old'] },
+  { name: 'DBSIZE', requests: [['DBSIZE']], expected: [':2'] },
+  {
+    name: 'DBSIZE in a script',
+    requests: [['EVAL_RO', "return redis.call('dbsize')", '0']],
+    expected: [':2'],
+  },
+  { name: 'DBSIZE in a transaction', requests: [['MULTI'], ['DBSIZE'], ['EXEC']], expected: [':2'] },
+  {
+    name: 'INFO',
+    requests: [['INFO', 'keyspace']],
+    expected: ['# Keyspace', 'db0:keys=2,expires=0,avg_ttl=0'],
+  },
+])('$name finds the new key beside the old one', async ({ requests, expected }) => {
   const wire = await cluster.connect('n1', 'cluster')
   await commitAtTailOnly('k', 'v')
   let reply = ''
@@ -198,6 +206,8 @@ test('the tail answers a native client, whose next reads at the head show its wr
 test('a Redis node whose writes are slow begins to listen at its own replica', async () => {
   releaseAcks()
   const wire = await cluster.connect('n2')
+  // Each attempt holds the ack back for 50 ms, which makes the write slow. After some slow writes the node
+  // listens at its replica, and gets its answer without that ack. A busy machine only needs more attempts.
   const isAnsweredEarly = async () => {
     const release = cluster.holdAcks('n1')
     const reply = wire.ask('INCR', 'k')

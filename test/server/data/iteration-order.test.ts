@@ -91,7 +91,7 @@ async function actionsInOneIteration(fsync: FsyncPolicy): Promise<string[]> {
     draining: false,
   })
 
-  const obeyed = server.learnConfig({
+  const configApplied = server.learnConfig({
     chain: c0,
     epoch: asEpoch(3),
     members: [member(n1), member(n2)],
@@ -112,7 +112,7 @@ async function actionsInOneIteration(fsync: FsyncPolicy): Promise<string[]> {
   server.incoming.onBatch(n2, { type: 'chain', items: [{ chain: c0, message }] })
   // The neighbour's message has waited behind the configuration, which is not on the disk yet.
   expect(server.hosted(c0)).toBeNull()
-  await obeyed
+  await configApplied
 
   const key = asKey('k')
   server.local.write(c0, { type: 'increment', key, by: 1 }, () => actions.push('answer'))

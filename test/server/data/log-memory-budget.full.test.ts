@@ -10,6 +10,8 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 /** The window is the newest part of the logs, which all chains together keep in memory. */
 const WINDOW_BYTES = 64_000
+/** After this many ticks of steady writes, the window holds no earlier ones. */
+const SETTLING_TICKS = 500
 
 class FakeLog {
   loggedBytes = 0
@@ -40,14 +42,18 @@ function serverOf(chains: number) {
 }
 
 test('busy chains divide the window by what they write', () => {
-  expect(serverOf(4).write(500, [500, 300, 100, 100])).toEqual([32_000, 19_200, 6_400, 6_400])
+  const bytesPerTick = [500, 300, 100, 100]
+  const totalPerTick = 1000
+  const shares = bytesPerTick.map((bytes) => (WINDOW_BYTES * bytes) / totalPerTick)
+  expect(serverOf(4).write(SETTLING_TICKS, bytesPerTick)).toEqual(shares)
 })
 
 test('a busy chain gets the whole window, and quiet chains keep their reserve', () => {
   const server = serverOf(4)
-  server.write(500, [100, 100, 100, 100])
+  server.write(SETTLING_TICKS, [100, 100, 100, 100])
   // The reserve is a quarter of the window, divided among the four chains.
-  expect(server.write(500, [1000])).toEqual([WINDOW_BYTES, 4000, 4000, 4000])
+  const reserve = WINDOW_BYTES / 4 / 4
+  expect(server.write(SETTLING_TICKS, [1000])).toEqual([WINDOW_BYTES, reserve, reserve, reserve])
 })
 
 test('nothing of the last tick is dropped, however large it is', () => {
@@ -55,6 +61,7 @@ test('nothing of the last tick is dropped, however large it is', () => {
   expect(serverOf(2).write(3, bytes)).toEqual(bytes)
 })
 
+/** Returns the bytes of committed entries that a replica keeps in memory. */
 function keptBytesOf(host: ReplicaHost): number {
   if (host instanceof ChainOutboxHost) return host.replica.log.retainedBytes - host.replica.log.dirtyBytes
   const log = host instanceof QuorumHost ? host.raft?.log : undefined
@@ -70,6 +77,8 @@ test.each(['craq', 'raft'] as const)(
     expect(await cluster.begin()).toBe(true)
     await cluster.runForSeconds(6)
     const hosts = cluster.chains.flatMap((chain) => cluster.servers[0]?.hosted(chain) ?? [])
+    expect(hosts).toHaveLength(shape.chains)
+    // The chains have written enough to exceed the bound below, if they dropped nothing.
     expect(Math.min(...hosts.map(({ loggedBytes = 0 }) => loggedBytes))).toBeGreaterThan(retainedBytesMax / 2)
     expect(hosts.reduce((sum, host) => sum + keptBytesOf(host), 0)).toBeLessThan(2 * retainedBytesMax)
     expect(cluster.failure).toBeNull()

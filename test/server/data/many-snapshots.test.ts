@@ -68,24 +68,37 @@ const ONE_PREFIX = Array.from({ length: MIRRORS }, () => 'flags:')
 const OWN_PREFIXES = Array.from({ length: MIRRORS }, (_, n) => `tenant-${n}:`)
 
 test.each([
-  ['requests wait for longer than an attempt may', SLOW_PAGES, ONE_PREFIX, 'other'],
-  ['pages also wait for the tail, because the prefix is written', SLOW_PAGES, ONE_PREFIX, 'flags:'],
-  ['the log is too short for all snapshots', SHORT_LOG, ONE_PREFIX, 'other'],
-  ['the log is too short, and each mirror has a prefix of its own', SHORT_LOG, OWN_PREFIXES, 'other'],
-])('every mirror gets its copy with bounded work if %s', async (_, conditions, prefixes, writtenKey) => {
-  const { chain, writer, built, openMirror } = await startChain(conditions, prefixes, writtenKey)
-  const mirrors = prefixes.map(openMirror)
-  chain.runUntil(() => countCopies(mirrors) === MIRRORS, RUN_MS_MAX)
+  { when: 'requests wait for longer than an attempt may', conditions: SLOW_PAGES },
+  {
+    when: 'pages also wait for the tail, because the prefix is written',
+    conditions: SLOW_PAGES,
+    writtenKey: 'flags:',
+  },
+  { when: 'the log is too short for all snapshots', conditions: SHORT_LOG },
+  {
+    when: 'the log is too short, and each mirror has a prefix of its own',
+    conditions: SHORT_LOG,
+    prefixes: OWN_PREFIXES,
+  },
+])(
+  'every mirror gets its copy with bounded work if $when',
+  async ({ conditions, prefixes = ONE_PREFIX, writtenKey }) => {
+    const { chain, writer, built, openMirror } = await startChain(conditions, prefixes, writtenKey)
+    const mirrors = prefixes.map(openMirror)
+    chain.runUntil(() => countCopies(mirrors) === MIRRORS, RUN_MS_MAX)
 
-  expect(countCopies(mirrors)).toBe(MIRRORS)
-  expect(built.pages).toBeLessThanOrEqual(REPLICAS * MIRRORS * conditions.pagesPerSnapshot)
-  expect([...writer.errors.values()]).toEqual([])
-})
+    expect(countCopies(mirrors)).toBe(MIRRORS)
+    expect(built.pages).toBeLessThanOrEqual(REPLICAS * MIRRORS * conditions.pagesPerSnapshot)
+    expect([...writer.errors.values()]).toEqual([])
+  },
+)
 
 test('mirrors that freeze in the middle of their snapshots hold up no other', async () => {
   const { chain, built, openMirror } = await startChain(SHORT_LOG, ONE_PREFIX)
   const frozen = ONE_PREFIX.map(openMirror)
   chain.runUntil(() => built.pages >= SHORT_LOG.pagesPerSnapshot, RUN_MS_MAX)
+  expect(built.pages).toBeGreaterThanOrEqual(SHORT_LOG.pagesPerSnapshot)
+  expect(countCopies(frozen)).toBeLessThan(MIRRORS)
   for (const { client } of frozen) client.step = () => {}
 
   const late = openMirror('flags:')

@@ -17,13 +17,14 @@ test('clients that have asked for the map get it once more after a new server, s
   const clients = Array.from({ length: 300 }, (_, i) => `client-${i}`)
   for (const client of clients) subscribers.answer(client, 1)
   expect(sent.splice(0)).toEqual(clients)
-  expect(subscribers.sendUpdates()).toBe(false)
+  expect(subscribers.sendUpdates(), 'nothing is left to send').toBe(false)
+
   subscribers.onAddressesChanged()
   subscribers.forget('client-0')
   subscribers.sendUpdates()
   expect(sent.length).toBe(200) // the limit for one iteration
   subscribers.sendUpdates()
-  expect(subscribers.sendUpdates()).toBe(false)
+  expect(subscribers.sendUpdates(), 'nothing is left to send').toBe(false)
   expect(sent).toEqual(clients.slice(1))
 })
 
@@ -42,10 +43,13 @@ test('a client that has asked lately gets the map when a chain has another head'
     subscribers.sendUpdates()
     return [...sent]
   }
+  // A client that waits for a head asks at least once in OUTAGE_PAUSE_MS_MAX. The idle one asked earlier.
   subscribers.answer('idle', 1)
   nowMs = 5_000
   subscribers.answer('waiting', 1)
   nowMs += OUTAGE_PAUSE_MS_MAX
+
+  // Only the third configuration replaces the head n1.
   expect(notifiedAfter(1, 'n1', 'n2', 'n3')).toEqual([])
   expect(notifiedAfter(2, 'n1', 'n3')).toEqual([])
   expect(notifiedAfter(3, 'n3')).toEqual(['waiting'])
@@ -61,9 +65,13 @@ test('the map leaves a server out once another one has registered at its address
   learn('n2', 'b')
   view.learnRegistered(['n1'])
   expect(listed()).toEqual(['n1', 'n2'])
+
+  // n3 takes the address of n2, which has lost its registration.
   learn('n3', 'b')
   view.learnRegistered(['n1', 'n3'])
   expect(listed()).toEqual(['n1', 'n3'])
+
+  // n2 gets the address back.
   view.learnRegistered(['n1', 'n2'])
   expect(listed()).toEqual(['n1', 'n2'])
 })

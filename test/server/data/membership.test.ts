@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import {
   changeClusterOptions,
@@ -20,7 +20,7 @@ useCountedTime()
  * Creates only the part of a data server that registers at the coordinators and holds the lease. The rest of
  * the server is fake.
  */
-function createMember(coordinators: readonly string[], sessionTimeoutMs: number) {
+function createMember(coordinators: readonly string[], { sessionTimeoutMs }: { sessionTimeoutMs: number }) {
   const logLines: string[] = []
   const bugs: unknown[] = []
   const note = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
@@ -67,6 +67,7 @@ function createMember(coordinators: readonly string[], sessionTimeoutMs: number)
     nextIncarnation: () => asIncarnation(2),
     environment: { ...nodeControlPlaneEnvironment(logger), onBug: (error: unknown) => void bugs.push(error) },
   })
+  onTestFinished(() => membership.stop())
   /** Tells the agent that a client reads, and returns how many leases the server has received. */
   const readAndCountLeases = () => {
     membership.noteReader(false)
@@ -80,46 +81,51 @@ async function startCoordinator(options?: Parameters<typeof Ensemble.start>[1]) 
   const ensemble = await Ensemble.start(1, options)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const client = coordinator({ servers })
+  onTestFinished(async () => {
+    await client.close()
+    await ensemble.stop()
+  })
   await ensureClusterParentZnodes(client)
   await client.create('/catenary/cluster', JSON.stringify(CLUSTER))
-  return { ensemble, servers, client }
+  return { servers, client }
 }
 
 test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
-  const { ensemble, servers, client } = await startCoordinator()
+  const { servers, client } = await startCoordinator()
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
   // In ZooKeeper's quota format, -1 means no limit. The hard limit of four znodes blocks the registration.
   await client.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=4')
   await client.create(`${quota}/zookeeper_stats`, null)
 
-  const { membership, logLines, bugs, readAndCountLeases } = createMember(servers, 2000)
+  const { membership, logLines, bugs, readAndCountLeases } = createMember(servers, { sessionTimeoutMs: 2000 })
   membership.start(asIncarnation(1))
   await eventually(
     'it says why',
     () => bugs.length > 0 || logLines.some((line) => /QuotaExceeded/.test(line)),
   )
   expect(bugs).toEqual([])
+  expect(await client.exists('/catenary/servers/n1')).toBeNull()
 
   await client.delete(`${quota}/zookeeper_limits`)
   await eventually('it has registered', async () => (await client.exists('/catenary/servers/n1')) !== null)
   await eventually('it has a lease', () => readAndCountLeases() > 0)
-
-  await membership.stop()
-  await client.close()
-  await ensemble.stop()
 })
 
-test('a server that asks for a longer session than it gets keeps its lease, and follows the options', async () => {
-  const { ensemble, servers, client } = await startCoordinator({ maxSessionTimeoutMs: 1000 })
-  const { membership, readAndCountLeases, savedState } = createMember(servers, 3_600_000)
+test('a server that asks for a longer session than it gets keeps its lease', async () => {
+  const { servers } = await startCoordinator({ maxSessionTimeoutMs: 1000 })
+  const { membership, readAndCountLeases } = createMember(servers, { sessionTimeoutMs: 3_600_000 })
   membership.start(asIncarnation(1))
   await eventually('it renews its lease again and again', () => readAndCountLeases() > 3)
+})
+
+test('a server follows a change of the options of its cluster', async () => {
+  const { servers, client } = await startCoordinator()
+  const { membership, savedState } = createMember(servers, { sessionTimeoutMs: 2000 })
+  membership.start(asIncarnation(1))
+  await eventually('it knows the options', () => savedState.options !== null)
+  expect(savedState.options?.replicationFactor).toBe(CLUSTER.replicationFactor)
 
   await changeClusterOptions(client, () => ({ replicationFactor: 5 }))
   await eventually('it knows what an operator has changed', () => savedState.options?.replicationFactor === 5)
-
-  await membership.stop()
-  await client.close()
-  await ensemble.stop()
 })

@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../../client/index.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
@@ -6,13 +6,12 @@ import { startSoloServer } from '../../support/solo-server.ts'
 
 useCountedTime()
 
-/**
- * Regression test. A server sends the cluster map in a step at the end of each event loop iteration. In the
- * past, only replicas scheduled that step, so a server without replicas never sent the map.
- */
-test('a server without a replica tells clients which servers have one', async () => {
+// A server sends the cluster map at the end of an iteration of its event loop. It must schedule that step
+// itself if it has no replica that does.
+test('a server without a replica still sends the cluster map, so that a client can connect', async () => {
   const cluster = 'no-replica'
   const solo = await startSoloServer({ native: { cluster, onProtocolError: () => {} }, chains: 0 })
+  onTestFinished(() => solo.close())
   const n2 = { server: asServerId('n2'), incarnation: asIncarnation(1), serving: true, leaving: false }
   await solo.server.learnConfig({
     chain: asChainId('c0'),
@@ -21,12 +20,11 @@ test('a server without a replica tells clients which servers have one', async ()
     joining: null,
     slots: [[0, 16_383]],
   })
-  try {
-    const { host, port } = solo.server.address ?? { host: '', port: 0 }
-    const client = await connect({ servers: [`${host}:${port}`], cluster, connectTimeoutMs: 2000 })
-    await client.close()
-    expect(solo.server.hosted(asChainId('c0'))).toBeNull()
-  } finally {
-    await solo.close()
-  }
+  expect(solo.server.hosted(asChainId('c0'))).toBeNull()
+
+  // `connect` returns only when it has a map, which also names the cluster.
+  const { host, port } = solo.server.address ?? expect.fail('the server does not listen')
+  const client = await connect({ servers: [`${host}:${port}`], cluster, connectTimeoutMs: 2000 })
+  onTestFinished(() => client.close())
+  expect(client.clusterId).toBe('solo')
 })

@@ -9,6 +9,7 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 useCountedTime()
 
+/** Both clusters have this name. They differ in their ids: 'solo' is ours, and 'theirs' the other. */
 const cluster = 'same-name'
 const C0 = asChainId('c0')
 const protocolErrors: string[] = []
@@ -46,6 +47,7 @@ test('OneCluster: a configuration from a server of another cluster changes nothi
     'theirs',
   )
 
+  // Send the configuration, and wait until the server closes the connection.
   await new Promise<void>((resolve) => {
     // The peer connects under the name of a server that this server knows.
     const peer = openTcpClientTransport({

@@ -9,6 +9,7 @@ describe('pending requests', () => {
     // Multiplication modulo a prime gives a fixed, scattered order.
     const shuffled = requests.toSorted((a, b) => ((a * 7919) % 20_011) - ((b * 7919) % 20_011))
     for (const request of shuffled) {
+      // Request ids count from 1, and the calls above from 0.
       expect(pending.get(request)).toMatchObject({ request, client: 'client', call: request - 1 })
       expect(pending.take(request)?.request).toBe(request)
       expect(pending.take(request)).toBeNull()

@@ -15,14 +15,17 @@ import { RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer, VolatileStore } from '../../support/solo-server.ts'
 
 const REFUSAL = /the members of c0 differ in .* See "Scrubs" in docs/
+/** The scrub lists the key `tied`, because its members are tied. A write of that key decides the tie. */
 const LISTED = progressWithTie(asKey('tied'))
-const IN_RANGE: ScrubProgress = {
-  ...LISTED,
-  differences: [],
-  refusedRanges: [
-    { first: asKey('t'), last: asKey('u'), wasUndecided: true, witnesses: [asServerId('away')], holders: [] },
-  ],
+const RANGE = {
+  first: asKey('t'),
+  last: asKey('u'),
+  wasUndecided: true,
+  witnesses: [asServerId('away')],
+  holders: [],
 }
+/** The scrub refuses a whole range that contains `tied`. A write of one key does not end that. */
+const IN_RANGE: ScrubProgress = { ...LISTED, differences: [], refusedRanges: [RANGE] }
 
 async function start(scrub: ScrubProgress) {
   const store = new VolatileStore()
@@ -68,9 +71,9 @@ async function listenForHttp(server: DataServer): Promise<string> {
 }
 
 describe.each([
-  ['a listed key', LISTED],
-  ['a key in a refused range', IN_RANGE],
-])('%s', (_, scrub) => {
+  { name: 'a listed key', scrub: LISTED, isReadableAfterWrite: true },
+  { name: 'a key in a refused range', scrub: IN_RANGE, isReadableAfterWrite: false },
+])('$name', ({ scrub, isReadableAfterWrite }) => {
   test('fails the Redis commands that read it, but not a plain SET', async () => {
     const { redis } = await start(scrub)
     const commands = [
@@ -92,9 +95,11 @@ describe.each([
     expect(await redis.ask('EVAL', `return redis.call('GET', 'tied')`, '1', 'tied')).toMatch(REFUSAL)
     for (const words of [['MULTI'], ['INCR', 'other'], ['INCR', 'tied']]) await redis.ask(...words)
     expect(await redis.ask('EXEC')).toMatch(REFUSAL)
+
+    // `other` is still 1, because the transaction has failed as a whole.
     expect(await redis.ask('INCR', 'other')).toBe(':2\r\n')
     expect(await redis.ask('SET', 'tied', 'new')).toBe('+OK\r\n')
-    expect(await redis.ask('GET', 'tied')).toMatch(scrub === LISTED ? 'new' : REFUSAL)
+    expect(await redis.ask('GET', 'tied')).toMatch(isReadableAfterWrite ? 'new' : REFUSAL)
   })
 
   test('fails the HTTP requests that read it, but not a plain PUT', async () => {
@@ -113,14 +118,12 @@ describe.each([
     }
     expect((await fetch(`${url}/kv/other`)).status).toBe(200)
     expect((await fetch(`${url}/kv/tied`, put)).ok).toBe(true)
-    expect((await fetch(`${url}/kv/tied`)).ok).toBe(scrub === LISTED)
+    expect((await fetch(`${url}/kv/tied`)).ok).toBe(isReadableAfterWrite)
   })
 })
 
 test('a range that encloses all keys and internal rows does not stop the writes that decide listed keys', async () => {
-  const refusedRanges =
-    IN_RANGE.refusedRanges?.map((range) => ({ ...range, first: asKey(''), last: asKey('\xff'.repeat(9)) })) ??
-    []
+  const refusedRanges = [{ ...RANGE, first: asKey(''), last: asKey('\xff'.repeat(9)) }]
   const url = await listenForHttp((await start({ ...LISTED, refusedRanges })).server)
   expect((await fetch(`${url}/kv/tied`, { method: 'DELETE' })).ok).toBe(true)
 })

@@ -1,4 +1,4 @@
-import { expect, test, vi } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { coordinator } from '../../../client/coordinator/client.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { replicaReportPath, replicaReportsParentPath } from '../../../runtime/cluster-znodes.ts'
@@ -9,17 +9,24 @@ import { Ensemble } from '../../coordinator/process/ensemble.ts'
 const [chain, server] = [asChainId('c0'), asServerId('n1')]
 const PATH = replicaReportPath(chain, server)
 
-test('a report takes one request, and replaces a znode that is missing or belongs to another session', async () => {
+/** Starts a coordinator, and a publisher that has written its first report. `other` is a second session. */
+async function startWithFirstReport() {
   const ensemble = await Ensemble.start(1)
   const servers = ensemble.members.map(({ host, clientPort }) => `${host}:${clientPort}`)
   const [client, other] = [coordinator({ servers }), coordinator({ servers })]
   await other.ensurePath(replicaReportsParentPath(chain))
 
   const errors: unknown[] = []
+  onTestFinished(async () => {
+    await Promise.all([client.close(), other.close()])
+    await ensemble.stop()
+    expect(errors).toEqual([])
+  })
   const onError = (error: unknown) => void errors.push(error)
   const environment = { timers: nodeTimers, onBug: onError }
   const reports = new StatusReportPublisher({ client, server, environment, isCurrent: () => true, onError })
-  const publishAndVerify = async (epoch: number) => {
+  /** Sends a report, and waits until the publisher's own znode holds it. */
+  const publishAndExpectStored = async (epoch: number) => {
     const incarnation = asIncarnation(1)
     reports.send(chain, { server, incarnation, epoch: asEpoch(epoch), state: 'member', suspects: null })
     const readReport = async () => {
@@ -32,23 +39,27 @@ test('a report takes one request, and replaces a znode that is missing or belong
     )
   }
 
-  await publishAndVerify(1)
+  await publishAndExpectStored(1)
+  return { client, other, publishAndExpectStored }
+}
 
+test('a later report is written without reading its znode first', async () => {
+  const { client, publishAndExpectStored } = await startWithFirstReport()
+  const exists = vi.spyOn(client, 'exists')
+  await publishAndExpectStored(2)
+  expect(exists).not.toHaveBeenCalled()
+})
+
+test('a report replaces a znode of another session', async () => {
+  const { other, publishAndExpectStored } = await startWithFirstReport()
   await other.delete(PATH)
-  // Another session now owns the znode, and its version happens to be the one that the server expects.
+  // The version of the new znode is 0, which is the one that the publisher expects.
   await other.create(PATH, '{}', { ephemeral: true })
-  await publishAndVerify(2)
+  await publishAndExpectStored(2)
+})
 
-  // The server owns the znode again, so it writes without reading first.
-  const existsSpy = vi.spyOn(client, 'exists')
-  await publishAndVerify(3)
-  expect(existsSpy).not.toHaveBeenCalled()
-
-  // A missing znode is created again.
+test('a report creates its znode again if that was deleted', async () => {
+  const { other, publishAndExpectStored } = await startWithFirstReport()
   await other.delete(PATH)
-  await publishAndVerify(4)
-  expect(errors).toEqual([])
-
-  await Promise.all([client.close(), other.close()])
-  await ensemble.stop()
+  await publishAndExpectStored(2)
 })

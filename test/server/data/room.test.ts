@@ -122,5 +122,6 @@ test.for([
   const stores = Array.from({ length: 10 }, () => store())
   const rooms = roomsOf({ freeBytes: RESERVE_BYTES + roomBytes }, ...stores)
   const totalWindowBytes = rooms.reduce((sum, { windowBytes }) => sum + windowBytes, 0)
+  expect(totalWindowBytes).toBeGreaterThan(0)
   expect(totalWindowBytes).toBeLessThanOrEqual(limitBytes)
 })

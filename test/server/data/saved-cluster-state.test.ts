@@ -31,6 +31,12 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
+/** Saves a configuration, and checks that a restarted server would know it. */
+async function save(saved: ChainConfig): Promise<void> {
+  await new Promise<void>((stored) => new SavedClusterState(nodeStorage, directory).learn(saved, stored))
+  expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([saved])
+}
+
 test('a restarted server remembers the options of its cluster and the newest configuration of each chain', async () => {
   const first = new SavedClusterState(nodeStorage, directory)
   expect(first.options).toBeNull()
@@ -62,18 +68,14 @@ test('configurations of any length replace each other', async () => {
 })
 
 test('a configuration with a changed digit is not remembered', async () => {
-  await new Promise<void>((stored) =>
-    new SavedClusterState(nodeStorage, directory).learn(config('c0', 4), stored),
-  )
+  await save(config('c0', 4))
   const file = join(directory, 'configurations', 'c0.json')
   writeFileSync(file, readFileSync(file, 'utf8').replace('"epoch":4', '"epoch":6'))
   expect(new SavedClusterState(nodeStorage, directory).configurations).toEqual([])
 })
 
 test('unreadable saved state is ignored, and is learned again', async () => {
-  await new Promise<void>((stored) =>
-    new SavedClusterState(nodeStorage, directory).learn(config('c0', 4), stored),
-  )
+  await save(config('c0', 4))
   writeFileSync(join(directory, 'configurations', 'c0.json'), '{"chain":"c0","ep')
   writeFileSync(join(directory, 'cluster.json'), 'x')
   const savedState = new SavedClusterState(nodeStorage, directory)

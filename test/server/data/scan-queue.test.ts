@@ -9,10 +9,13 @@ const scanAfter = (after: Key | null): ScanCommand => ({
   limit: 1000,
 })
 
-test('a user who keeps asking for late pages leaves another user room to begin that prefix', () => {
+// The scan that has reached the greatest key goes first, but every fourth page goes to another user.
+test('a user who keeps asking for late pages does not starve another user who begins that prefix', () => {
+  // The test runs each time slice by hand. A slice is over at once, so it serves one page.
   const slices: (() => void)[] = []
   const scheduler = { queue: (work: () => void) => ({ isOver: true, wake: () => slices.push(work) }) }
   const queue = new ScanQueue(scheduler as never, () => 0)
+  // Only the scans of a prefix that has had a large page must wait in the queue.
   queue.notePage(scanAfter(null), { values: [{ value: new Uint8Array(1024 * 1024) }] } as never)
   const served: string[] = []
   const ask = (user: string, after: Key | null) =>

@@ -63,6 +63,7 @@ test('connections get equal time, whatever their pieces cost', () => {
   for (let i = 0; i < 10; i++) nextIteration() // warm up, because the second connection started later
   const ran = Array.from({ length: 200 }, nextIteration).flat()
   const count = (name: string) => ran.filter((each) => each === name).length
+  expect(count('long')).toBeGreaterThan(0)
   // Both connections must get the same run time, within 60 ms. The difference can come from one long piece of
   // work (50 ms), and from time that a connection was granted earlier but has not used.
   expect(Math.abs(50 * count('long') - count('short'))).toBeLessThanOrEqual(60)
@@ -90,6 +91,7 @@ test('pieces that were added to a queue run in their order, and before the input
 test('bytes that are left for the end of the iteration count as time', () => {
   const { scheduler, nextIteration, ran } = createScheduler()
   const queue = scheduler.queue()
+  // 8 MiB are charged as 32 ms, which is more than the budget of one iteration.
   for (let i = 0; i < 3; i++)
     queue.add(() => {
       scheduler.spendBytes(8 * 1024 * 1024)
@@ -143,12 +145,16 @@ test('one slow run does not put a client with short requests behind all others',
     clock.ms += 90
   }
 
+  // The client earns its priority with short runs. Then one run is slow, and 200 busy clients arrive.
   for (let i = 0; i < RUNS_UNTIL_TRUSTED; i++) request(SHORT_MS)
   request(300)
   for (let i = 0; i < 200; i++) scheduler.queue().add(runLongPiece)
   iterate()
 
+  // Its next request still runs within two iterations.
+  const runsBefore = runCount
+  expect(runsBefore).toBe(RUNS_UNTIL_TRUSTED + 1)
   request(SHORT_MS)
   iterate()
-  expect(runCount).toBe(RUNS_UNTIL_TRUSTED + 2)
+  expect(runCount).toBe(runsBefore + 1)
 })

@@ -1,10 +1,19 @@
 /**
  * A client that does not return its delegations (rights to cache a key) must not hold up writes again and
  * again. But it may not cost other clients their caches.
+ *
+ * The expected numbers follow from the limits in server/data/clients/slow-holders.ts:
+ * - A return is late after 100 ms, unless the setting `lateAfterMs` allows more.
+ * - A connection is paused when it has been late three times, and after a pause when it has been late twice.
+ * - Its first pause takes 5 seconds, and each further one twice as long, up to 80. After 120 seconds without a
+ *   pause it is forgiven.
+ * - A user is paused for 60 seconds when the overdue time of all connections exceeds five delegations. That
+ *   account shrinks by 0.2 seconds in each second.
  */
 
 import { expect, onTestFinished, test } from 'vitest'
 import { type AccessGrant, grantFromText, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
+import { ACTIVITY_LIMITS } from '../../../protocol/activity.ts'
 import type { ClientToServerMessage, ServerToClientMessage } from '../../../protocol/client-messages.ts'
 import {
   asChainId,
@@ -26,6 +35,11 @@ const [id, chain, incarnation] = [asServerId('n1'), asChainId('c0'), asIncarnati
 const unexpected = (error: unknown) => {
   throw error
 }
+
+/** A connection is paused when it has been late this often. */
+const LATE_RETURNS_UNTIL_PAUSE = 3
+/** A user is paused after at most this many ignored recalls, at one in each second. */
+const IGNORED_UNTIL_USER_PAUSE = 7
 
 const GRANTS = { reader: 'read:', ann: 'read+cache:', bob: 'write:' }
 type UserName = keyof typeof GRANTS | 'default'
@@ -128,18 +142,22 @@ async function startScenario(user: UserName = 'ann') {
     const command = { type: 'get', keys: [wanted] } as const
     sendAs(name, client, { type: 'read', call: ++calls, chain, command, options, delegate: true })
     const reply = replies.at(-1)
-    const result = reply?.type === 'read-reply' && reply.result.type === 'values' ? reply.result : null
-    return result?.delegation === undefined ? result?.cacheRefusal : 'granted'
+    if (reply?.type !== 'read-reply' || reply.result.type !== 'values') return 'read-failed'
+    return reply.result.delegation === undefined ? (reply.result.cacheRefusal ?? 'not-granted') : 'granted'
   }
 
   const advanceMs = (ms: number) => {
     loop.idle(ms)
     server.replicas.atPresentTime(chain)?.step({ type: 'tick' })
+    // Any request lets the server finish the work that the tick has caused.
     requestDelegation('bob', 'bystander')
   }
 
-  /** Lets a client of the user cache a key that is then written. @returns a function that gives it back. */
-  const recall = (client: string) => {
+  /**
+   * Lets a client of the user cache a key that is then written.
+   * @returns a function that gives the delegation back, or null if the client got none.
+   */
+  const tryRecall = (client: string) => {
     const key = asKey(`k${++keyCount}`)
     if (requestDelegation(user, client, key) !== 'granted') return null
     const call = calls
@@ -149,13 +167,14 @@ async function startScenario(user: UserName = 'ann') {
     return (overrides: object = {}, name = user) =>
       sendAs(name, client, { type: 'returned', call, chain, key, ...overrides })
   }
-  /**
-   * Runs for so many seconds, with a recall in each that is not answered. @returns how many were possible.
-   */
+  /** Like `tryRecall`, but the test fails if the client gets no delegation. */
+  const recall = (client: string) => tryRecall(client) ?? expect.fail(`${client} got no delegation`)
+
+  /** Ignores one recall in each second. @returns how many writes were held up by that. */
   const ignoreRecalls = (seconds: number, clientOf: (second: number) => string) => {
     let heldCount = 0
     for (let second = 0; second < seconds; second++) {
-      const giveBack = recall(clientOf(second))
+      const giveBack = tryRecall(clientOf(second))
       if (giveBack !== null) heldCount++
       advanceMs(1000)
     }
@@ -164,7 +183,7 @@ async function startScenario(user: UserName = 'ann') {
 
   /** Lets a client answer one recall after this time. @returns whether it had a delegation. */
   const returnAfter = (ms: number, client: string) => {
-    const giveBack = recall(client)
+    const giveBack = tryRecall(client)
     advanceMs(ms)
     giveBack?.()
     return giveBack !== null
@@ -194,7 +213,8 @@ test('a reader without the grant read+cache is told why it may not cache', async
 test('a server that is about to stop grants no more delegations', async () => {
   const { requestDelegation, server } = await startScenario()
   await server.delegations.end()
-  expect(requestDelegation('ann', 'first')).toBeUndefined()
+  // The read is answered, with neither a delegation nor a reason.
+  expect(requestDelegation('ann', 'first')).toBe('not-granted')
 })
 
 test('a distant client keeps its cache only if the setting allows for its distance', async () => {
@@ -202,7 +222,7 @@ test('a distant client keeps its cache only if the setting allows for its distan
   const grantedCount = (ms: number, client: string) =>
     Array.from({ length: 15 }).filter(() => returnAfter(ms, client)).length
   expect(grantedCount(100, 'near')).toBe(15)
-  expect(grantedCount(101, 'far')).toBe(3)
+  expect(grantedCount(101, 'far')).toBe(LATE_RETURNS_UNTIL_PAUSE)
   settings.lateAfterMs = 300
   expect(grantedCount(250, 'farther')).toBe(15)
 })
@@ -212,7 +232,7 @@ test('a stall now and then is forgiven, however many writes it holds up', async 
   for (let stall = 0; stall < 10; stall++) {
     const returns = Array.from({ length: 10 }, () => recall('stalled'))
     advanceMs(stall % 2 === 0 ? 500 : 2000)
-    for (const giveBack of returns) giveBack?.()
+    for (const giveBack of returns) giveBack()
     expect(requestDelegation('ann', 'stalled')).toBe('granted')
     advanceMs(40_000)
   }
@@ -222,14 +242,20 @@ test.each(['ann', 'default'] as const)(
   'a client of the user %s that is sometimes late is paused for a growing time, until it recovers',
   async (user) => {
     const { requestDelegation, advanceMs, returnAfter, server } = await startScenario(user)
+    /** Answers every tenth recall late until the client is paused. @returns the length of that pause. */
     const nextPauseSeconds = () => {
-      for (let n = 0; n < 30; n++) if (!returnAfter(n % 10 === 9 ? 250 : 0, 'busy')) break
+      for (let n = 1; n <= 10 * LATE_RETURNS_UNTIL_PAUSE; n++) {
+        const hadDelegation = returnAfter(n % 10 === 0 ? 250 : 0, 'busy')
+        if (!hadDelegation) break
+      }
       expect(server.status().lateHolder).toMatchObject({ address: 'busy', longestWaitMs: 250 })
       let seconds = 0
       for (; requestDelegation(user, 'busy') === 'late-connection'; seconds++) advanceMs(1000)
       return seconds
     }
     expect(Array.from({ length: 6 }, nextPauseSeconds)).toEqual([5, 10, 20, 40, 80, 80])
+
+    // One more late return causes no pause. After two prompt minutes, the pauses begin at 5 seconds again.
     returnAfter(250, 'busy')
     for (let n = 0; n < 120; n++) {
       expect(returnAfter(0, 'busy')).toBe(true)
@@ -243,10 +269,10 @@ test.each(['ann', 'default'] as const)(
 test('a write waits for a paused client until it has returned its delegation', async () => {
   const { requestDelegation, recall, returnAfter, heldWrites } = await startScenario()
   const giveBack = recall('busy')
-  for (let n = 0; n < 3; n++) returnAfter(150, 'busy')
+  for (let n = 0; n < LATE_RETURNS_UNTIL_PAUSE; n++) returnAfter(150, 'busy')
   expect(requestDelegation('ann', 'busy')).toBe('late-connection')
   expect(heldWrites()).toBe(1)
-  giveBack?.()
+  giveBack()
   expect(heldWrites()).toBe(0)
 })
 
@@ -256,7 +282,7 @@ test.each([300, 900, 2000])('stalls of the head for %i ms count against nobody',
     const giveBack = recall('prompt')
     loop.ms += stallMs
     advanceMs(1)
-    giveBack?.()
+    giveBack()
   }
   expect(server.delegations.listHolders().filter(({ lateCount }) => lateCount > 0)).toEqual([])
   expect(warnings).toEqual([])
@@ -309,17 +335,23 @@ async function startMirrorsAtSlowHead(count: number) {
 test('a slow head blames none of 1,000 prompt mirrors, and still finds a busy one', async () => {
   const { server, write, delaysMs } = await startMirrorsAtSlowHead(1000)
   const late = () => server.delegations.listHolders().filter(({ lateCount }) => lateCount > 0)
+  // The head needs about 600 ms for all mirrors. That is far beyond 100 ms, but it is not their fault.
   for (let n = 0; n < 3; n++) expect(write()).toBeGreaterThan(500)
   expect(late()).toEqual([])
+
+  // Now one mirror is really late.
   delaysMs.set('mirror 700', 600)
   for (let n = 0; n < 8 && server.status().lateHolder === null; n++) write()
-  expect(late()).toMatchObject([{ id: 'mirror 700', prefixes: ['flags/'], lateCount: 3 }])
+  expect(late()).toMatchObject([
+    { id: 'mirror 700', prefixes: ['flags/'], lateCount: LATE_RETURNS_UNTIL_PAUSE },
+  ])
   expect(server.status().lateHolder).toMatchObject({ address: 'mirror 700' })
-  expect(server.delegations.listHolders()).toHaveLength(100)
+  expect(server.delegations.listHolders()).toHaveLength(ACTIVITY_LIMITS.rowsMax)
 })
 
 test('a connection that never returns its delegations delays few writes, and only it loses its cache', async () => {
   const { requestDelegation, ignoreRecalls, warnings } = await startScenario()
+  // Five pauses begin within 100 seconds. They allow about 3 + 4 * 2 ignored recalls.
   expect(ignoreRecalls(100, () => 'deaf')).toBeLessThanOrEqual(12)
   expect(requestDelegation('ann', 'deaf')).toBe('late-connection')
   expect(requestDelegation('ann', 'other')).toBe('granted')
@@ -328,11 +360,16 @@ test('a connection that never returns its delegations delays few writes, and onl
 
 test('many clients that die at once, or one after the other in a deployment, cost no other its cache', async () => {
   const { requestDelegation, advanceMs, recall, ignoreRecalls, warnings } = await startScenario()
+  // 100 clients die at once.
   for (let n = 0; n < 100; n++) recall(`at once ${n}`)
   advanceMs(1000)
+
+  // A deployment replaces 25 clients that have cached for some time, one in each second.
   for (let n = 0; n < 25; n++) requestDelegation('ann', `old ${n}`)
   advanceMs(5000)
   expect(ignoreRecalls(25, (second) => `old ${second}`)).toBe(25)
+
+  // A new client crashes every ten seconds.
   for (let n = 0; n < 100; n++) {
     expect(ignoreRecalls(1, () => `young ${n}`)).toBe(1)
     advanceMs(9000)
@@ -344,10 +381,10 @@ test('short pauses in a large fleet do not add up against its user', async () =>
   const { advanceMs, recall, warnings } = await startScenario()
   for (let n = 0; n < 50; n++) {
     const client = `instance ${n}`
-    for (let prompt = 0; prompt < 10; prompt++) recall(client)?.()
+    for (let prompt = 0; prompt < 10; prompt++) recall(client)()
     const giveBack = recall(client)
     advanceMs(500)
-    giveBack?.()
+    giveBack()
   }
   expect(warnings).toEqual([])
 })
@@ -355,19 +392,21 @@ test('short pauses in a large fleet do not add up against its user', async () =>
 test('a user who holds up writes with ever new connections is stopped and reported', async () => {
   const { requestDelegation, ignoreRecalls, server, warnings } = await startScenario()
   requestDelegation('ann', 'honest')
-  expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(7)
+  expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(IGNORED_UNTIL_USER_PAUSE)
   expect(requestDelegation('ann', 'honest')).toBe('granted')
   expect(requestDelegation('ann', 'next')).toBe('late-user')
   expect(requestDelegation('bob', 'next')).toBe('granted')
   expect(server.status().usersWithoutCache).toEqual(['ann'])
   expect(warnings).toEqual([{ user: 'ann' }])
-  expect(ignoreRecalls(600, (second) => `newer ${second}`)).toBeLessThanOrEqual(70)
+
+  // Ten minutes have room for at most ten pauses.
+  expect(ignoreRecalls(600, (second) => `newer ${second}`)).toBeLessThanOrEqual(10 * IGNORED_UNTIL_USER_PAUSE)
 })
 
 test('the limit of a user holds with the highest setting, too', async () => {
   const { ignoreRecalls, settings } = await startScenario()
   settings.lateAfterMs = 3000
-  expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(7)
+  expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(IGNORED_UNTIL_USER_PAUSE)
 })
 
 test('clients without a login share no limit', async () => {
@@ -379,9 +418,11 @@ test('a user who holds up writes gains nothing from connections that were opened
   const { requestDelegation, ignoreRecalls } = await startScenario()
   for (let n = 0; n < 1000; n++) requestDelegation('ann', `spare ${n}`)
   const clientOf = (second: number) => {
+    // The unused connections keep asking, so that the server does not forget them.
     if (second % 20 === 0) for (let n = second; n < 1000; n++) requestDelegation('ann', `spare ${n}`)
     return `spare ${second}`
   }
+  // Without the limit, all 1,000 writes would be held up. The limit allows a fifth of the time, plus bursts.
   expect(ignoreRecalls(1000, clientOf)).toBeLessThan(300)
 })
 
@@ -389,7 +430,7 @@ test.each([{ key: asKey('wrong') }, { chain: asChainId('c7') }, { call: 2 }])(
   'a return that names another delegation (%o) does not count',
   async (overrides) => {
     const { recall, heldWrites } = await startScenario()
-    recall('first')?.(overrides)
+    recall('first')(overrides)
     expect(heldWrites()).toBe(1)
   },
 )
@@ -397,9 +438,9 @@ test.each([{ key: asKey('wrong') }, { chain: asChainId('c7') }, { call: 2 }])(
 test('another user who takes the name of a client neither returns its delegations nor gets any', async () => {
   const { requestDelegation, recall, heldWrites } = await startScenario()
   const giveBack = recall('first')
-  expect(requestDelegation('bob', 'first')).not.toBe('granted')
-  giveBack?.({}, 'bob')
+  expect(requestDelegation('bob', 'first')).toBe('late-connection')
+  giveBack({}, 'bob')
   expect(heldWrites()).toBe(1)
-  giveBack?.()
+  giveBack()
   expect(heldWrites()).toBe(0)
 })

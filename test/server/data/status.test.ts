@@ -6,7 +6,7 @@ import { protocolOf } from '../../support/protocols.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
 test.each(['craq', 'primary-backup', 'raft'] as const)(
-  '%s: a reader gets every field, and skips new ones',
+  '%s: the schema keeps every field of the status, and drops a field that it does not know',
   async (name) => {
     const solo = await startSoloServer({ protocol: protocolOf(name) })
     try {

@@ -6,6 +6,9 @@ import { environmentWithoutDisk } from '../../support/solo-server.ts'
 
 const id = asServerId('n1')
 const incarnation = asIncarnation(1)
+const NOW_MS = 1_000
+/** The lease is requested before the suspension, and would last well beyond it. */
+const LEASE = { requestedAtMs: NOW_MS - 10, untilMs: NOW_MS + 200 }
 const unexpected = (error: unknown) => {
   throw error
 }
@@ -17,8 +20,8 @@ function start() {
     wallMs: 0,
     wokeAtMs: Number.NEGATIVE_INFINITY,
     nowMs: () => {
-      if (--clock.readingsUntilSleep === 0) clock.wokeAtMs = 1_000
-      return 1_000
+      if (--clock.readingsUntilSleep === 0) clock.wokeAtMs = NOW_MS
+      return NOW_MS
     },
   }
   const options = { id, incarnation, clusterId: 'c', protocol: CRAQ, onStorageFailed: unexpected }
@@ -34,20 +37,32 @@ function start() {
       joining: null,
       slots: [],
     })
-  return { clock, server, open }
+  const chainsWithLease = () =>
+    server.replicas.statuses.filter(({ isLeaseValid }) => isLeaseValid).map(({ chain }) => chain)
+  return { clock, server, open, chainsWithLease }
 }
 
+test('every replica gets the lease if the machine does not sleep, also one that opens later', async () => {
+  const { server, open, chainsWithLease } = start()
+  await open('c0')
+  await open('c1')
+  server.renewLease(LEASE.untilMs, LEASE.requestedAtMs)
+  await open('c2')
+  expect(chainsWithLease()).toEqual(['c0', 'c1', 'c2'])
+})
+
+// The server reads its clock when the lease arrives, and again before it gives the lease to each replica.
 test.each([1, 2, 3, 4])(
   'ReadUnderLease: no replica keeps a lease if the machine sleeps while it is handed out (reading %i)',
   async (reading) => {
-    const { clock, server, open } = start()
+    const { clock, server, open, chainsWithLease } = start()
     await open('c0')
     await open('c1')
     clock.readingsUntilSleep = reading
-    // The lease was requested at 990, before the suspension, and would last until 1,200.
-    server.renewLease(1_200, 990)
+    server.renewLease(LEASE.untilMs, LEASE.requestedAtMs)
     await open('c2')
-    expect(clock.wokeAtMs).toBe(1_000)
-    expect(server.replicas.statuses.map(({ isLeaseValid }) => isLeaseValid)).toEqual([false, false, false])
+    expect(clock.wokeAtMs, 'the machine has slept').toBe(NOW_MS)
+    expect(server.replicas.statuses).toHaveLength(3)
+    expect(chainsWithLease()).toEqual([])
   },
 )

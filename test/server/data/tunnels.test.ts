@@ -12,7 +12,10 @@ import { Tunnel } from '../../../transport/tunnel.ts'
 
 const READER: Principal = { name: 'ann', member: false, grants: [] }
 
-/** Starts a server whose cluster has an echo server as its only data server, or as its only coordinator. */
+/**
+ * Starts a server whose cluster has an echo server as its only data server, or as its only coordinator.
+ * @returns a function that opens a tunnel for a user, by default to the echo server.
+ */
 async function startEcho(role: 'server' | 'coordinator') {
   const echo = createServer({ allowHalfOpen: true }, (socket) => socket.on('error', () => {}).pipe(socket))
   await listen(echo, { host: '127.0.0.1', port: 0 }, () => {})
@@ -40,7 +43,8 @@ async function startEcho(role: 'server' | 'coordinator') {
 const errorOf = async (tunnel: Tunnel): Promise<string> => (await once(tunnel, 'error'))[0].message
 
 test('a tunnel carries more bytes than its window in both directions at once, and then its end', async () => {
-  const tunnel = (await startEcho('server'))(READER)
+  const open = await startEcho('server')
+  const tunnel = open(READER)
   const bytes = randomBytes(5_000_000)
   expect((await buffer(tunnel.end(bytes))).equals(bytes)).toBe(true)
 })
@@ -53,7 +57,7 @@ test('a tunnel leads only to the cluster, and to a coordinator only for an admin
   expect(`${await buffer(open(UNRESTRICTED_PRINCIPAL).end('ruok'))}`).toBe('ruok')
 })
 
-test('a user has a limited number of tunnels', async () => {
+test('a user who is no admin may have 16 tunnels, and other users can still open theirs', async () => {
   const open = await startEcho('server')
   for (let i = 0; i < 16; i++) open(READER)
   expect(await errorOf(open(READER))).toContain('too many tunnels')

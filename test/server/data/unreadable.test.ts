@@ -1,6 +1,6 @@
 /** Tests a server that cannot decode a message from another server, or an entry of its own log. */
 
-import { afterEach, expect, test } from 'vitest'
+import { expect, onTestFinished, test } from 'vitest'
 import { UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
@@ -11,10 +11,7 @@ import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '
 import { whyServerNotSynced } from '../../../server/data/status/readiness.ts'
 import { decodeWalRecord } from '../../../storage/chain-log/chain-records.ts'
 import { rawTime } from '../../support/raw-payload.ts'
-import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
-
-let solo: SoloServer | null = null
-afterEach(() => solo?.close())
+import { startSoloServer } from '../../support/solo-server.ts'
 
 const [c0, n0, e1] = [asChainId('c0'), asServerId('n0'), asEpoch(1)]
 const EXPIRES_AT = asMillis(4_000_000_000_000)
@@ -35,7 +32,8 @@ function corrupted(bytes: Uint8Array): Uint8Array {
 }
 
 test('a server that cannot read its predecessor says of which chain and which entry, and is not ready', async () => {
-  solo = await startSoloServer({ head: { server: n0, redisPort: 1 } })
+  const solo = await startSoloServer({ head: { server: n0, redisPort: 1 } })
+  onTestFinished(() => solo.close())
   const { server } = solo
   const position = { epoch: e1, seq: NO_SEQ }
   const append: ChainMessage = {
@@ -50,6 +48,7 @@ test('a server that cannot read its predecessor says of which chain and which en
     aboveMs: 0,
   }
   const payload = corrupted(encodePeerBatch([{ chain: c0, message: append }]))
+  // The predecessor sends the entry again after the first refusal.
   for (let i = 0; i < 2; i++)
     expect(() => server.incoming.onPayload(n0, payload, UNRESTRICTED_PRINCIPAL)).toThrow(FrameError)
   const status = server.status()

@@ -56,6 +56,7 @@ test('the work signs of a server under steady load keep no silent connection ope
     work.endIteration()
     work.onTick()
   }
+  // One sign is sent every 100 ms. The event loop keeps running, so none of them excuses a silence.
   expect(seen).toMatchObject({ signs: 50, excuses: 0 })
 })
 

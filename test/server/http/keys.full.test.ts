@@ -86,8 +86,9 @@ test('keys and values are any bytes, up to their limits', async () => {
     expect((await send('PUT', path, {}, value)).status).toBe(200)
     expect(value.equals((await client.get(key))?.value ?? Buffer.from('absent'))).toBe(true)
     expect((await send('GET', path)).bytes.equals(value)).toBe(true)
-    const both = `prefix=${percentEncode(key)}&after=${percentEncode(key)}`
-    expect((await send('GET', `/kv?${both}`)).json()).toEqual({ items: [], next: null })
+    // A listing accepts the key twice in its query, even at the greatest length.
+    const afterOnlyKey = `prefix=${percentEncode(key)}&after=${percentEncode(key)}`
+    expect((await send('GET', `/kv?${afterOnlyKey}`)).json()).toEqual({ items: [], next: null })
     await send('DELETE', path)
     expect((await send('GET', path)).status).toBe(404)
   }
@@ -110,45 +111,58 @@ test('a plus sign and a slash in the path are part of the key', async () => {
   expect(`${await client.get('a+b/c')}`).toBe('plus')
 })
 
-test.each<[string, string, Headers, number]>([
-  ['PUT', '/kv/kept?ifVersion=1', {}, 400],
-  ['PUT', '/kv/kept?expiresInMs=0', {}, 400],
-  ['PUT', '/kv/kept?expiresInMs=5&expiresInMs=6', {}, 400],
-  ['PUT', '/kv/kept?expiresInMs=5&keepExpiry', {}, 400],
-  ['PUT', '/kv/kept?keepExpiry=yes', {}, 400],
-  ['PUT', '/kv/kept', { 'if-match': '' }, 400],
-  ['PUT', '/kv/kept', { 'if-match': '"0"' }, 400],
-  ['PUT', '/kv/kept', { 'if-match': '"1", "2"' }, 400],
-  ['PUT', '/kv/kept', { 'if-none-match': '"1"' }, 400],
-  ['PUT', '/kv/kept', { 'if-match': '*', 'if-none-match': '*' }, 400],
-  ['PUT', '/kv/kept', { 'if-unmodified-since': 'Thu, 01 Jan 1970 00:00:00 GMT' }, 400],
-  ['PUT', '/kv/kept', { 'content-range': 'bytes 0-2/9' }, 400],
-  ['PUT', '/kv/kept', { 'transfer-encoding': 'gzip, chunked' }, 400],
-  ['PUT', '/kv/kept%2', {}, 400],
-  ['PUT', '/kv/', {}, 400],
-  ['GET', '/kv/', {}, 400],
-  ['DELETE', '/kv/kept?recurse', {}, 400],
-  ['DELETE', '/kv/kept', { 'if-none-match': '*' }, 400],
-  ['DELETE', '/kv', {}, 405],
-  ['POST', '/kv/kept', {}, 405],
-  ['OPTIONS', '/kv/kept', {}, 405],
-  ['PUT', `/kv/${'k'.repeat(KEY_BYTES_MAX + 1)}`, {}, 413],
-  ['GET', '/kv?limit=1001', {}, 400],
-  ['GET', '/changes', { 'last-event-id': 'c0:1' }, 400],
-  ['GET', '/changes', { 'last-event-id': 'elsewhere,c0:1' }, 410],
-  ['GET', '/changes', { 'last-event-id': 'lost', accept: 'text/event-stream' }, 410],
-  ['PUT', '/kv/kept', { origin: 'http://site.example' }, 403],
-  ['GET', '/kv/kept', { origin: 'null' }, 403],
-  ['GET', '/kv/kept', { 'sec-fetch-site': 'same-site' }, 403],
-  ['GET', '/changes', { 'sec-fetch-site': 'cross-site' }, 403],
-])('%s %.40s %o is refused with %i, and changes nothing', async (method, path, headers, status) => {
-  await client.put('kept', 'old')
-  const answer = await send(method, path, headers, method === 'PUT' ? 'new' : undefined)
-  expect(answer.status).toEqual(status)
-  expect(answer.json().error.outcome).toBe('definite')
-  expect(Object.keys(answer.headers).join()).not.toContain('access-control')
-  expect(`${await client.get('kept')}`).toBe('old')
-})
+test.each<{ method: string; path: string; headers?: Headers; status: number }>([
+  { method: 'PUT', path: '/kv/kept?ifVersion=1', status: 400 },
+  { method: 'PUT', path: '/kv/kept?expiresInMs=0', status: 400 },
+  { method: 'PUT', path: '/kv/kept?expiresInMs=5&expiresInMs=6', status: 400 },
+  { method: 'PUT', path: '/kv/kept?expiresInMs=5&keepExpiry', status: 400 },
+  { method: 'PUT', path: '/kv/kept?keepExpiry=yes', status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '"0"' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '"1", "2"' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'if-none-match': '"1"' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'if-match': '*', 'if-none-match': '*' }, status: 400 },
+  {
+    method: 'PUT',
+    path: '/kv/kept',
+    headers: { 'if-unmodified-since': 'Thu, 01 Jan 1970 00:00:00 GMT' },
+    status: 400,
+  },
+  { method: 'PUT', path: '/kv/kept', headers: { 'content-range': 'bytes 0-2/9' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept', headers: { 'transfer-encoding': 'gzip, chunked' }, status: 400 },
+  { method: 'PUT', path: '/kv/kept%2', status: 400 },
+  { method: 'PUT', path: '/kv/', status: 400 },
+  { method: 'GET', path: '/kv/', status: 400 },
+  { method: 'DELETE', path: '/kv/kept?recurse', status: 400 },
+  { method: 'DELETE', path: '/kv/kept', headers: { 'if-none-match': '*' }, status: 400 },
+  { method: 'DELETE', path: '/kv', status: 405 },
+  { method: 'POST', path: '/kv/kept', status: 405 },
+  { method: 'OPTIONS', path: '/kv/kept', status: 405 },
+  { method: 'PUT', path: `/kv/${'k'.repeat(KEY_BYTES_MAX + 1)}`, status: 413 },
+  { method: 'GET', path: '/kv?limit=1001', status: 400 },
+  { method: 'GET', path: '/changes', headers: { 'last-event-id': 'c0:1' }, status: 400 },
+  { method: 'GET', path: '/changes', headers: { 'last-event-id': 'elsewhere,c0:1' }, status: 410 },
+  {
+    method: 'GET',
+    path: '/changes',
+    headers: { 'last-event-id': 'lost', accept: 'text/event-stream' },
+    status: 410,
+  },
+  { method: 'PUT', path: '/kv/kept', headers: { origin: 'http://site.example' }, status: 403 },
+  { method: 'GET', path: '/kv/kept', headers: { origin: 'null' }, status: 403 },
+  { method: 'GET', path: '/kv/kept', headers: { 'sec-fetch-site': 'same-site' }, status: 403 },
+  { method: 'GET', path: '/changes', headers: { 'sec-fetch-site': 'cross-site' }, status: 403 },
+])(
+  'refusal %#: $method $path gets $status, and changes nothing',
+  async ({ method, path, headers, status }) => {
+    await client.put('kept', 'old')
+    const answer = await send(method, path, headers, method === 'PUT' ? 'new' : undefined)
+    expect(answer.status).toEqual(status)
+    expect(answer.json().error.outcome).toBe('definite')
+    expect(Object.keys(answer.headers).join()).not.toContain('access-control')
+    expect(`${await client.get('kept')}`).toBe('old')
+  },
+)
 
 test('a value is never served as a web page', async () => {
   await send('PUT', '/kv/page.html', { 'content-type': 'text/html' }, '<p>hello</p>')
@@ -173,6 +187,7 @@ test('a body that is too long, or is cut short, stores nothing', async () => {
     socket.end('PUT /kv/whole HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf'),
     'close',
   )
+  // The half request would have been stored before this later write.
   await send('PUT', '/kv/later', {}, '')
   expect(await client.get('whole')).toBeNull()
 })
@@ -186,11 +201,17 @@ test('pipelined requests run in their order', async () => {
 
 test('If-Match and If-None-Match guard a request, and a header shows the expiry', async () => {
   const statusOf = async (...call: Parameters<typeof send>) => (await send(...call)).status
+
+  // `*` demands that the key exists.
   expect(await statusOf('PUT', '/kv/c', { 'if-match': '*' }, '')).toBe(412)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': '*' })).toBe(412)
+
+  // The current ETag matches, also in a list, as a weak tag, and without its quotes.
   const { etag = '' } = (await send('PUT', '/kv/c?expiresInMs=600000', {}, 'one')).headers
   expect(await statusOf('GET', '/kv/c', { 'if-none-match': `"1", W/${etag}` })).toBe(304)
   expect(await statusOf('PUT', '/kv/c?keepExpiry', { 'if-match': etag.slice(1, -1) }, 'two')).toBe(200)
+
+  // That write has changed the ETag, and has kept the expiry.
   expect(await statusOf('GET', '/kv/c', { 'if-match': etag })).toBe(412)
   expect(await statusOf('DELETE', '/kv/c', { 'if-match': etag })).toBe(412)
   const { headers, bytes } = await send('GET', '/kv/c', { 'if-none-match': etag })
@@ -238,6 +259,7 @@ test('the pages of a listing have each key and each group once', async () => {
       ...(await namesAt(next)),
     ]
   }
+  // `after=a` lies before the prefix, so it skips no key.
   expect(await namesAt('/kv?prefix=tree/&limit=7&after=a')).toEqual(
     keys.filter((key) => key.startsWith('tree/')).sort(),
   )
@@ -267,10 +289,10 @@ test('a stream resumes after any event, and repeats only an unfinished transacti
     resumed.push(JSON.parse(data))
   }
   expect(resumed).toMatchObject([
-    { value: 'line\n\ndata: x' },
-    { key: '{s}2' },
-    { key: '{s}2' },
-    { deleted: true },
+    { value: 'line\n\ndata: x' }, // from the start
+    { key: '{s}2' }, // after the put
+    { key: '{s}2' }, // after the first half of the transaction, which is repeated
+    { deleted: true }, // after the whole transaction
   ])
 })
 
@@ -279,6 +301,7 @@ test('the id of a quiet stream moves on with the other writes', async () => {
   await client.put('loud', '')
   let id = ready['id']
   for (let i = 0; i < 10 && id === ready['id']; i++) id = (await next())['id']
+  expect(id).toBeDefined()
   expect(id).not.toBe(ready['id'])
 })
 
@@ -300,6 +323,8 @@ test('streams have a quota that does not block other requests, and a closed stre
   }
   while (streams.length < max) await expect.poll(tryOpenStream).toBe(200)
   expect(await tryOpenStream()).toBe(429)
+
+  // An EventSource gives up at any status but 200, so it gets the refusal as an event, and retries.
   const toEventSource = await send('GET', '/changes', {
     accept: 'text/event-stream',
     'last-event-id': 'ab,c0:7',
@@ -308,6 +333,8 @@ test('streams have a quota that does not block other requests, and a closed stre
   expect(String(toEventSource.bytes)).toMatch(
     /^retry: \d+\nevent: failure\nid: ab,c0:7\ndata: .*"OVERLOADED".*\n\n$/,
   )
+
+  // Other requests still pass, and a new stream does once an old one is closed.
   expect((await send('GET', '/healthz')).status).toBe(200)
   expect((await send('PUT', '/kv/beside', {}, '')).status).toBe(200)
   streams.pop()?.destroy()
@@ -324,7 +351,8 @@ test('answers that nobody reads hold a limited number of bytes', async () => {
   await expect.poll(async () => (await send('GET', '/kv/large')).status).toBe(200)
 })
 
-test('a listing holds the bytes of its values, and not those of their JSON', async () => {
+test('an unread listing counts against the limit with the bytes of its values, not those of their JSON', async () => {
+  // JSON needs six bytes for a zero byte. Eight such pages would exceed the limit, and get the status 429.
   await client.put('zeros', Buffer.alloc(VALUE_BYTES_MAX))
   const pages = await Promise.all(Array.from({ length: 8 }, () => open('GET', '/kv?prefix=zeros')))
   expect(pages.map((page) => page.statusCode)).toEqual(Array(8).fill(200))
@@ -351,6 +379,7 @@ test('the OpenAPI file has the methods and the parameters that the server names 
     return name === undefined ? parameter : components.parameters[name]
   }
 
+  expect(Object.keys(paths)).toContain('/kv/{key}')
   for (const [template, { parameters: _, ...methods }] of Object.entries<Record<string, never>>(paths)) {
     const path = template.replace('{key}', 'k')
     const allowed = (await send('PATCH', path)).headers.allow?.replace(', HEAD', '')
@@ -370,6 +399,7 @@ test('the OpenAPI file has the methods and the parameters that the server names 
 })
 
 const BURST_REQUESTS = 300
+// With a low limit on open files, the server refuses a part of such a burst on purpose.
 const hasDescriptorsForBurst = unidentifiedConnectionsMax(BURST_REQUESTS) === BURST_REQUESTS
 
 test.runIf(hasDescriptorsForBurst)('every request of a burst from one address is answered', async () => {

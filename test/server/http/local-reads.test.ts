@@ -6,7 +6,7 @@ import { pino } from 'pino'
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { connect } from '../../../client/index.ts'
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
-import { asChainId, asEpoch, asKey, asServerId, type LogPosition } from '../../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asServerId } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import { openHttpListener } from '../../../runtime/http/listener.ts'
 import { LoginChecker } from '../../../runtime/security/logins.ts'
@@ -20,7 +20,7 @@ import { ActivityWindow } from '../../../server/data/activity/window.ts'
 import { createLocalReader } from '../../../server/data/clients/http-reads.ts'
 import type { DataServer } from '../../../server/data/data-server.ts'
 import { KEY_API_LIMITS, KeyApi } from '../../../server/http/key-api.ts'
-import { DamageableStore } from '../../../workbench/sim/server/damageable-store.ts'
+import { DamageableVolatileStore } from '../../support/damageable-volatile-store.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
 const CHAIN = asChainId('c0')
@@ -30,24 +30,17 @@ const ANN: UserZnode = {
   record: await newPasswordRecord('first', 4096),
 }
 
-class Store extends DamageableStore {
-  readonly overlayBytes = 0
-  readonly waitingBatchCount = 0
-  flush = (): Promise<LogPosition> => Promise.resolve(this.meta.applied)
-  close = (): Promise<void> => Promise.resolve()
-}
-
 /** Starts a server that holds `KEY`, and whose clock moves only when the test moves it. */
 async function startServer(chains = 1) {
   const clock = { ms: 1, nowMs: () => clock.ms, wallMs: Date.now(), wokeAtMs: Number.NEGATIVE_INFINITY }
-  const stores: Store[] = []
+  const stores: DamageableVolatileStore[] = []
   const { server, bugs, close } = await startSoloServer({
     chains,
     native: { cluster: 'catenary', onProtocolError: () => {} },
     environment: {
       clock,
       openStore: (_, { onDamage }) => {
-        const store = Object.assign(new Store(), { onDamage })
+        const store = Object.assign(new DamageableVolatileStore(), { onDamage })
         stores.push(store)
         return store
       },
@@ -75,7 +68,7 @@ function createLogins() {
 }
 
 /** Starts a server with an http listener. All calls of `get` share one connection, which Ann has used. */
-async function start(chains = 1) {
+async function start({ chains = 1 } = {}) {
   const parts = { ...(await startServer(chains)), ...createLogins() }
   const { server, client, readLocally, logins } = parts
   const api = new KeyApi({
@@ -114,7 +107,7 @@ function reconfigure(server: DataServer, change: (config: ChainConfig) => Partia
 
 describe('a GET of a clean key', () => {
   test('is not forwarded, whichever chain has the key, and its password is not tried as a ticket', async () => {
-    const { client, get, forward, tickets } = await start(3)
+    const { client, get, forward, tickets } = await start({ chains: 3 })
     const checkTicket = vi.spyOn(tickets, 'holderOf')
     for (const name of 'abcdef') {
       expect((await get(`ann/${name}`)).status).toBe(404)
@@ -131,14 +124,18 @@ describe('a GET of a clean key', () => {
     await client.put('ann/empty', '')
     await client.hash('ann/hash').set({ field: 'value' })
     const { etag } = (await get()).headers
-    const conditions = [{ 'if-none-match': etag }, { 'if-match': etag }, { 'if-match': '"other-1"' }]
-    const getAll = () =>
-      Promise.all([
-        ...['expiring', 'empty', 'absent', 'hash'].map((name) => get(`ann/${name}`)),
-        ...conditions.map((headers) => get(KEY, 'ann:first', headers)),
-      ])
+    const cases = [
+      { key: 'ann/expiring', status: 200 },
+      { key: 'ann/empty', status: 200 },
+      { key: 'ann/absent', status: 404 },
+      { key: 'ann/hash', status: 409 },
+      { key: KEY, headers: { 'if-none-match': etag }, status: 304 },
+      { key: KEY, headers: { 'if-match': etag }, status: 200 },
+      { key: KEY, headers: { 'if-match': '"other-1"' }, status: 412 },
+    ]
+    const getAll = () => Promise.all(cases.map(({ key, headers }) => get(key, 'ann:first', headers)))
     const local = await getAll()
-    expect(local.map(({ status }) => status)).toEqual([200, 200, 404, 409, 304, 200, 412])
+    expect(local.map(({ status }) => status)).toEqual(cases.map(({ status }) => status))
     expect(forward).not.toHaveBeenCalled()
     readLocally.mockResolvedValue(undefined)
     expect(await getAll()).toEqual(local)
@@ -159,6 +156,7 @@ describe('a GET of a clean key', () => {
     const window = new ActivityWindow(() => 0)
     server.activity.window = window
     await get()
+    // The totals also count the GET of `start`. The window was opened after it.
     await expect.poll(() => server.activity.http.latencies.summary.count).toBe(2)
     expect(window.rates(1)).toMatchObject({
       clients: [{ client: { listener: 'http', user: 'ann' }, requestsPerSecond: 1 }],
@@ -208,19 +206,29 @@ describe('the next request on a connection', () => {
   test('fails once its password or ticket is dropped or changed, or its user is gone', async () => {
     const { users, tickets, get } = await start()
     const ticket = tickets.issue(users.find('ann')?.principal ?? expect.fail())?.password
-    const statusesAfter = (znode: string) => {
+    /** Stores Ann's znode, and returns the status of a GET with each of her credentials. */
+    const statusesAfter = async (znode: string) => {
       users.learn('ann', znode)
-      const passwords = [ticket, 'first', 'second', 'third']
-      return Promise.all(passwords.map(async (password) => (await get(KEY, `ann:${password}`)).status))
+      const statuses: Record<string, number | undefined> = {}
+      for (const [name, password] of Object.entries({
+        ticket,
+        first: 'first',
+        second: 'second',
+        third: 'third',
+      }))
+        statuses[name] = (await get(KEY, `ann:${password}`)).status
+      return statuses
     }
     const second = { ...ANN, record: { ...(await hashPassword('second', ANN.record)), id: 'second' } }
     const third = { ...ANN, record: await newPasswordRecord('third', 4096) }
-    expect(await statusesAfter(userToJson({ ...second, oldRecord: ANN.record }))).toEqual([
-      200, 200, 200, 401,
-    ])
-    expect(await statusesAfter(userToJson(second))).toEqual([401, 401, 200, 401])
-    expect(await statusesAfter(userToJson(third))).toEqual([401, 401, 401, 200])
-    expect(await statusesAfter('no user')).toEqual([401, 401, 401, 401])
+    const allRefused = { ticket: 401, first: 401, second: 401, third: 401 }
+
+    // The first password, and the ticket that was issued with it, work for as long as its record is kept.
+    const withBoth = userToJson({ ...second, oldRecord: ANN.record })
+    expect(await statusesAfter(withBoth)).toEqual({ ticket: 200, first: 200, second: 200, third: 401 })
+    expect(await statusesAfter(userToJson(second))).toEqual({ ...allRefused, second: 200 })
+    expect(await statusesAfter(userToJson(third))).toEqual({ ...allRefused, third: 200 })
+    expect(await statusesAfter('no user')).toEqual(allRefused)
   })
 
   test('fails if its grant is revoked, even while the read waits', async () => {
@@ -235,6 +243,7 @@ describe('the next request on a connection', () => {
   })
 })
 
+// `readLocally` returns undefined to leave a read to the native client, and null for an absent key.
 describe('a read is left to the native client', () => {
   test('if the lease has ended since the last event of the replica', async () => {
     const { server, clock, readLocally } = await startServer()
@@ -265,6 +274,7 @@ describe('a read is left to the native client', () => {
 
   test('if the row is damaged', async () => {
     const { server, stores, readLocally } = await startServer()
+    expect(await readLocally(KEY)).toBeTruthy()
     server.hosted(CHAIN)?.store.catchUp()
     stores[0]?.damageRow('item', KEY)
     expect(await readLocally(KEY)).toBeUndefined()

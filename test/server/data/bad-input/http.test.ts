@@ -1,5 +1,6 @@
+/** The HTTP listener must answer odd requests, and survive clients that misbehave. */
 import { connect, type Socket } from 'node:net'
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
 import { type HttpListener, openHttpListener } from '../../../../runtime/http/listener.ts'
 
 let listener: HttpListener
@@ -34,40 +35,43 @@ function sendRaw(request: string, port = listener.port): Promise<string> {
 const get = (path: string, port = listener.port) =>
   sendRaw(`GET ${path} HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n`, port)
 
-const paths: readonly (readonly [path: string, status: number])[] = [
-  ['/healthz', 200],
-  ['/status', 200],
-  ['/healthz?verbose=%zz', 200],
-  ['http://anywhere/healthz', 200],
-  ['/', 404],
-  ['//', 404],
-  ['//healthz', 404],
-  ['http://[', 404],
-  ['/%', 404],
-  ['/../../etc/passwd', 404],
-  [`/${'x'.repeat(10_000)}`, 404],
-]
+test.each([
+  { path: '/healthz', status: 200 },
+  { path: '/status', status: 200 },
+  { path: '/healthz?verbose=%zz', status: 200 },
+  { path: 'http://anywhere/healthz', status: 200 },
+  { path: '/', status: 404 },
+  { path: '//', status: 404 },
+  { path: '//healthz', status: 404 },
+  { path: 'http://[', status: 404 },
+  { path: '/%', status: 404 },
+  { path: '/../../etc/passwd', status: 404 },
+  { path: `/${'x'.repeat(10_000)}`, status: 404 },
+])('GET $path is answered with $status, and the listener goes on', async ({ path, status }) => {
+  expect(await get(path)).toMatch(new RegExp(`^HTTP/1.1 ${status} `))
+  expect(await get('/healthz')).toMatch(/ 200 /)
+})
 
-test.each(paths.map(([path, status]) => [path.slice(0, 30), path, status] as const))(
-  'GET %s',
-  async (_, path, status) => {
-    expect(await get(path)).toMatch(new RegExp(`^HTTP/1.1 ${status} `))
-    expect(await get('/healthz')).toMatch(/ 200 /)
-  },
-)
-
-test('a malformed request gets an error response', async () => {
+test('the start of a TLS handshake is answered with 400', async () => {
   expect(await sendRaw('\x16\x03\x01\x02\x00')).toMatch(/^HTTP\/1\.1 400 /)
+})
+
+test('a method that the path does not have is answered with 405', async () => {
   expect(await sendRaw('PUT /status HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n')).toMatch(
     / 405 /,
   )
+})
+
+test('a path that is too long for a header is answered with 431', async () => {
   expect(await get(`/${'x'.repeat(100_000)}`)).toMatch(/ 431 /)
 })
 
 test('an unhealthy process answers 503', async () => {
   problem = 'the disk is full'
+  onTestFinished(() => {
+    problem = null
+  })
   expect(await get('/healthz')).toMatch(/ 503 /)
-  problem = null
 })
 
 test('a client that holds all connections open does not keep out a short request', async () => {

@@ -1,7 +1,4 @@
-/**
- * Checks that scans, snapshots, entries and stored results never produce a message longer than the maximum
- * frame size, whatever the keys contain.
- */
+/** Checks the size estimates that keep the pages of a scan, and batches of entries, within one frame. */
 import { describe, expect, test } from 'vitest'
 import { scanWithinSizeLimits } from '../../../../chain/extensions/scans/visible-keys.ts'
 import { MemoryStore } from '../../../../chain/store/memory-store.ts'
@@ -13,15 +10,18 @@ import {
   asSeq,
   asSessionId,
   asSessionRequestNumber,
+  type Key,
 } from '../../../../protocol/ids.ts'
 
 const MIB = 1024 * 1024
 const NEVER = asMillis(0)
 
 describe('a page', () => {
+  const SMALL_VALUES = 500
+  const LARGE_VALUES = 100
   const store = new MemoryStore()
-  for (let n = 0; n < 600; n++) {
-    const value = new Uint8Array(n < 500 ? 1 : MIB)
+  for (let n = 0; n < SMALL_VALUES + LARGE_VALUES; n++) {
+    const value = new Uint8Array(n < SMALL_VALUES ? 1 : MIB)
     store.putSnapshotItem({
       key: asKey(`key/${1000 + n}`),
       value,
@@ -32,8 +32,8 @@ describe('a page', () => {
 
   test('ends at the value that fills it, however many small ones came before', () => {
     const bytesMax = 4 * MIB
-    const pages: number[] = []
-    let after: ReturnType<typeof asKey> | null = null
+    const pageLengths: number[] = []
+    let after: Key | null = null
     for (;;) {
       const { items, more } = scanWithinSizeLimits(store, {
         prefix: asKey('key/'),
@@ -41,14 +41,14 @@ describe('a page', () => {
         limit: 10_000,
         bytesMax,
       })
-      pages.push(items.length)
+      pageLengths.push(items.length)
       const bytes = items.reduce((sum, { key, value }) => sum + key.length + value.length, 0)
       expect(bytes).toBeLessThanOrEqual(bytesMax + MIB)
       after = items.at(-1)?.key ?? null
       if (!more) break
     }
-    expect(pages.reduce((sum, length) => sum + length, 0)).toBe(600)
-    expect(pages.length).toBeGreaterThanOrEqual(25)
+    expect(pageLengths.reduce((sum, length) => sum + length, 0)).toBe(SMALL_VALUES + LARGE_VALUES)
+    expect(pageLengths.length).toBeGreaterThanOrEqual((LARGE_VALUES * MIB) / bytesMax)
   })
 })
 

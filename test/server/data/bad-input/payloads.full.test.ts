@@ -22,6 +22,7 @@ const NO_SESSION = 0
 const GET_MANY_START = [BATCH.client, KIND.getMany, CALL, 'c0', ...STRONG_READ]
 const PUT_START = [BATCH.client, KIND.put, CALL, 'c0', NO_SESSION]
 
+/** Encodes a count, as the codec writes it before a list or a value. */
 function varint(count: number): Uint8Array {
   const to = beginPayload()
   to.count(count)
@@ -95,6 +96,7 @@ test.each([
     options: STRONG_READ_OPTIONS,
   })
   expect(() => decodeMessageBatch(encodeClientBatch(messages))).toThrow(expectedError)
+  // The encoder of a client splits the three commands into two payloads, and the decoder accepts both.
   expect(encodeClientPayloads(messages).map((payload) => decodeMessageBatch(payload).type)).toEqual([
     'client',
     'client',
