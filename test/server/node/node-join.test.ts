@@ -61,22 +61,23 @@ describe('the exchange of a token', () => {
     expect(buildJoinRequest(token, application).readReply(reply)).toBeNull()
   })
 
-  test('refuses another cluster, another secret, a changed expiry and an expired token', () => {
-    const authenticateWith = (change: object, at = { secret, cluster }) =>
-      authenticateJoinRequest(buildJoinRequest({ ...token, ...change }, application).text, at)
-    expect(authenticateWith({ cluster: 'ff'.repeat(8) })).toEqual({
-      type: 'refused',
-      reason: 'other-cluster',
-    })
-    expect(authenticateWith({}, { secret: new ClusterSecret(Buffer.from('another')), cluster })).toEqual({
-      type: 'refused',
-      reason: 'wrong-token',
-    })
-    expect(authenticateWith({ expires: token.expires + 1 })).toEqual({
-      type: 'refused',
-      reason: 'wrong-token',
-    })
-    expect(authenticateWith({ id: newTokenRecord().id })).toEqual({ type: 'refused', reason: 'wrong-token' })
+  const authenticateWith = (changeOfToken: object, receiver = { secret, cluster }) =>
+    authenticateJoinRequest(buildJoinRequest({ ...token, ...changeOfToken }, application).text, receiver)
+
+  test.each([
+    { what: 'of another cluster', change: { cluster: 'ff'.repeat(8) }, reason: 'other-cluster' },
+    { what: 'with a changed expiry', change: { expires: token.expires + 1 }, reason: 'wrong-token' },
+    { what: 'with a changed id', change: { id: newTokenRecord().id }, reason: 'wrong-token' },
+  ])('refuses a token $what', ({ change, reason }) => {
+    expect(authenticateWith(change)).toEqual({ type: 'refused', reason })
+  })
+
+  test('refuses a token that was made with another secret', () => {
+    const receiver = { secret: new ClusterSecret(Buffer.from('another')), cluster }
+    expect(authenticateWith({}, receiver)).toEqual({ type: 'refused', reason: 'wrong-token' })
+  })
+
+  test('refuses an expired token', () => {
     vi.useFakeTimers({ now: token.expires * 1000 + 1 })
     expect(authenticateWith({})).toEqual({ type: 'refused', reason: 'expired' })
   })
@@ -107,7 +108,13 @@ describe('the next step of a node', () => {
   const remove = (number: number) => ({ remove: number })
   const promote = (...numbers: number[]) => ({ promote: numbers })
 
-  /** In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. */
+  /**
+   * Returns the next step of the node with this number, or undefined if it does nothing.
+   *
+   * In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. Coordinators 8 and 9
+   * belong to no node. `coordinator` is what the node remembers about its own, and `lost` means that it was a
+   * member whose directory is gone.
+   */
   function nextAction(
     ensemble: string,
     number: number,
@@ -135,42 +142,164 @@ describe('the next step of a node', () => {
   const wanting = (coordinators: 3 | 5) => ({ options: { coordinators } })
 
   test.each([
-    ['1', 2, 'none', 'add'],
-    ['1 2?', 2, 'none', 'start'],
-    ['1 2?', 2, 'member', undefined],
-    ['1 2? 3?', 2, 'member', promote(2, 3)],
-    ['1 2 3?', 3, 'member', promote(3)],
-    ['1 2? 3?', 4, 'none', undefined],
-    ['1 2', 4, 'none', 'add'],
-    ['1 2', 3, 'member', 'retire'],
-    ['1 2', 3, 'removed', 'retire'],
-    ['1 2 3', 3, 'lost', remove(3)],
-    ['1 2', 3, 'lost', 'retire'],
-    ['1 2 3 8 9', 3, 'member', undefined],
-    ['1 2? 9?', 2, 'member', undefined],
-    ['1 2? 3? 9?', 3, 'member', promote(2, 3)],
-  ] as const)(
-    'in the ensemble %s, node %i with the coordinator %s: %j',
-    (ensemble, number, role, expected) => {
-      expect(nextAction(ensemble, number, role)).toEqual(expected)
+    { rule: 'a second node adds its coordinator', ensemble: '1', node: 2, coordinator: 'none', step: 'add' },
+    {
+      rule: 'an added coordinator is started',
+      ensemble: '1 2?',
+      node: 2,
+      coordinator: 'none',
+      step: 'start',
     },
-  )
+    {
+      rule: 'the second voter waits for the third',
+      ensemble: '1 2?',
+      node: 2,
+      coordinator: 'member',
+      step: undefined,
+    },
+    {
+      rule: 'two learners are promoted together',
+      ensemble: '1 2? 3?',
+      node: 2,
+      coordinator: 'member',
+      step: promote(2, 3),
+    },
+    {
+      rule: 'a third voter is promoted alone',
+      ensemble: '1 2 3?',
+      node: 3,
+      coordinator: 'member',
+      step: promote(3),
+    },
+    {
+      rule: 'learners count towards the three coordinators',
+      ensemble: '1 2? 3?',
+      node: 4,
+      coordinator: 'none',
+      step: undefined,
+    },
+    { rule: 'a later node fills a gap', ensemble: '1 2', node: 4, coordinator: 'none', step: 'add' },
+    {
+      rule: 'a coordinator that the ensemble lacks retires',
+      ensemble: '1 2',
+      node: 3,
+      coordinator: 'member',
+      step: 'retire',
+    },
+    {
+      rule: 'a removed coordinator retires',
+      ensemble: '1 2',
+      node: 3,
+      coordinator: 'removed',
+      step: 'retire',
+    },
+    {
+      rule: 'a lost coordinator is removed first',
+      ensemble: '1 2 3',
+      node: 3,
+      coordinator: 'lost',
+      step: remove(3),
+    },
+    {
+      rule: 'a lost coordinator retires after its removal',
+      ensemble: '1 2',
+      node: 3,
+      coordinator: 'lost',
+      step: 'retire',
+    },
+    {
+      rule: 'extra voters stay if no option names a number',
+      ensemble: '1 2 3 8 9',
+      node: 3,
+      coordinator: 'member',
+      step: undefined,
+    },
+    {
+      rule: 'an observer of no node is not counted',
+      ensemble: '1 2? 9?',
+      node: 2,
+      coordinator: 'member',
+      step: undefined,
+    },
+    {
+      rule: 'an observer of no node is not promoted',
+      ensemble: '1 2? 3? 9?',
+      node: 3,
+      coordinator: 'member',
+      step: promote(2, 3),
+    },
+  ] as const)('$rule', ({ ensemble, node, coordinator, step }) => {
+    expect(nextAction(ensemble, node, coordinator)).toEqual(step)
+  })
 
   test.each([
-    [5, '1 2 3', 4, 'none', 'add'],
-    [5, '1 2 3 4?', 4, 'member', undefined],
-    [5, '1 2 3 4? 5?', 4, 'member', promote(4, 5)],
-    [5, '1 2? 3?', 2, 'member', promote(2, 3)],
-    [5, '1 2? 3? 4?', 2, 'member', promote(2, 3)],
-    [3, '1 2 3 4 5', 1, 'member', remove(5)],
-    [3, '1 2? 3 4', 1, 'member', remove(2)],
-    [3, '1 2 3 9', 1, 'member', remove(3)],
-  ] as const)(
-    'towards %i voters, in %s, node %i with the coordinator %s: %j',
-    (count, ensemble, number, role, expected) => {
-      expect(nextAction(ensemble, number, role, wanting(count))).toEqual(expected)
+    {
+      rule: 'a fourth node adds its coordinator',
+      voters: 5,
+      ensemble: '1 2 3',
+      node: 4,
+      coordinator: 'none',
+      step: 'add',
     },
-  )
+    {
+      rule: 'the fourth voter waits for the fifth',
+      voters: 5,
+      ensemble: '1 2 3 4?',
+      node: 4,
+      coordinator: 'member',
+      step: undefined,
+    },
+    {
+      rule: 'the last two are promoted together',
+      voters: 5,
+      ensemble: '1 2 3 4? 5?',
+      node: 4,
+      coordinator: 'member',
+      step: promote(4, 5),
+    },
+    {
+      rule: 'three voters do not wait for five',
+      voters: 5,
+      ensemble: '1 2? 3?',
+      node: 2,
+      coordinator: 'member',
+      step: promote(2, 3),
+    },
+    {
+      rule: 'a fourth learner is left out',
+      voters: 5,
+      ensemble: '1 2? 3? 4?',
+      node: 2,
+      coordinator: 'member',
+      step: promote(2, 3),
+    },
+    {
+      rule: 'the newest voter leaves',
+      voters: 3,
+      ensemble: '1 2 3 4 5',
+      node: 1,
+      coordinator: 'member',
+      step: remove(5),
+    },
+    {
+      rule: 'a learner leaves before a voter',
+      voters: 3,
+      ensemble: '1 2? 3 4',
+      node: 1,
+      coordinator: 'member',
+      step: remove(2),
+    },
+    {
+      rule: 'a voter of no node stays',
+      voters: 3,
+      ensemble: '1 2 3 9',
+      node: 1,
+      coordinator: 'member',
+      step: remove(3),
+    },
+  ] as const)('towards $voters voters: $rule', ({ voters, ensemble, node, coordinator, step }) => {
+    expect(nextAction(ensemble, node, coordinator, wanting(voters))).toEqual(step)
+  })
 
   test('removes the coordinator of a node that is down first', () => {
     expect(

@@ -10,14 +10,24 @@ test('health checks are answered while the event loop is blocked, and the port i
   const address = { host: '127.0.0.1', port }
   const listener = openStartListener(address)
   const script = `
-    const ask = (path) => fetch('http://127.0.0.1:${port}/' + path).then(({ status }) => status, () => 'none')
-    while ((await ask('healthz')) === 'none');
-    console.log(await ask('healthz'), await ask('readyz'), await ask('syncedz'), await ask('kv/a'), await ask('status'))`
+    const ask = (path) => fetch('http://127.0.0.1:${port}' + path).then(({ status }) => status, () => 'no answer')
+    while ((await ask('/healthz')) === 'no answer') {} // wait until the listener is up
+    const statuses = {}
+    for (const path of ['/healthz', '/readyz', '/syncedz', '/kv/a', '/status']) statuses[path] = await ask(path)
+    console.log(JSON.stringify(statuses))`
   // `spawnSync` blocks the event loop of this process while the child sends its requests.
   const { stdout } = spawnSync(process.execPath, ['--input-type=module', '-e', script], { timeout: 60_000 })
-  expect(String(stdout)).toBe('200 503 503 503 none\n')
   await listener.close()
+  expect(JSON.parse(String(stdout))).toEqual({
+    '/healthz': 200,
+    '/readyz': 503,
+    '/syncedz': 503,
+    '/kv/a': 503,
+    '/status': 'no answer',
+  })
+
   const server = createServer()
   await listen(server, address, () => {})
+  expect(server.address()).toMatchObject({ port })
   server.close()
 })

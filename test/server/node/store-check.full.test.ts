@@ -48,13 +48,19 @@ async function start({ signal, maySetAside = true }: StartOptions = {}): Promise
 
 /** Starts twice without recording a clean stop, which counts as two crashes. */
 async function dieTwice(): Promise<void> {
-  expect([await start(), await start()]).toEqual([[], []])
+  expect(await start(), 'the first start checks no store').toEqual([])
+  expect(await start(), 'the second start checks no store').toEqual([])
 }
 
-async function rowCounts(): Promise<number[]> {
-  const stores = CHAINS.map((chain) => openLmdbStore({ path: storePath(chain) }))
-  await Promise.all(stores.map((store) => store.close()))
-  return stores.map(({ rowCount }) => rowCount)
+/** Returns the number of rows in the store of each chain. A store that was set aside has none. */
+async function rowCounts(): Promise<Record<string, number>> {
+  const counts: Record<string, number> = {}
+  for (const chain of CHAINS) {
+    const store = openLmdbStore({ path: storePath(chain) })
+    counts[chain] = store.rowCount
+    await store.close()
+  }
+  return counts
 }
 
 test('stores are checked only after two deaths in a row, and sound ones stay', async () => {
@@ -63,14 +69,14 @@ test('stores are checked only after two deaths in a row, and sound ones stay', a
   await dieTwice()
   expect(await start()).toEqual(CHAINS)
   expect(namesIn('damaged')).toEqual([])
-  expect(await rowCounts()).toEqual([1, 1, 1])
+  expect(await rowCounts()).toEqual({ c0: 1, c1: 1, c2: 1 })
 })
 
 test('only the store at which the child dies is set aside', async () => {
   await dieTwice()
   expect(await start({ signal: 'SIGKILL' })).toEqual(CHAINS)
   expect(namesIn('damaged')).toEqual(['c1'])
-  expect(await rowCounts()).toEqual([1, 0, 1])
+  expect(await rowCounts()).toEqual({ c0: 1, c1: 0, c2: 1 })
   expect(namesIn('aside').map((name) => namesIn(join('aside', name)))).toEqual([['data.mdb']])
 })
 
@@ -79,14 +85,14 @@ test('a file that is cut short is checked at the first start', async () => {
   fs.truncateSync(file, fs.statSync(file).size - 1)
   expect(await start({ signal: 'SIGKILL' })).toEqual(['c1'])
   expect(namesIn('damaged')).toEqual(['c1'])
-  expect(await rowCounts()).toEqual([1, 0, 1])
+  expect(await rowCounts()).toEqual({ c0: 1, c1: 0, c2: 1 })
 })
 
 test('a protocol that cannot rebuild a member keeps the store', async () => {
   await dieTwice()
   await start({ signal: 'SIGKILL', maySetAside: false })
   expect(namesIn('damaged')).toEqual(['c1'])
-  expect(await rowCounts()).toEqual([1, 1, 1])
+  expect(await rowCounts()).toEqual({ c0: 1, c1: 1, c2: 1 })
 })
 
 const keyOf = (i: number) => asKey(`key ${String(i).padStart(5, '0')}`)
@@ -97,6 +103,7 @@ const itemOf = (i: number) => ({
   expiresAtWallMs: asMillis(0),
 })
 
+/** Opens the store of c2, runs `work`, and closes it. */
 async function useStore(work: (store: LmdbStore) => unknown): Promise<void> {
   const store = openLmdbStore({ path: storePath('c2') })
   await work(store)
@@ -134,9 +141,10 @@ test.each<[string, (store: LmdbStore, i: number) => unknown]>([
   await useStore((store) => use(store, 3900))
   await start({ signal: 'SIGTERM' }) // a stopped child blames no store
   expect(namesIn('damaged')).toEqual(['c2'])
-  expect(await rowCounts()).toEqual([1, 1, 5001])
+  expect(await rowCounts()).toEqual({ c0: 1, c1: 1, c2: 1 + 5000 }) // the damaged store is marked, and kept
 
   // After a clean stop, the record of the last keys is removed.
+  expect(namesIn('chains/c2')).toContain('last-keys')
   recordCleanStop()
   await start()
   expect(namesIn('chains/c2')).not.toContain('last-keys')
@@ -153,6 +161,7 @@ test('free pages that LMDB has not written do not make a file look cut short', a
       await store.flush()
     }
   })
+  // The store has had to extend its file to the length that LMDB believes it has.
   expect(truncate).toHaveBeenCalled()
   expect(await start()).toEqual([])
 })

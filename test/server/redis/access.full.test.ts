@@ -15,7 +15,10 @@ const userNamed = (name: string, ...texts: string[]): MutablePrincipal => ({
   grants: grants(...texts),
 })
 
+/** The password of all our users. It is not ASCII, to check that it is read as UTF-8. */
 const PASSWORD = 'gehört'
+/** The password of ann at the real Redis. In `REQUESTS` it stands for the right password of either server. */
+const REDIS_PASSWORD = 'secret-of-ann'
 const RATE_LIMITED_PASSWORD = 'many'
 
 let ann: MutablePrincipal
@@ -56,6 +59,9 @@ beforeAll(async () => {
   ann = userNamed('ann', 'write:users/')
   bob = userNamed('bob', 'admin:')
   real = await startRealRedis()
+  const admin = await RedisWire.open(real.port)
+  expect(await admin.ask(...ANN_ACL_COMMAND.split(/\s+/))).toBe('+OK\r\n')
+  admin.close()
   solo = await startSoloServer({ access })
 })
 
@@ -70,21 +76,21 @@ afterAll(async () => {
 })
 
 /** The permissions of the user ann, as a Redis ACL. */
-const ANN_ACL_COMMAND = `ACL SETUSER ann on >geheim resetchannels -@all +@read +@write +@connection +@transaction +@pubsub
+const ANN_ACL_COMMAND = `ACL SETUSER ann on >${REDIS_PASSWORD} resetchannels -@all +@read +@write +@connection +@transaction +@pubsub
   -dbsize -randomkey -flushall -flushdb -client|list -client|kill +acl|whoami +acl|cat +eval ~users/* &users/*`
 
 const REQUESTS = `
 GET users/1
 AUTH
 AUTH ann wrong
-AUTH nobody geheim
-AUTH ann geheim more
+AUTH nobody ${REDIS_PASSWORD}
+AUTH ann ${REDIS_PASSWORD} more
 ACL WHOAMI
 HELLO 3
 HELLO 3 AUTH ann wrong
 NOSUCH thing
 GET
-AUTH ann geheim
+AUTH ann ${REDIS_PASSWORD}
 ACL WHOAMI
 SET users/1 one
 GET users/1
@@ -143,20 +149,24 @@ PING
 describe('permission errors', () => {
   test('are the same as those of Redis 7 for each request', async () => {
     const admin = await RedisWire.open(real.port)
-    expect(await admin.ask(...ANN_ACL_COMMAND.split(/\s+/))).toBe('+OK\r\n')
+    // With a password for its default user, Redis requires a login, as our listener does.
     expect(await admin.ask('ACL', 'SETUSER', 'default', '>other')).toBe('+OK\r\n')
     const answers = async (port: number, password: string) => {
       const wire = await RedisWire.open(port)
       const replies: string[] = []
       for (const line of REQUESTS.trim().split('\n')) {
-        const words = (splitInlineCommand(line) ?? []).map((word) => (word === 'geheim' ? password : word))
+        const words = (splitInlineCommand(line) ?? []).map((word) =>
+          word === REDIS_PASSWORD ? password : word,
+        )
         wire.send(encodeRequest(words))
         replies.push(`${line} -> ${JSON.stringify(await wire.reply())}`)
       }
       wire.close()
       return replies
     }
-    expect(await answers(solo.listener.port, utf8(PASSWORD))).toEqual(await answers(real.port, 'geheim'))
+    expect(await answers(solo.listener.port, utf8(PASSWORD))).toEqual(
+      await answers(real.port, REDIS_PASSWORD),
+    )
     expect(await admin.ask('ACL', 'SETUSER', 'default', 'nopass')).toBe('+OK\r\n')
     admin.close()
   })
@@ -219,6 +229,8 @@ describe('roles over prefixes', () => {
       cursor = scanCursorIn(page)
       if (cursor !== '0') expect(page).toMatch(/\*1\r\n/)
     } while (cursor !== '0')
+    // The keys that eve may not read cause no page. Only the last page may be empty.
+    expect(readableKeyCount).toBeGreaterThanOrEqual(3)
     expect(pages).toBeGreaterThanOrEqual(readableKeyCount)
     expect(pages).toBeLessThanOrEqual(readableKeyCount + 1)
 
@@ -237,20 +249,29 @@ describe('roles over prefixes', () => {
     await listener.ask('SUBSCRIBE', 'eve/news')
     await listener.ask('SSUBSCRIBE', 'merger')
     await listener.ask('PSUBSCRIBE', 'mer*')
-    const askAdminAndEve = async (...words: string[]) => [await admin.ask(...words), await eve.ask(...words)]
-    expect(await askAdminAndEve('PUBSUB', 'CHANNELS')).toEqual([
-      '*2\r\n$6\r\nmerger\r\n$8\r\neve/news\r\n',
-      '*1\r\n$8\r\neve/news\r\n',
-    ])
-    expect(await askAdminAndEve('PUBSUB', 'SHARDCHANNELS')).toEqual(['*1\r\n$6\r\nmerger\r\n', '*0\r\n'])
+    const askAdminAndEve = async (...words: string[]) => ({
+      admin: await admin.ask(...words),
+      eve: await eve.ask(...words),
+    })
+    expect(await askAdminAndEve('PUBSUB', 'CHANNELS')).toEqual({
+      admin: '*2\r\n$6\r\nmerger\r\n$8\r\neve/news\r\n',
+      eve: '*1\r\n$8\r\neve/news\r\n',
+    })
+    expect(await askAdminAndEve('PUBSUB', 'SHARDCHANNELS')).toEqual({
+      admin: '*1\r\n$6\r\nmerger\r\n',
+      eve: '*0\r\n',
+    })
     const counted = (count: number) => `*2\r\n$6\r\nmerger\r\n:${count}\r\n`
-    expect(await askAdminAndEve('PUBSUB', 'NUMSUB', 'merger')).toEqual([counted(1), counted(0)])
-    expect(await askAdminAndEve('PUBSUB', 'SHARDNUMSUB', 'merger')).toEqual([counted(1), counted(0)])
-    expect(await askAdminAndEve('PUBSUB', 'NUMPAT')).toEqual([':1\r\n', ':0\r\n'])
+    for (const subcommand of ['NUMSUB', 'SHARDNUMSUB'])
+      expect(await askAdminAndEve('PUBSUB', subcommand, 'merger')).toEqual({
+        admin: counted(1),
+        eve: counted(0),
+      })
+    expect(await askAdminAndEve('PUBSUB', 'NUMPAT')).toEqual({ admin: ':1\r\n', eve: ':0\r\n' })
     for (const wire of [admin, eve, listener]) wire.close()
   })
 
-  test('keyspace events reach only users who may read the key', async () => {
+  test('a user may subscribe only to the keyspace events of keys that the user may read', async () => {
     const eve = await openAs('eve')
     const refused = /^-NOPERM .*channels/
     for (const pattern of [
@@ -361,10 +382,10 @@ test('a cache that hears broadcasts is flushed when its rights change', async ()
   ann.grants = grants('read:elsewhere/')
   notifyChange(ann, 'grants')
 
-  // The flush arrives first, so each PONG is read one step late.
-  expect(await reader.ask('PING')).toBe(flush)
+  expect(await reader.reply()).toBe(flush)
   expect(await reader.ask('PING')).toBe('+PONG\r\n')
-  await reader.reply()
+
+  // A login as another user changes the rights, too. The flush arrives before the reply.
   expect(await reader.ask('AUTH', 'eve', utf8(PASSWORD))).toBe(flush)
   reader.close()
 })

@@ -7,6 +7,7 @@ import { type AccessGrant, grantFromText, type Principal } from '../../../protoc
 import type { RedisAuthenticator } from '../../../server/redis/access/authenticator.ts'
 import { connectionCountsOf } from '../../../transport/connection-counts.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
+import { encodeRequest } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 useCountedTime()
@@ -45,7 +46,7 @@ async function expectReply(socket: Socket, expected: string): Promise<void> {
   expect(await receive(socket, expected.length)).toBe(expected)
 }
 
-test('the client with the most unread replies is disconnected first', async () => {
+test('clients that leave too many replies unread are disconnected, and a client that reads is not', async () => {
   const solo = await start({ bounds: { unreadBytesMax: 6 * MIB } })
   const good = dial(solo)
   const value = 'v'.repeat(2 * MIB)
@@ -58,11 +59,12 @@ test('the client with the most unread replies is disconnected first', async () =
     socket.write('GET k\r\n'.repeat(20))
   }
   // A socket that is not read does not notice a close, so wait for the listener's report.
-  while (solo.protocolErrors.count === 0) await new Promise((resolve) => setTimeout(resolve, 5))
+  await expect.poll(() => solo.protocolErrors.count).toBeGreaterThan(0)
   expect(solo.listener.memoryLimit.total).toBeLessThanOrEqual(6 * MIB)
 
   good.socket.write('GET k\r\n')
-  expect((await receive(good.socket, value.length)).slice(0, 9)).toBe('$2097152\r')
+  const header = `$${value.length}\r\n`
+  expect((await receive(good.socket, value.length)).slice(0, header.length)).toBe(header)
 })
 
 test('one address cannot take all connections', async () => {
@@ -118,8 +120,8 @@ describe('connections that never log in', () => {
     const late = dial(solo)
     await login(late)
     await ping(loggedIn)
-    expect(solo.listener.sessionCount).toBe(4)
-    expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + 6)
+    expect(solo.listener.sessionCount).toBe(2 + 2) // two have logged in, and two are silent
+    expect(connectionCountsOf('redis').refused.limit).toBe(refusedBefore + 5 + 1)
   })
 })
 
@@ -139,6 +141,7 @@ test('one user cannot take the connections of others', async () => {
     return { socket, closed, reply: await receive(socket, '+OK\r\n'.length) }
   }
 
+  // One user may have five of the six connections.
   const anns = []
   while (anns.length < 5) anns.push(await login('ann'))
   expect(anns.map(({ reply }) => reply)).toEqual(Array(5).fill('+OK\r\n'))
@@ -152,23 +155,23 @@ test('one user cannot take the connections of others', async () => {
   expect((await login('bob')).reply).toBe('+OK\r\n')
 
   for (const { socket } of anns.slice(0, 2)) socket.destroy()
-  while (solo.listener.sessionCount > 4) await new Promise((resolve) => setTimeout(resolve, 5))
+  await expect.poll(() => solo.listener.sessionCount).toBe(4) // three of ann, and one of bob
   expect((await login('ann')).reply).toBe('+OK\r\n')
 })
 
-/** Encodes one command as a Redis client does. */
-const request = (...args: string[]) =>
-  `*${args.length}\r\n${args.map((arg) => `$${arg.length}\r\n${arg}\r\n`).join('')}`
+/** Encodes one command as text, so that it can be joined and repeated. */
+const request = (...words: string[]) => encodeRequest(words).toString('latin1')
 
 test('a transaction whose replies are too large is refused as a whole: 260 times a value of 8 MiB', async () => {
   const solo = await start({})
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(8 * MIB)))
   await expectReply(socket, '+OK\r\n')
-  const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(261)}`
+  const gets = 260
+  const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(1 + gets)}`
   const reply = `${queued}-ERR the replies have more than ${32 * MIB} bytes; no key was changed. Split the transaction into smaller ones\r\n`
   socket.write(
-    request('MULTI') + request('SET', '{k}2', 'x') + request('GET', 'k').repeat(260) + request('EXEC'),
+    request('MULTI') + request('SET', '{k}2', 'x') + request('GET', 'k').repeat(gets) + request('EXEC'),
   )
   await expectReply(socket, reply)
   socket.write(request('GET', '{k}2'))
@@ -186,9 +189,8 @@ test('the replies of all connections share a memory limit, and a transaction bey
     const queued = `+OK\r\n${'+QUEUED\r\n'.repeat(gets)}`
     return (await receive(socket, queued.length + replyBytesMin)).slice(queued.length)
   }
-  expect(await execute({ gets: 3, replyBytesMin: 60 })).toMatch(
-    /^-OOM the replies of all clients together have more than 3145728 bytes/,
-  )
+  const refusal = `-OOM the replies of all clients together have more than ${3 * MIB} bytes`
+  expect(await execute({ gets: 3, replyBytesMin: refusal.length })).toMatch(new RegExp(`^${refusal}`))
   await expect.poll(() => solo.listener.pendingReplyMemory.bytes).toBe(0)
   expect(await execute({ gets: 1, replyBytesMin: MIB })).toMatch(/^\*1\r\n\$1048576\r\n/)
   await expect.poll(() => solo.listener.pendingReplyMemory.bytes).toBe(0)

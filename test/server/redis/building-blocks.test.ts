@@ -67,28 +67,33 @@ describe('requests', () => {
   })
 })
 
-test('glob patterns match wildcards, character classes and escapes', () => {
-  const cases: [string, string, boolean][] = [
-    ['*', '', true],
-    ['h?llo', 'hello', true],
-    ['h?llo', 'hllo', false],
-    ['h*llo', 'heeello', true],
-    ['h[ae]llo', 'hallo', true],
-    ['h[^e]llo', 'hello', false],
-    ['h[a-c]llo', 'hbllo', true],
-    ['a\\*b', 'a*b', true],
-    ['a\\*b', 'axb', false],
-    ['*a*b*c', 'xxaxxbxxc', true],
-    ['[', 'x', false],
-    [`${'a*'.repeat(40)}b`, 'a'.repeat(2000), false],
-  ]
-  for (const [pattern, text, matches] of cases) expect(matchesGlob(pattern, text), pattern).toBe(matches)
+test.each([
+  { pattern: '*', text: '', matches: true },
+  { pattern: 'h?llo', text: 'hello', matches: true },
+  { pattern: 'h?llo', text: 'hllo', matches: false },
+  { pattern: 'h*llo', text: 'heeello', matches: true },
+  { pattern: 'h[ae]llo', text: 'hallo', matches: true },
+  { pattern: 'h[^e]llo', text: 'hello', matches: false },
+  { pattern: 'h[a-c]llo', text: 'hbllo', matches: true },
+  { pattern: 'a\\*b', text: 'a*b', matches: true },
+  { pattern: 'a\\*b', text: 'axb', matches: false },
+  { pattern: '*a*b*c', text: 'xxaxxbxxc', matches: true },
+  { pattern: '[', text: 'x', matches: false },
+])('the glob $pattern matches $text: $matches', ({ pattern, text, matches }) => {
+  expect(matchesGlob(pattern, text)).toBe(matches)
 })
 
-test('64-bit integers are parsed strictly, and decimals are added exactly', () => {
+test('a glob with many stars does not take exponential time', () => {
+  expect(matchesGlob(`${'a*'.repeat(40)}b`, 'a'.repeat(2000))).toBe(false)
+})
+
+test('64-bit integers are parsed strictly', () => {
   expect(parseInt64OrNull('-9223372036854775808')).toBe(-(2n ** 63n))
   for (const text of ['9223372036854775808', '01', '+1', '-0', '', ' 1', '1.0'])
     expect(parseInt64OrNull(text)).toBeNull()
+})
+
+test('decimals are added exactly', () => {
   expect(addDecimals('0.1', '0.2')).toBe('0.3')
   expect(addDecimals('10.50', '-0.5')).toBe('10')
   expect(addDecimals('-1', '0.25')).toBe('-0.75')

@@ -1,4 +1,4 @@
-import { afterAll, beforeAll, describe, expect, test } from 'vitest'
+import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
 import { asMillis, asSeq } from '../../../protocol/ids.ts'
 import { decodeProgramSideEffects } from '../../../protocol/programs.ts'
@@ -38,7 +38,7 @@ test('a replication protocol without a change feed does not promise keyspace eve
 
 const open = () => RedisWire.open(solo.listener.port)
 /** Returns the strings in a reply, without its lengths and integers. */
-const words = (reply: string) => reply.split('\r\n').filter((line) => !/^[*$>:]|^$/.test(line))
+const stringsIn = (reply: string) => reply.split('\r\n').filter((line) => !/^[*$>:]|^$/.test(line))
 
 describe('channels', () => {
   test('a message reaches those who are subscribed, by name and by pattern', async () => {
@@ -46,10 +46,10 @@ describe('channels', () => {
     await subscriber.ask('SUBSCRIBE', 'news')
     await other.ask('PSUBSCRIBE', 'n[ae]*')
     expect(await publisher.ask('PUBLISH', 'news', 'hello')).toBe(':2\r\n')
-    expect(words(await subscriber.reply())).toEqual(['message', 'news', 'hello'])
-    expect(words(await other.reply())).toEqual(['pmessage', 'n[ae]*', 'news', 'hello'])
-    subscriber.close()
+    expect(stringsIn(await subscriber.reply())).toEqual(['message', 'news', 'hello'])
+    expect(stringsIn(await other.reply())).toEqual(['pmessage', 'n[ae]*', 'news', 'hello'])
     expect(await publisher.ask('PUBLISH', 'nothing', 'x')).toBe(':0\r\n')
+    subscriber.close()
     other.close()
     publisher.close()
   })
@@ -60,7 +60,7 @@ describe('channels', () => {
     solo.listener.channels.onMessage(
       encodePubSubMessageForServers('channels', '\xffnews', Buffer.from('one')),
     )
-    expect(words(await subscriber.reply())).toEqual(['message', '\xffnews', 'one'])
+    expect(stringsIn(await subscriber.reply())).toEqual(['message', '\xffnews', 'one'])
     subscriber.close()
   })
 
@@ -68,8 +68,8 @@ describe('channels', () => {
     const wire = await open()
     await wire.ask('HELLO', '3')
     wire.send(Buffer.from('SUBSCRIBE a\r\nPUBLISH a 1\r\nPING\r\n'))
-    expect(words(await wire.reply())).toEqual(['subscribe', 'a'])
-    expect(words(await wire.reply())).toEqual(['message', 'a', '1'])
+    expect(stringsIn(await wire.reply())).toEqual(['subscribe', 'a'])
+    expect(stringsIn(await wire.reply())).toEqual(['message', 'a', '1'])
     expect(await wire.reply()).toBe(':1\r\n')
     expect(await wire.reply()).toBe('+PONG\r\n')
     await wire.ask('UNSUBSCRIBE')
@@ -94,7 +94,7 @@ describe('keyspace events', () => {
 
   async function expectEvents(key: string, events: readonly string[]): Promise<void> {
     for (const event of events)
-      expect(words(await subscriber.reply())).toEqual([
+      expect(stringsIn(await subscriber.reply())).toEqual([
         'pmessage',
         '__keyevent@0__:*',
         `__keyevent@0__:${event}`,
@@ -142,16 +142,17 @@ describe('keyspace events', () => {
 })
 
 describe('messages of scripts', () => {
-  /**
-   * A script that publishes a message. It also sets the key, to show whether the script's effects were
-   * applied.
-   */
+  /** A script that sets its key, and publishes its argument. */
   const PUBLISH_SCRIPT = "redis.call('SET', KEYS[1], 1) return redis.call('PUBLISH', 'topic', ARGV[1])"
+  /** The same statements without `return`, so that more can follow. */
+  const PUBLISH_STATEMENTS = PUBLISH_SCRIPT.replace('return', '')
 
   test('are published when the script has committed', async () => {
     const [subscriber, publisher] = await Promise.all([open(), open()])
     await subscriber.ask('PSUBSCRIBE', 'to*')
-    const nextMessage = async () => words(await subscriber.reply()).at(-1)
+    const nextMessage = async () => stringsIn(await subscriber.reply()).at(-1)
+
+    // Inside a script PUBLISH returns 0, because the message is sent only later.
     expect(await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'with a key')).toBe(':0\r\n')
     expect(await nextMessage()).toBe('with a key')
     expect(await publisher.ask('EVAL', "redis.call('PUBLISH', 'topic', 'without') return 1", '0')).toBe(
@@ -160,11 +161,10 @@ describe('messages of scripts', () => {
     expect(await nextMessage()).toBe('without')
 
     // The effects of a script before an error are kept, as in Redis.
-    expect(
-      await publisher.ask('EVAL', `${PUBLISH_SCRIPT.replace('return', '')} error('x')`, '1', 'k', 'first'),
-    ).toMatch(/^-/)
+    expect(await publisher.ask('EVAL', `${PUBLISH_STATEMENTS} error('x')`, '1', 'k', 'first')).toMatch(/^-/)
     expect(await nextMessage()).toBe('first')
 
+    // The messages of a transaction keep their order.
     await publisher.ask('MULTI')
     await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'one')
     await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'two')
@@ -177,24 +177,28 @@ describe('messages of scripts', () => {
     const [subscriber, publisher, other] = await Promise.all([open(), open(), open()])
     await subscriber.ask('SUBSCRIBE', 'topic')
 
-    const endless = `${PUBLISH_SCRIPT.replace('return', '')} while true do end`
+    // The script is stopped, because it runs for too long.
+    const endless = `${PUBLISH_STATEMENTS} while true do end`
     expect(await publisher.ask('EVAL', endless, '1', 'k', 'stopped')).toMatch(/was stopped/)
 
+    // The script is refused, because it publishes too much.
     const many = "for i = 1, 30000 do redis.call('PUBLISH', 'topic', i) end"
     expect(await publisher.ask('EVAL', many, '0')).toMatch(/^-ERR/)
 
+    // The transaction is aborted, because a watched key has changed.
     await publisher.ask('WATCH', 'k')
     await other.ask('SET', 'k', 'changed')
     await publisher.ask('MULTI')
     await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'not done')
     expect(await publisher.ask('EXEC')).toBe('*-1\r\n')
 
+    // The first message that arrives is from the script that succeeds.
     await publisher.ask('EVAL', PUBLISH_SCRIPT, '1', 'k', 'done')
-    expect(words(await subscriber.reply()).at(-1)).toBe('done')
+    expect(stringsIn(await subscriber.reply()).at(-1)).toBe('done')
     for (const wire of [subscriber, publisher, other]) wire.close()
   })
 
-  test('reach the listener that has asked, also from the head of another server', () => {
+  test('travel in the reply of the program, so that the listener of any server can publish them', () => {
     const args = RespRequestArguments.of(['EVAL', PUBLISH_SCRIPT, '1', 'k', 'news'])
     const run = (principal: Principal | null) => {
       const program = new RedisProgram([{ command: lookUpCommand(args), args }], {
@@ -222,10 +226,12 @@ test('a write that replaces an expired key does not hide its expiry', async () =
     ['APPEND', 'brief', 'v'],
   ]) {
     await writer.ask('SET', 'brief', 'v', 'PX', '1')
-    await new Promise((resolve) => setTimeout(resolve, 3))
+    // The key expires by the wall clock. A read of it could announce the expiry, so wait for the clock.
+    const expiredAtMs = Date.now() + 2
+    await vi.waitUntil(() => Date.now() > expiredAtMs, { interval: 1, timeout: 60_000 })
     await writer.ask(...write)
     for (const event of ['set', 'expire', 'expired', write[0]?.toLowerCase()])
-      expect(words(await subscriber.reply()).at(-1)).toBe(event)
+      expect(stringsIn(await subscriber.reply()).at(-1)).toBe(event)
   }
   for (const wire of [subscriber, writer]) wire.close()
 })
@@ -233,6 +239,6 @@ test('a write that replaces an expired key does not hide its expiry', async () =
 test('a client that has turned replies off may subscribe to events', async () => {
   const wire = await open()
   wire.send(Buffer.from('CLIENT REPLY OFF\r\nPSUBSCRIBE __key*\r\n'))
-  expect(words(await wire.reply())).toEqual(['psubscribe', '__key*'])
+  expect(stringsIn(await wire.reply())).toEqual(['psubscribe', '__key*'])
   wire.close()
 })

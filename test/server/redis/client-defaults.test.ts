@@ -27,9 +27,9 @@ async function openAs(initial: Principal | null): Promise<RedisWire> {
 }
 
 test.each([
-  [['app'], 'app'],
-  [['app', 'default'], 'default'],
-])('with the users %j, the name default means %s', async (names, name) => {
+  { names: ['app'], name: 'app' },
+  { names: ['app', 'default'], name: 'default' },
+])('with the users $names, the name default means $name', async ({ names, name }) => {
   const check = vi.fn()
   const users = { list: () => names.map((each) => userWith(each, 'write:')) }
   await createRedisAuthenticator({ users, logins: { check }, certificates: null } as never).login(
@@ -66,12 +66,14 @@ test('a setting opens the commands and channels of the sentinel, and nothing els
   ])
     expect(await wire.ask(...request)).toMatch(/^-NOAUTH .*--open-sentinel on/)
 
+  // With the setting, a client may greet and ask the sentinel without a login.
   listener.programServices.settings = () => ({ openSentinel: true })
   const stopLoginTimer = vi.spyOn(listener.unauthenticated, 'stopTimer')
   for (const greeting of ['HELLO 2', 'CLIENT SETNAME me'])
     expect(await wire.ask(...greeting.split(' '))).not.toMatch(/^-/)
   expect(await wire.ask('SENTINEL', 'MASTERS')).toContain('mymaster')
 
+  // All other commands and channels still need a login.
   for (const request of [
     'GET k',
     'CLIENT LIST',
@@ -85,6 +87,7 @@ test('a setting opens the commands and channels of the sentinel, and nothing els
 
   expect(await wire.ask('SUBSCRIBE', '+switch-master')).toContain('subscribe')
   expect(await wire.ask('PING')).toContain('pong')
+  // SENTINEL MASTERS and the subscription have each stopped the timer that closes a client without a login.
   expect(stopLoginTimer).toHaveBeenCalledTimes(2)
 
   // Turning the setting off closes the connections that have used it.

@@ -175,6 +175,7 @@ function repliesIn(reply: string): string[] {
   return replies
 }
 
+/** Sends the requests to an emptied server. @returns a line for each request and its reply. */
 async function answers(port: number, requests: readonly string[][], protocol: string): Promise<string[]> {
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')
@@ -202,14 +203,18 @@ test(`${ROUNDS} times ${REQUESTS} random commands get the same replies as from R
     const rng = new Rng(seed)
     const requests = randomRequests(rng)
     const protocol = rng.pick(['2', '3'])
-    const [ours, theirs] = await Promise.all(
-      [solo.listener.port, real.port].map((port) => answers(port, requests, protocol)),
-    )
-    const different = theirs?.findIndex((reply, i) => reply !== ours?.[i]) ?? -1
-    if (different < 0) continue
-    const near = (replies: readonly string[] = []) =>
-      replies.slice(Math.max(0, different - 40), different + 1)
-    expect(near(ours), `seed ${seed}, request ${different}`).toEqual(near(theirs))
+    const [ours, theirs] = await Promise.all([
+      answers(solo.listener.port, requests, protocol),
+      answers(real.port, requests, protocol),
+    ])
+    // A failure shows only the first difference, and the 40 replies before it.
+    const different = theirs.findIndex((reply, i) => reply !== ours[i])
+    if (different >= 0) {
+      const near = (replies: readonly string[]) => replies.slice(Math.max(0, different - 40), different + 1)
+      expect(near(ours), `seed ${seed}, request ${different}`).toEqual(near(theirs))
+    }
+    expect(ours, `seed ${seed}`).toHaveLength(theirs.length)
+    expect(ours.length, `seed ${seed}`).toBeGreaterThan(REQUESTS / 2)
   }
 })
 
@@ -246,7 +251,8 @@ test('commands on the highest members of large sorted sets get the same replies 
   expect(ours).toEqual(theirs)
 })
 
-test('ZREMRANGEBYLEX deletes nothing outside its range, also where Redis does', async () => {
+// Redis defines this command only for equal scores, so there is no reply to compare with.
+test('ZREMRANGEBYLEX deletes nothing outside its range, even if the scores differ', async () => {
   const wire = await RedisWire.open(solo.listener.port)
   await wire.ask('ZADD', 'unequal', '1', 'm', '2', 'a', '3', 'n')
   expect(await wire.ask('ZREMRANGEBYLEX', 'unequal', '[m', '[n')).toBe(':2\r\n')
@@ -254,24 +260,30 @@ test('ZREMRANGEBYLEX deletes nothing outside its range, also where Redis does', 
   wire.close()
 })
 
-test('random members are drawn fairly, and different ones if several are wanted', async () => {
+const membersIn = (reply: string) => Array.from(reply.matchAll(/\$\d+\r\n([^\r]*)/g), ([, word = '']) => word)
+
+test('a random member is drawn fairly', async () => {
   const wire = await RedisWire.open(solo.listener.port)
-  const wordsOf = (reply: string) => Array.from(reply.matchAll(/\$\d+\r\n([^\r]*)/g), ([, word = '']) => word)
-  await wire.ask('DEL', 'few', 'many')
   await wire.ask('SADD', 'few', 'a', 'b', 'c', 'd', 'e')
-  await wire.ask('SADD', 'many', ...Array.from({ length: 1000 }, (_, i) => `m${i}`))
   const counts = new Map<string, number>()
   for (let i = 0; i < 1000; i++) {
-    const [name = ''] = wordsOf(await wire.ask('SRANDMEMBER', 'few'))
+    const [name = ''] = membersIn(await wire.ask('SRANDMEMBER', 'few'))
     counts.set(name, (counts.get(name) ?? 0) + 1)
   }
   expect(counts.size).toBe(5)
+  // Each member is expected 200 times. 100 lies about eight standard deviations below that.
   expect(Math.min(...counts.values())).toBeGreaterThan(100)
+  wire.close()
+})
+
+test('several random members are all different, and SPOP removes them', async () => {
+  const wire = await RedisWire.open(solo.listener.port)
+  await wire.ask('SADD', 'many', ...Array.from({ length: 1000 }, (_, i) => `m${i}`))
   for (const command of ['SRANDMEMBER', 'SPOP'])
     for (const count of [30, 300]) {
-      const drawn = wordsOf(await wire.ask(command, 'many', String(count)))
+      const drawn = membersIn(await wire.ask(command, 'many', String(count)))
       expect(new Set(drawn).size, `${command} ${count}`).toBe(count)
     }
-  expect(await wire.ask('SCARD', 'many')).toBe(':670\r\n')
+  expect(await wire.ask('SCARD', 'many')).toBe(`:${1000 - 30 - 300}\r\n`)
   wire.close()
 })

@@ -37,34 +37,60 @@ async function scanned(client: Redis): Promise<string[]> {
   return found.sort()
 }
 
-test('each database has its own keys, for every command', async () => {
-  const clients = [connect(0), connect(1), connect(2)]
-  const [zero, one, two] = clients as [Redis, Redis, Redis]
-  const names = Array.from({ length: 12 }, (_, i) => `k${i}`).sort()
-  for (const [i, client] of clients.entries())
-    for (const name of names) await client.set(name, `${name} of ${i}`)
-  await zero.set('zoo', 'behind the others')
+const NAMES = Array.from({ length: 12 }, (_, i) => `k${i}`).sort()
+
+/** Empties the store, and writes the keys `NAMES` into the databases 0, 1 and 2. */
+async function fillThreeDatabases() {
+  const [zero, one, two] = [connect(0), connect(1), connect(2)]
+  await zero.flushall()
+  for (const [database, client] of [zero, one, two].entries())
+    for (const name of NAMES) await client.set(name, `${name} of ${database}`)
+  const sizes = async () => ({ zero: await zero.dbsize(), one: await one.dbsize(), two: await two.dbsize() })
+  return { zero, one, two, sizes }
+}
+
+test('each database has its own value of a key', async () => {
+  const { zero, one, two } = await fillThreeDatabases()
   await one.del('k3')
-  expect(await Promise.all(clients.map((client) => client.get('k3')))).toEqual(['k3 of 0', null, 'k3 of 2'])
-  expect(await Promise.all(clients.map((client) => client.dbsize()))).toEqual([13, 11, 12])
-  expect((await zero.keys('*')).sort()).toEqual([...names, 'zoo'])
-  expect(await scanned(zero)).toEqual([...names, 'zoo'])
-  expect(await scanned(one)).toEqual(names.filter((name) => name !== 'k3'))
-  expect(await one.keys('k1?')).toHaveLength(2)
+  expect(await zero.get('k3')).toBe('k3 of 0')
+  expect(await one.get('k3')).toBeNull()
+  expect(await two.get('k3')).toBe('k3 of 2')
+})
+
+test('DBSIZE, KEYS, SCAN and RANDOMKEY see only their own database', async () => {
+  const { zero, one, sizes } = await fillThreeDatabases()
+  // In the store, this key sorts behind the keys of the other databases.
+  await zero.set('zoo', 'x')
+  await one.del('k3')
+  expect(await sizes()).toEqual({ zero: NAMES.length + 1, one: NAMES.length - 1, two: NAMES.length })
+  expect((await zero.keys('*')).sort()).toEqual([...NAMES, 'zoo'])
+  expect(await scanned(zero)).toEqual([...NAMES, 'zoo'])
+  expect(await scanned(one)).toEqual(NAMES.filter((name) => name !== 'k3'))
+  expect((await one.keys('k1?')).sort()).toEqual(['k10', 'k11'])
   expect(await one.randomkey()).toMatch(/^k\d+$/)
+})
+
+test('transactions and commands with several keys stay in their database', async () => {
+  const { zero, one } = await fillThreeDatabases()
+  // ioredis gives an error or null, and the reply, for each command.
   expect(await one.multi().set('k1', 'new').get('k1').exec()).toEqual([
     [null, 'OK'],
     [null, 'new'],
   ])
   await one.mset({ '{t}a': 1, '{t}b': 2 })
   expect(await one.mget('{t}a', '{t}b', '{t}c')).toEqual(['1', '2', null])
+  expect(await zero.get('k1')).toBe('k1 of 0')
+  expect(await zero.exists('{t}a', '{t}b')).toBe(0)
+})
 
+test('FLUSHDB empties one database, and FLUSHALL all of them', async () => {
+  const { zero, one, sizes } = await fillThreeDatabases()
   await one.flushdb()
-  expect(await Promise.all(clients.map((client) => client.dbsize()))).toEqual([13, 0, 12])
+  expect(await sizes()).toEqual({ zero: NAMES.length, one: 0, two: NAMES.length })
   await zero.flushdb()
-  expect(await Promise.all(clients.map((client) => client.dbsize()))).toEqual([0, 0, 12])
+  expect(await sizes()).toEqual({ zero: 0, one: 0, two: NAMES.length })
   await one.flushall()
-  expect(await two.dbsize()).toBe(0)
+  expect(await sizes()).toEqual({ zero: 0, one: 0, two: 0 })
 })
 
 test('keyspace events name the database of their key', async () => {
@@ -79,17 +105,25 @@ test('keyspace events name the database of their key', async () => {
   }, 60_000)
 })
 
-test('no transaction spans databases, and there are as many as CONFIG GET says', async () => {
+test('there are as many databases as CONFIG GET says', async () => {
+  const wire = await RedisWire.open(solo.listener.port)
+  expect(await wire.ask('CONFIG', 'GET', 'databases')).toContain('16')
+  expect(await wire.ask('SELECT', '15')).toBe('+OK\r\n')
+  expect(await wire.ask('SELECT', '16')).toBe('-ERR DB index is out of range\r\n')
+  wire.close()
+})
+
+test('neither COPY nor a transaction may span databases', async () => {
   const wire = await RedisWire.open(solo.listener.port)
   const ask = (line: string) => wire.ask(...line.split(' '))
   expect(await ask('SELECT 1')).toBe('+OK\r\n')
-  expect(await ask('SELECT 16')).toBe('-ERR DB index is out of range\r\n')
-  expect(await ask('CONFIG GET databases')).toContain('16')
   expect(await ask('SET b x')).toBe('+OK\r\n')
   expect(await ask('COPY b c DB 2')).toMatch(/^-ERR/)
   for (const line of ['MULTI', 'SET b y', 'SELECT 2']) await ask(line)
   expect(await ask('EXEC')).toMatch(/^-EXECABORT/)
   wire.close()
+
+  // The transaction has changed nothing. node-redis reads the key, to check that it selects a database, too.
   const client = createClient({ url: `redis://127.0.0.1:${solo.listener.port}/1` })
   await client.connect()
   expect(await client.get('b')).toBe('x')

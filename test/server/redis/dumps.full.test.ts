@@ -52,8 +52,8 @@ async function contentsOf(client: Redis, key: string): Promise<readonly string[]
 
 const dumpOf = async (client: Redis, key: string) => (await client.dumpBuffer(key)) ?? Buffer.alloc(0)
 
-const rng = new Rng(20_07)
-const bytes = (lengthMax: number): Buffer =>
+const rng = new Rng(2007)
+const randomBytes = (lengthMax: number): Buffer =>
   Buffer.from(Array.from({ length: rng.below(lengthMax + 1) }, () => rng.below(256)))
 
 /** Texts that Redis stores in different forms: integers, repetitions, random bytes, long ones. */
@@ -65,22 +65,22 @@ const TEXTS: readonly (() => string | Buffer)[] = [
   () => '-9223372036854775808',
   () => `0${rng.below(100)}`,
   () => 'ab'.repeat(rng.below(200)),
-  () => bytes(30),
-  () => bytes(300),
+  () => randomBytes(30),
+  () => randomBytes(300),
 ]
-const text = () => (TEXTS[rng.below(TEXTS.length)] ?? String)()
-const texts = (count: number) => Array.from({ length: count }, text)
+const randomText = () => (TEXTS[rng.below(TEXTS.length)] ?? String)()
+const randomTexts = (count: number) => Array.from({ length: count }, randomText)
 const SCORES = ['0', '1.5', '-3', '1e300', '0.1', '-inf', '+inf', '9007199254740993']
 
 /** Returns commands that create a key of each type, with `count` members. */
 function creationCommands(count: number): (readonly (string | Buffer)[])[] {
-  const scored = texts(count).flatMap((name, i) => [SCORES[i % SCORES.length] ?? '0', name])
+  const scored = randomTexts(count).flatMap((name, i) => [SCORES[i % SCORES.length] ?? '0', name])
   return [
-    ['RPUSH', 'list', ...texts(count)],
-    ['SADD', 'set', ...texts(count)],
+    ['RPUSH', 'list', ...randomTexts(count)],
+    ['SADD', 'set', ...randomTexts(count)],
     ['SADD', 'integers', ...Array.from({ length: count }, () => String(rng.below(2 ** 40) - 2 ** 39))],
     ['SADD', 'small-integers', ...Array.from({ length: count }, () => String(rng.below(500)))],
-    ['HSET', 'hash', ...texts(2 * count)],
+    ['HSET', 'hash', ...randomTexts(2 * count)],
     ['ZADD', 'zset', ...scored],
   ]
 }
@@ -108,8 +108,8 @@ describe('keys move', () => {
 
     test(`${way}: strings, also empty and large ones`, async () => {
       const [from, to] = ends() as [Redis, Redis]
-      const large = [bytes(100_000), 'x'.repeat(8 * 1024 * 1024), 'abc'.repeat(10_000)]
-      for (const value of ['', ...texts(200), ...large]) {
+      const large = [randomBytes(100_000), 'x'.repeat(8 * 1024 * 1024), 'abc'.repeat(10_000)]
+      for (const value of ['', ...randomTexts(200), ...large]) {
         await from.set('string', value)
         await expectSameAfterMove(from, to, 'string')
       }
@@ -117,7 +117,7 @@ describe('keys move', () => {
   }
 
   test('with large items in lists', async () => {
-    await redis.rpush('large', 'a', 'x'.repeat(100_000), bytes(90_000), 'b')
+    await redis.rpush('large', 'a', 'x'.repeat(100_000), randomBytes(90_000), 'b')
     await expectSameAfterMove(redis, catenary, 'large')
     await expectSameAfterMove(catenary, redis, 'large')
   })
@@ -145,8 +145,9 @@ describe('tools of Redis', () => {
     const [target, source] = [`127.0.0.1:${solo.listener.port}`, `127.0.0.1:${real.port}`]
     const options = ['--cluster', 'import', target, '--cluster-from', source, '--cluster-copy']
     await promisify(execFile)('redis-cli', options)
-    for (const key of await redis.keys('*'))
-      expect(await contentsOf(catenary, key)).toEqual(await contentsOf(redis, key))
+    const keys = await redis.keys('*')
+    expect(keys).toContain('zset')
+    for (const key of keys) expect(await contentsOf(catenary, key)).toEqual(await contentsOf(redis, key))
     expect(await catenary.dbsize()).toBe(await redis.dbsize())
   })
 })
@@ -179,7 +180,7 @@ function withFooter(dumped: Buffer | readonly number[], version = 10): Buffer {
 }
 
 /** Encodes a short string as in a DUMP payload. */
-const string = (content: string | readonly number[]): number[] => {
+const rdbString = (content: string | readonly number[]): number[] => {
   const inner = typeof content === 'string' ? [...Buffer.from(content, 'latin1')] : content
   return [0x40 | (inner.length >> 8), inner.length & 0xff, ...inner]
 }
@@ -221,27 +222,32 @@ const ENTRIES = [
 
 /** Payloads in forms that Redis 7 still reads, but no longer writes. */
 const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
-  'a list of strings': [RDB_TYPE.list, 2, ...string('a'), ...string('b')],
-  'a ziplist as a list': [RDB_TYPE.listZiplist, ...string(ziplist(ENTRIES))],
-  'ziplists as a list': [RDB_TYPE.quicklist, 2, ...string(ziplist(ENTRIES)), ...string(ziplist([ENTRY_A]))],
-  'a ziplist as a hash': [RDB_TYPE.hashZiplist, ...string(ziplist(ENTRIES))],
+  'a list of strings': [RDB_TYPE.list, 2, ...rdbString('a'), ...rdbString('b')],
+  'a ziplist as a list': [RDB_TYPE.listZiplist, ...rdbString(ziplist(ENTRIES))],
+  'ziplists as a list': [
+    RDB_TYPE.quicklist,
+    2,
+    ...rdbString(ziplist(ENTRIES)),
+    ...rdbString(ziplist([ENTRY_A])),
+  ],
+  'a ziplist as a hash': [RDB_TYPE.hashZiplist, ...rdbString(ziplist(ENTRIES))],
   'a ziplist as a sorted set': [
     RDB_TYPE.zsetZiplist,
-    ...string(ziplist([ENTRY_A, [0xf3], [1, letter('b')], [3, ...Buffer.from('3.5')]])),
+    ...rdbString(ziplist([ENTRY_A, [0xf3], [1, letter('b')], [3, ...Buffer.from('3.5')]])),
   ],
   'a zipmap': [
     RDB_TYPE.zipmap,
-    ...string([2, 1, letter('a'), 2, 1, ...Buffer.from('bc'), 0, 1, letter('b'), 0, 0, 255]),
+    ...rdbString([2, 1, letter('a'), 2, 1, ...Buffer.from('bc'), 0, 1, letter('b'), 0, 0, 255]),
   ],
   'a sorted set with scores as text': [
     RDB_TYPE.zsetWithTextScores,
     3, // members
-    ...string('a'),
+    ...rdbString('a'),
     3,
     ...Buffer.from('1.5'),
-    ...string('b'),
+    ...rdbString('b'),
     254, // +inf
-    ...string('c'),
+    ...rdbString('c'),
     255, // -inf
   ],
 }
@@ -255,8 +261,14 @@ describe('payloads', () => {
   }
 
   test('a set in a listpack, as Redis 7.2 writes it, is restored', async () => {
+    // The header has the size (11 bytes) and the count (2). Then follow "a", the integer 5, and the end mark.
     const listpack = [11, 0, 0, 0, 2, 0, 0x81, letter('a'), 2, 5, 1, 255]
-    await catenary.restore('new', 0, withFooter([RDB_TYPE.setListpack, ...string(listpack)], 11), 'REPLACE')
+    await catenary.restore(
+      'new',
+      0,
+      withFooter([RDB_TYPE.setListpack, ...rdbString(listpack)], 11),
+      'REPLACE',
+    )
     expect(await contentsOf(catenary, 'new')).toEqual(['set', '5', 'a'])
   })
 
@@ -309,7 +321,8 @@ describe('payloads', () => {
       ])
 
     test('a list that expands too far is refused', async () => {
-      expect(sizeOf(withFooter(listOfMegabytes(3)))).toBe(3 * (unpacked + 1))
+      // A short list of this kind is valid, so the long one is refused for its size alone.
+      expect(decodedSize(withFooter(listOfMegabytes(3)))).toBe(3 * (unpacked + 1))
       await expect(catenary.restore('bomb', 0, withFooter(listOfMegabytes(17)))).rejects.toThrow(
         'too large to be restored',
       )
@@ -322,8 +335,8 @@ describe('payloads', () => {
     })
 
     test('a list with thousands of empty parts is refused', async () => {
-      const parts = Array.from({ length: 5000 }, () => string(ziplist([]))).flat()
-      const empty = [RDB_TYPE.quicklist, ...length(5001), ...parts, ...string(ziplist([ENTRY_A]))]
+      const parts = Array.from({ length: 5000 }, () => rdbString(ziplist([]))).flat()
+      const empty = [RDB_TYPE.quicklist, ...length(5001), ...parts, ...rdbString(ziplist([ENTRY_A]))]
       await expect(catenary.restore('bomb', 0, withFooter(empty))).rejects.toThrow('ERR Bad data format')
     })
   })
@@ -346,7 +359,7 @@ describe('payloads', () => {
 
   test('the version of a payload decides what its type means', async () => {
     // Type 22 is a hash with expiry times only in Valkey, whose version is 80. Version 81 is unknown.
-    const dumped = [22, 1, ...string('a'), ...string('1'), ...Array(8).fill(0xff)]
+    const dumped = [22, 1, ...rdbString('a'), ...rdbString('1'), ...Array(8).fill(0xff)]
     await expect(catenary.restore('dialect', 0, withFooter(dumped, 14))).rejects.toThrow(
       'ERR Bad data format',
     )
@@ -357,7 +370,7 @@ describe('payloads', () => {
     expect(await contentsOf(catenary, 'dialect')).toEqual(['hash', 'a=1'])
   })
 
-  test('changed bytes never cost more than a bounded amount of memory', async () => {
+  test('a payload with random changes never decodes to more than 100 times its size', async () => {
     for (const command of creationCommands(40))
       await redis.call(...(command.map(String) as [string, ...string[]]))
     await redis.xgroup('CREATE', 'stream', 'group', '0', 'MKSTREAM')
@@ -371,14 +384,16 @@ describe('payloads', () => {
       const dumped = Buffer.from(payloads[round % payloads.length] ?? [])
       for (let changes = 1 + rng.below(3); changes > 0; changes--)
         dumped[rng.below(dumped.length)] = rng.below(256)
-      growth = Math.max(growth, sizeOf(withFooter(dumped)) / dumped.length)
+      growth = Math.max(growth, decodedSize(withFooter(dumped)) / dumped.length)
     }
+    // Some changed payloads are still decoded. LZF alone can expand 3 bytes to 264, which is a factor of 88.
+    expect(growth).toBeGreaterThan(0)
     expect(growth).toBeLessThan(100)
   })
 })
 
 /** Decodes a whole payload. @returns the number of bytes and members that it decodes to. */
-function sizeOf(payload: Buffer): number {
+function decodedSize(payload: Buffer): number {
   let size = 0
   try {
     const value = parseDumpPayload(payload, () => {})

@@ -48,15 +48,15 @@ loop do
   sleep 0.05
 end`
 
-const node = (code: string) => [process.execPath, '--input-type=module', '-e', code + JS_LOOP]
-const python = (code: string) => ['/usr/bin/python3', '-c', code + PYTHON_LOOP]
+const nodeCommand = (code: string) => [process.execPath, '--input-type=module', '-e', code + JS_LOOP]
+const pythonCommand = (code: string) => ['/usr/bin/python3', '-c', code + PYTHON_LOOP]
 
 const sentinelClients = (nodes: ThreeNodes, first: string) => ({
-  ioredis: node(nodes.example('**ioredis**', first)),
-  'node-redis': node(nodes.example('**node-redis**', first)),
-  'redis-py': python(nodes.example('**redis-py**', first)),
+  ioredis: nodeCommand(nodes.example('**ioredis**', first)),
+  'node-redis': nodeCommand(nodes.example('**node-redis**', first)),
+  'redis-py': pythonCommand(nodes.example('**redis-py**', first)),
   'redis-rb': ['ruby', '-rredis', '-e', nodes.example('**redis-rb**', first) + RUBY_LOOP],
-  Django: python(nodes.example('**Django**', first) + DJANGO),
+  Django: pythonCommand(nodes.example('**Django**', first) + DJANGO),
 })
 
 /**
@@ -67,7 +67,7 @@ const withLongTimeouts = (words: readonly string[]) =>
   words.map((word) => word.replace(/(?<=timeout(?:=|: ))\d+/gi, (time) => `${30 * Number(time)}`))
 
 /** Runs a program that resolves `catenary.test` to these addresses, in this order. */
-function withName(hosts: readonly string[], words: readonly string[]): string[] {
+function withDnsName(hosts: readonly string[], words: readonly string[]): string[] {
   const file = join(root, 'a', 'hosts')
   writeFileSync(file, hosts.map((host) => `${host} catenary.test\n`).join(''))
   return ['unshare', '--mount', 'sh', '-c', 'mount --bind "$0" /etc/hosts && exec "$@"', file, ...words]
@@ -85,6 +85,7 @@ async function stayAtMaster(nodes: ThreeNodes, sentinel?: string): Promise<strin
   return master
 }
 
+/** A process that runs one of the loops above, and the lines that it has printed. */
 class Writer {
   readonly #lines: string[] = []
   readonly stop: () => void
@@ -108,8 +109,8 @@ class Writer {
     return this.#lines.every((line, i) => line.endsWith(` ${i + 1}`))
   }
 
-  /** Waits for a write that began after this time. @returns how long after it that write has ended. */
-  async worksAfter(fromMs: number): Promise<number> {
+  /** Waits for a write that began after this time, or fails the test. @returns how much later it ended. */
+  async msUntilWriteAfter(fromMs: number): Promise<number> {
     const find = () =>
       this.#lines.map((line) => line.split(' ').map(Number)).find(([beganMs = 0]) => beganMs > fromMs)
     await expect.poll(find, { timeout: 30_000 }).toBeDefined()
@@ -125,25 +126,29 @@ test(
       const own = await stayAtMaster(nodes)
       const others = NODE_NAMES.filter((name) => name !== own)
       const hosts = [own, ...others].map((name) => nodes.hostOf(name))
-      const byName = { 'DNS name': withName(hosts, node(nodes.example('**One DNS name', own))) }
+      const byName = { 'DNS name': withDnsName(hosts, nodeCommand(nodes.example('**One DNS name', own))) }
       const programs = {
         ...sentinelClients(nodes, own),
         ...((fault === 'kill' || fault === 'unplug') && byName),
       }
       const writers = Object.entries(programs).map(([name, words]) => ({ name, writer: new Writer(words) }))
-      for (const { writer } of writers) await writer.worksAfter(Date.now())
+      for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
       await sleep(300)
+
+      // Every client must write again while its node is away.
       const heal = await nodes.hit(own, fault)
       const hitAtMs = Date.now()
       for (const { name, writer } of writers)
         console.log(
-          `${fault}: ${name} writes again after ${await writer.worksAfter(hitAtMs)} ms; ${writer.failures} failed`,
+          `${fault}: ${name} writes again after ${await writer.msUntilWriteAfter(hitAtMs)} ms; ${writer.failures} failed`,
         )
+
+      // The node returns, and the clients go on at their new master.
       const next = await stayAtMaster(nodes, others[0])
       await heal()
       expect(await nodes.master(), 'the return of a node moves no client').toBe(next)
       for (const { writer } of writers) {
-        await writer.worksAfter(Date.now())
+        await writer.msUntilWriteAfter(Date.now())
         writer.stop()
       }
     }
@@ -161,14 +166,14 @@ test(
     const others = NODE_NAMES.filter((name) => name !== own)
     const programs = Object.entries(sentinelClients(nodes, others[0] ?? ''))
     const writers = programs.map(([name, words]) => ({ name, writer: new Writer(withLongTimeouts(words)) }))
-    for (const { writer } of writers) await writer.worksAfter(Date.now())
+    for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
     for (const name of [...others, ...others]) {
       const heal = await nodes.hit(name, 'kill')
       expect(await publisher.ask('PUBLISH', 'news', name)).toBe(':1\r\n')
       expect(await subscriber.reply()).toMatch(new RegExp(`\n${name}\r\n$`))
       await heal()
     }
-    for (const { writer } of writers) await writer.worksAfter(Date.now())
+    for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
     expect(writers.filter(({ writer }) => !writer.isFlawless).map(({ name }) => name)).toEqual([])
   },
   STORY_TIMEOUT_MS,

@@ -63,11 +63,12 @@ test('a pipeline of 50 SINTERCARD scans at most 130,000 members in one iteration
     Buffer.concat(numbers(50).map((i) => encodeRequest(['SINTERCARD', '1', 's', 'LIMIT', `${MEMBERS - i}`]))),
   )
   for (const i of numbers(50)) expect(await wire.reply()).toBe(`:${MEMBERS - i}\r\n`)
+  // All 50 commands scan about 750,000 members. Without the scheduler, one iteration would do all of that.
   expect(work.scanned).toBeGreaterThan(700_000)
   expect(work.mostInOneIteration).toBeLessThanOrEqual(130_000)
 })
 
-test('PUBLISH is answered with the full count when its message has gone through thousands of patterns', async () => {
+test('PUBLISH counts a subscriber whose pattern is the last of thousands, and messages keep their order', async () => {
   const { solo, wire } = await start()
   const listener = await RedisWire.open(solo.listener.port)
   onTestFinished(() => listener.close())

@@ -32,6 +32,7 @@ afterAll(async () => {
   await solo?.close()
 })
 
+/** Makes a command throw this error. KEYS answers asynchronously, so it rejects instead. */
 function breakCommand(name: string, error: Error = FAULT): void {
   const command = REDIS_COMMANDS_BY_NAME.get(name) as Required<SessionCommand>
   for (const way of (['run', 'serve'] as const).filter((way) => command[way] !== undefined))
@@ -44,21 +45,25 @@ function breakCommand(name: string, error: Error = FAULT): void {
 const SCRIPT = "redis.call('set', KEYS[1], 'new') redis.pcall('strlen', KEYS[1]) return 1"
 
 test.each([
-  ['a write', 'append', [['APPEND', 'k', 'x']]],
-  ['a read', 'strlen', [['STRLEN', 'k']]],
-  ['a command of a script', 'strlen', [['EVAL', SCRIPT, '1', 'k']]],
-  ['a command of a transaction', 'append', [['MULTI'], ['SET', 'k', 'new'], ['APPEND', 'k', 'x'], ['EXEC']]],
-  ['a command of the listener', 'echo', [['ECHO', 'x']]],
-  ['a command that takes a while', 'keys', [['KEYS', '*']]],
-])('an exception in %s is an error for its caller, and changes nothing', async (_, name, requests) => {
+  { place: 'a write', broken: 'append', requests: [['APPEND', 'k', 'x']] },
+  { place: 'a read', broken: 'strlen', requests: [['STRLEN', 'k']] },
+  { place: 'a command of a script', broken: 'strlen', requests: [['EVAL', SCRIPT, '1', 'k']] },
+  {
+    place: 'a command of a transaction',
+    broken: 'append',
+    requests: [['MULTI'], ['SET', 'k', 'new'], ['APPEND', 'k', 'x'], ['EXEC']],
+  },
+  { place: 'a command of the listener', broken: 'echo', requests: [['ECHO', 'x']] },
+  { place: 'an asynchronous command', broken: 'keys', requests: [['KEYS', '*']] },
+])('an exception in $place is an error for its caller, and changes nothing', async ({ broken, requests }) => {
   await wire.ask('SET', 'k', 'old')
-  const known = solo.bugs.length
-  breakCommand(name)
+  const bugsBefore = solo.bugs.length
+  breakCommand(broken)
   let reply = ''
   for (const request of requests) reply = await wire.ask(...request)
   expect(reply).toContain(FAILED)
   expect(await wire.ask('GET', 'k')).toBe('$3\r\nold\r\n')
-  expect(solo.bugs.slice(known)).toEqual([FAULT])
+  expect(solo.bugs.slice(bugsBefore)).toEqual([FAULT])
 })
 
 test.each([
@@ -66,14 +71,14 @@ test.each([
   ['after a commit', () => vi.spyOn(solo.listener.channels, 'publish')],
 ])('an exception %s closes that connection, and no other', async (_, spy) => {
   const other = await RedisWire.open(solo.listener.port)
-  const known = solo.bugs.length
+  const bugsBefore = solo.bugs.length
   spy().mockImplementationOnce(() => {
     throw FAULT
   })
   await other.ask('EVAL', "redis.call('publish', 'c', 'm')", '1', 'k')
   await other.untilClosed()
   expect(await wire.ask('SET', 'k', 'old')).toBe('+OK\r\n')
-  expect(solo.bugs.slice(known)).toEqual([FAULT])
+  expect(solo.bugs.slice(bugsBefore)).toEqual([FAULT])
 })
 
 const EMPTY: ProgramStoreView = {
@@ -102,19 +107,23 @@ function run(requests: readonly string[][], state = EMPTY) {
   return { writes: writes.length, error: answer.type === 'refused' ? `${Buffer.from(answer.reason)}` : null }
 }
 
-test('an error of the store and a violated invariant still end the server, also from inside a script', () => {
+test('an error of the store is not caught inside a script, so that it ends the server', () => {
   const failing = () => {
     throw new Error('the disk has failed')
   }
   expect(() => run([['EVAL', SCRIPT, '1', 'k']], { ...EMPTY, newest: failing })).toThrow(
     'the disk has failed',
   )
+})
+
+test('a violated invariant is not caught inside a script, not even by redis.pcall', () => {
   breakCommand('strlen', new InvariantViolation('EpochFence', 'for this test'))
   expect(() => run([['EVAL', SCRIPT, '1', 'k']])).toThrow(InvariantViolation)
 })
 
 test('the scripts of a transaction share one limit on work, and leave no trace when they reach it', () => {
   const script = ['EVAL', "redis.call('incr', KEYS[1]) for i = 1, 100000 do end", '1', 'k']
+  // Both scripts change the same key, which gives one write.
   expect(run([script, script])).toEqual({ writes: 1, error: null })
   expect(run(Array(1000).fill(script))).toEqual({ writes: 0, error: expect.stringContaining('was stopped') })
 })

@@ -182,12 +182,16 @@ test('every option that Redis documents for a command on keys has a case', async
   onTestFinished(() => redis.stop())
   const wire = await RedisWire.open(redis.port)
   const missing: string[] = []
+  const documented: string[] = []
   for (const [name, words] of wordsByCommand()) {
     if (name === 'cluster' || name === 'script') continue
     const documents = await wire.ask('COMMAND', 'DOCS', name)
-    for (const [, option = ''] of documents.matchAll(/\ntoken\r\n\$\d+\r\n(\w+)/g))
+    for (const [, option = ''] of documents.matchAll(/\ntoken\r\n\$\d+\r\n(\w+)/g)) {
+      documented.push(`${name} ${option}`)
       if (!words.has(option)) missing.push(`${name} ${option}`)
+    }
   }
   wire.close()
+  expect(documented).toContain('set NX')
   expect(missing).toEqual([])
 })
