@@ -22,9 +22,12 @@ afterEach(() => rmSync(directory, { recursive: true }))
 describe('the recorder', () => {
   test('gives every event a time of its own, in the order in which events were seen', () => {
     const recorder = new HistoryRecorder({ nowUs: 7 })
-    for (let i = 0; i < 1000; i++) recorder.ok(recorder.invoke('a', { f: 'get', key: 'x' }), { found: null })
+    const operationCount = 1000
+    for (let i = 0; i < operationCount; i++)
+      recorder.ok(recorder.invoke('a', { f: 'get', key: 'x' }), { found: null })
     const times = recorder.events.map(({ time }) => time)
-    expect(new Set(times).size).toBe(2000)
+    // The clock stands still, and each operation has two events: its invocation and its end.
+    expect(new Set(times).size).toBe(2 * operationCount)
     expect(times).toEqual([...times].sort((a, b) => a - b))
   })
 
@@ -38,9 +41,9 @@ describe('the recorder', () => {
     recorder.fail(refused, 'OVERLOADED')
     // As in Jepsen, `info` records an unknown outcome.
     recorder.info(timedOut, 'TIMEOUT')
-    expect(eventsToOperations(recorder.events).map(({ process, return: end }) => [process, end])).toEqual([
-      ['b', Number.POSITIVE_INFINITY],
-      ['c', Number.POSITIVE_INFINITY],
+    expect(eventsToOperations(recorder.events)).toMatchObject([
+      { process: 'b', return: Number.POSITIVE_INFINITY },
+      { process: 'c', return: Number.POSITIVE_INFINITY },
     ])
   })
 
@@ -70,7 +73,7 @@ describe('the verdict', () => {
     expect(failedOrUnknownPartitions(verdict)).toEqual([])
   })
 
-  test('finds a stale read, and draws it', async () => {
+  test('finds a stale read, and writes a page with the command that repeats the run', async () => {
     const recorder = new HistoryRecorder({ nowUs: 7 })
     recorder.ok(recorder.invoke('a', { f: 'put', key: 'x', value: '1' }), { version: 4 })
     recorder.ok(recorder.invoke('b', { f: 'get', key: 'x' }), { found: null })
@@ -79,6 +82,7 @@ describe('the verdict', () => {
     const [failed, ...others] = failedOrUnknownPartitions(verdict)
     expect(failed?.name).toBe('x')
     expect(others).toEqual([])
+    // The put and the get of x have two events each.
     expect(eventsForOperations(recorder.events, failed?.operations ?? [])).toHaveLength(4)
     writeVerdictPage(join(directory, 'page.html'), verdict, { command: 'torture --seed 7' })
     expect(readFileSync(join(directory, 'page.html'), 'utf8')).toContain('torture --seed 7')
@@ -107,7 +111,8 @@ describe('the impact of a fault', () => {
       { type: 'invoke', op: 4, process: 'b', time: 0, input: { f: 'delete', key: 'x' } },
       { type: 'info', op: 4, time: 5500, reason: 'TIMEOUT' },
     ]
-    // Times are in microseconds. Operations 3 and 4 end during the fault. No read ends from 1 ms to 9 ms.
+    // Times are in microseconds. Operations 3 and 4 end during the fault. No read ends from 1 ms to 9 ms,
+    // and no write succeeds in the first 5 ms or in the last 5 ms.
     const fault = { kind: 'kill', what: '', fromUs: 4000, toUs: 6000 } as const
     const [kill, whole] = computeFaultImpact(all, [fault], { fromUs: 0, toUs: 10_000 })
     expect(kill).toEqual({

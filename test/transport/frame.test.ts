@@ -20,6 +20,7 @@ function split(splitter: FrameSplitter, chunks: readonly Uint8Array[]): Uint8Arr
   return payloads
 }
 
+/** Cuts the bytes into chunks. A position beyond the end wraps around. */
 function cut(bytes: Uint8Array, at: readonly number[]): Uint8Array[] {
   const edges = [0, ...at.map((n) => n % (bytes.length + 1)).sort((a, b) => a - b), bytes.length]
   return edges.slice(1).map((edge, index) => bytes.subarray(edges[index], edge))
@@ -36,7 +37,10 @@ describe('FrameSplitter', () => {
     )
   })
 
-  test('needs no old chunk and no released buffer, and releases all buffers of its pool', () => {
+  test('reads no chunk or pooled buffer after it has finished with it, and returns each buffer to the pool', () => {
+    // Each chunk and each returned buffer is overwritten with this byte, so a late read corrupts a payload.
+    const GARBAGE = 0xaa
+    let lentInAllRuns = 0
     const payloads = fc.array(fc.uint8Array({ maxLength: 40 }), { maxLength: 12 })
     fc.assert(
       fc.property(payloads, fc.array(fc.nat(1000), { maxLength: 30 }), (sent, cuts) => {
@@ -44,11 +48,13 @@ describe('FrameSplitter', () => {
         const splitter = new FrameSplitter(40, {
           take(bytes) {
             lentCount++
-            return new Uint8Array(bytes + 3).fill(0xaa)
+            lentInAllRuns++
+            // A pool may lend more bytes than were asked for.
+            return new Uint8Array(bytes + 3).fill(GARBAGE)
           },
           release(buffer) {
             lentCount--
-            buffer.fill(0xaa)
+            buffer.fill(GARBAGE)
           },
         })
         const copies: Uint8Array[] = []
@@ -56,11 +62,12 @@ describe('FrameSplitter', () => {
           splitter.push(chunk)
           for (let payload = splitter.next(); payload !== null; payload = splitter.next())
             copies.push(payload.slice())
-          chunk.fill(0xaa)
+          chunk.fill(GARBAGE)
         }
         expect({ copies, lentCount }).toEqual({ copies: sent, lentCount: 0 })
       }),
     )
+    expect(lentInAllRuns, 'the pool was used').toBeGreaterThan(0)
   })
 
   test('joins a long payload from many chunks', () => {
@@ -91,6 +98,9 @@ describe('hello', () => {
 
   test('survives encoding and decoding', () => {
     expect(decodeHello(encodeHello(hello))).toEqual(hello)
+  })
+
+  test('fits into a handshake frame even with the longest names', () => {
     expect(encodeHello({ ...hello, from: 'x'.repeat(64), to: 'y'.repeat(64) }).length).toBeLessThan(
       HANDSHAKE_FRAME_BYTES_MAX,
     )

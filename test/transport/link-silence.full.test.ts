@@ -67,22 +67,26 @@ test.concurrent('a connection stays open while it is idle', async ({ expect }) =
 test.concurrent('a connection stays open while the listener does not read', async ({ expect }) => {
   await using link = await openLinkFrom('client')
   link.server.setPaused?.('n2', true)
+  // Wait until the listener has answered the first payload with a sign of life, which takes 250 ms. Otherwise
+  // that answer would count for the second payload too.
   await sleep(1000)
   link.dialler.send('n1', numbered(1))
   await sleep(BEYOND_SILENCE_LIMIT_MS)
   expect(link.diallerEvents.downs).toEqual([])
-  expect(link.serverEvents.payloads).toHaveLength(1)
+  expect(link.serverEvents.payloads, 'only the first payload has arrived').toHaveLength(1)
 })
 
 test.concurrent('a connection stays open while a large payload trickles through', async ({ expect }) => {
   await using link = await openLinkFrom('client')
-  const [diallerSide, serverSide] = link.firewallSockets[0] ?? []
-  diallerSide?.unpipe()
+  const [diallerSide, serverSide] = link.firewallSockets[0] ?? expect.fail('the firewall has no connection')
+  diallerSide.unpipe()
+  const forwardedBytesBefore = serverSide.bytesWritten
   // The firewall passes on 1 kB a second, so the payload is still incomplete when the test ends.
-  const trickle = setInterval(() => serverSide?.write(diallerSide?.read(100) ?? ''), 100)
+  const trickle = setInterval(() => serverSide.write(diallerSide.read(100) ?? ''), 100)
   link.dialler.send('n1', new Uint8Array(1_000_000))
   await sleep(BEYOND_SILENCE_LIMIT_MS)
   clearInterval(trickle)
+  expect(serverSide.bytesWritten).toBeGreaterThan(forwardedBytesBefore)
   expect(link.diallerEvents.downs).toEqual([])
-  expect(link.serverEvents.payloads).toHaveLength(1)
+  expect(link.serverEvents.payloads, 'only the first payload has arrived').toHaveLength(1)
 })

@@ -12,26 +12,33 @@ const FAKE_TIMERS: Timers = { nowMs: () => Date.now(), after, every: after }
 
 afterEach(() => void vi.useRealTimers())
 
-// Each `excuse` reports the peer as busy, which adds at most 30 s in total.
-test.each([
-  [0, 3],
-  [10, 13],
-  [100, 33],
-])('a link to a peer that says for %i s that it is busy counts as silent after %i s', (busyS, silentS) => {
-  vi.useFakeTimers()
-  const onSilent = vi.fn()
-  const detector = new SilenceDetector(
-    { timers: FAKE_TIMERS, nextIteration: (run) => run() },
-    SILENCE_LIMIT_MS,
-    onSilent,
-  )
-  detector.onSent()
+const LIMIT_SECONDS = SILENCE_LIMIT_MS / 1000
+/** A busy peer may be silent for at most this much longer. */
+const EXCUSED_SECONDS_MAX = 30
 
-  let seconds = 0
-  while (onSilent.mock.calls.length === 0 && seconds < 100) {
-    if (seconds <= busyS) detector.excuse()
-    vi.advanceTimersByTime(1000)
-    seconds++
-  }
-  expect(seconds).toBe(silentS)
-})
+test.each([
+  { busySeconds: 0, silentAfterSeconds: LIMIT_SECONDS },
+  { busySeconds: 10, silentAfterSeconds: 10 + LIMIT_SECONDS },
+  { busySeconds: 100, silentAfterSeconds: EXCUSED_SECONDS_MAX + LIMIT_SECONDS },
+])(
+  'a link to a peer that is busy for $busySeconds s counts as silent after $silentAfterSeconds s',
+  ({ busySeconds, silentAfterSeconds }) => {
+    vi.useFakeTimers()
+    const onSilent = vi.fn()
+    const detector = new SilenceDetector(
+      { timers: FAKE_TIMERS, nextIteration: (run) => run() },
+      SILENCE_LIMIT_MS,
+      onSilent,
+    )
+    detector.onSent()
+
+    let seconds = 0
+    while (onSilent.mock.calls.length === 0 && seconds < 100) {
+      // `excuse` tells the detector that the peer is busy at this moment.
+      if (seconds <= busySeconds) detector.excuse()
+      vi.advanceTimersByTime(1000)
+      seconds++
+    }
+    expect(seconds).toBe(silentAfterSeconds)
+  },
+)

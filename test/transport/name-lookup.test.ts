@@ -16,7 +16,9 @@ beforeEach(() => {
 afterEach(() => vi.restoreAllMocks())
 
 const ipv4Result = (address: string) => [{ address, family: 4 }]
+/** Ends the oldest pending lookup with an address. */
 const answer = (address: string) => pending.shift()?.end(null, ipv4Result(address))
+/** Ends the oldest pending lookup with an error. */
 const fail = (code: string) => pending.shift()?.end(Object.assign(new Error(code), { code }))
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
@@ -26,10 +28,12 @@ async function resolveOnce(host: string, address: string): Promise<void> {
   await lookup
 }
 
-test('a name has one lookup in flight, and its last good address meanwhile', async () => {
+test('while a lookup hangs, callers share it, and get the last good address', async () => {
   await resolveOnce('a.test', '10.0.0.1')
   for (let i = 0; i < 5; i++) expect(await lookUpName('a.test')).toEqual(ipv4Result('10.0.0.1'))
   expect(pending).toHaveLength(1)
+
+  // The late answer becomes the last good address, which callers get when the name server fails.
   answer('10.0.0.2')
   await nextIteration()
   const again = lookUpName('a.test')
@@ -50,6 +54,8 @@ test('a member with a host name is recognised by the address of its last lookup'
 
 test('a name that no longer exists loses its address', async () => {
   await resolveOnce('b.test', '10.0.0.1')
+  // ENOTFOUND says that the name does not exist. EAI_AGAIN is a failure of the name server, which would
+  // return the last good address if that were still known.
   for (const code of ['ENOTFOUND', 'EAI_AGAIN']) {
     const lookup = lookUpName('b.test')
     fail(code)
@@ -59,6 +65,7 @@ test('a name that no longer exists loses its address', async () => {
 
 test('while one lookup hangs, another name is found without a further thread of this process', async () => {
   const dead = lookUpName('dead.test')
+  // This lookup runs in a child process, so it does not reach the mock of `dns.lookup`.
   expect(await lookUpName('localhost')).toContainEqual(ipv4Result('127.0.0.1')[0])
   expect(pending.map(({ host }) => host)).toEqual(['dead.test'])
   fail('EAI_AGAIN')

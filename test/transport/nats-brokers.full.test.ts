@@ -10,6 +10,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import { afterAll, describe, expect, onTestFinished, test } from 'vitest'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { openNatsTransport } from '../../transport/nats.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { makeCertificates, makeNkey, makeOperator } from '../support/nats-credentials.ts'
 import { startNatsProxy } from '../support/nats-proxy.ts'
 import { startNatsServer } from '../support/nats-server.ts'
@@ -62,14 +63,12 @@ async function exchangePayloads(one: NatsNode, other: NatsNode): Promise<void> {
 const waitForLinkDown = ({ recorder }: NatsNode) =>
   recorder.until('a link is reported down', () => recorder.downs.length > 0)
 
-async function sendLargeNumberedPayloads(from: NatsNode, to: NatsNode, count: number): Promise<void> {
-  for (let n = 0; n < count; n++) {
-    const payload = new Uint8Array(LARGE_PAYLOAD_BYTES)
-    payload.set(numbered(n))
-    from.transport.send(to.transport.self, payload)
-    from.transport.flush()
-    await new Promise((resolve) => setImmediate(resolve))
-  }
+async function sendLargePayload(from: NatsNode, to: NatsNode, number: number): Promise<void> {
+  const payload = new Uint8Array(LARGE_PAYLOAD_BYTES)
+  payload.set(numbered(number))
+  from.transport.send(to.transport.self, payload)
+  from.transport.flush()
+  await new Promise((resolve) => setImmediate(resolve))
 }
 
 describe('the login at a broker', () => {
@@ -183,11 +182,15 @@ test('a slow consumer is cut off by the broker, is told of the gap, and then rec
   onTestFinished(() => proxy.close())
   const [fast, slow] = [await openNode(server.url, 'n1'), await openNode(proxy.url, 'n2')]
   await exchangePayloads(fast, slow)
-  const payloadsBefore = slow.recorder.payloads.length
+  const receivedNumbers = () =>
+    slow.recorder.payloads
+      .filter(({ payload }) => payload.length === LARGE_PAYLOAD_BYTES)
+      .map(({ payload }) => numberOf(payload))
 
   // The proxy stops reading from the broker, so the messages for n2 pile up there.
   proxy.deaf = true
-  await sendLargeNumberedPayloads(fast, slow, 64)
+  const floodCount = 64
+  for (let n = 0; n < floodCount; n++) await sendLargePayload(fast, slow, n)
   // The broker drops the slow node, and then tells every sender that there is no listener.
   await probeUntil(fast, slow, waitForLinkDown(fast))
   expect(slow.recorder.downs).toEqual([])
@@ -196,10 +199,12 @@ test('a slow consumer is cut off by the broker, is told of the gap, and then rec
   await waitForLinkDown(slow)
   await exchangePayloads(fast, slow)
 
-  const largePayloads = slow.recorder.payloads
-    .slice(payloadsBefore)
-    .filter(({ payload }) => payload.length > PROBE.length)
-  const numbers = largePayloads.map((item) => numberOf(item.payload))
+  // A part of the flood is lost. The rest, and one more payload, arrive in order and once.
+  const lastNumber = floodCount
+  await sendLargePayload(fast, slow, lastNumber)
+  await slow.recorder.until('the last payload arrives', () => receivedNumbers().includes(lastNumber))
+  const numbers = receivedNumbers()
+  expect(numbers.length).toBeLessThan(floodCount)
   expect(numbers).toEqual([...numbers].sort((a, b) => a - b))
   expect(new Set(numbers).size).toBe(numbers.length)
 })
@@ -213,6 +218,7 @@ test('a connection that goes silent is dialled again, also if it only listens or
   await exchangePayloads(direct, idle)
   await exchangePayloads(direct, busy)
 
+  // Like a firewall, the proxy stops passing bytes on the open connections, and closes none of them.
   proxy.forget()
   await sleep(1500) // a ping is in flight before the buffer fills
   for (let n = 0; n < 32; n++) busy.transport.send('n1', new Uint8Array(LARGE_PAYLOAD_BYTES))
@@ -222,15 +228,6 @@ test('a connection that goes silent is dialled again, also if it only listens or
     await exchangePayloads(direct, node)
   }
 })
-
-/** Returns a seeded source of numbers in [0, 1): the linear congruential generator of Numerical Recipes. */
-function seededRandom(seed: number): () => number {
-  let state = seed
-  return () => {
-    state = (Math.imul(state, 1_664_525) + 1_013_904_223) >>> 0
-    return state / 2 ** 32
-  }
-}
 
 /** The number of a payload that has arrived, or the report of a loss. */
 type Arrival = number | 'gap'
@@ -261,7 +258,8 @@ function expectAscendingWithGapsReported(arrivals: readonly Arrival[]): void {
 
 test('on a lossy network, payloads arrive in order and once, and every gap is reported first', async () => {
   const server = await startBroker('lossy', '')
-  const proxy = await startNatsProxy(server.url, seededRandom(7))
+  const rng = new Rng(7)
+  const proxy = await startNatsProxy(server.url, () => rng.fraction())
   onTestFinished(() => proxy.close())
   const { transport: sender } = await openNode(server.url, 'n1')
   const receiver = new ArrivalRecorder()
@@ -282,6 +280,7 @@ test('on a lossy network, payloads arrive in order and once, and every gap is re
     .until('the last payload arrives', () => arrivals.includes(lastNumber))
     .finally(() => clearInterval(retryTimer))
 
+  // At a loss of 5 %, about 25 of the 500 payloads are lost.
   expect(proxy.lost, 'some payloads are lost').toBeGreaterThan(5)
   expect(receiver.payloads.length, 'most payloads arrive').toBeGreaterThan(300)
   expectAscendingWithGapsReported(arrivals.slice(0, arrivals.indexOf(lastNumber)))

@@ -47,35 +47,46 @@ const envelopesOf = (text: string, { from = 'a', incarnation = 1, id = 0, fragme
   )
 
 describe('NatsInbox', () => {
-  test('a loss is reported before the next payload, and late and repeated messages are dropped', () => {
+  // A sender numbers its messages with consecutive ids. It gets a new incarnation when it restarts.
+  test('a gap in the ids is reported as a loss before the next payload', () => {
     const { accept } = createInbox()
-    expect(
-      accept(...envelopesOf('x', { incarnation: 7, id: 0 }), ...envelopesOf('y', { incarnation: 7, id: 1 })),
-    ).toEqual(['a up', 'a payload x', 'a payload y'])
-    expect(accept(...envelopesOf('z', { incarnation: 7, id: 3 }))).toEqual([
-      'a down: messages were lost',
-      'a payload z',
+    expect(accept(...envelopesOf('x', { id: 0 }), ...envelopesOf('y', { id: 1 }))).toEqual([
+      'a up',
+      'a payload x',
+      'a payload y',
     ])
-    expect(
-      accept(
-        ...envelopesOf('late', { incarnation: 7, id: 2 }),
-        ...envelopesOf('twice', { incarnation: 7, id: 3 }),
-      ),
-    ).toEqual([])
+    expect(accept(...envelopesOf('z', { id: 3 }))).toEqual(['a down: messages were lost', 'a payload z'])
+  })
+
+  test('late and repeated messages are dropped', () => {
+    const { accept } = createInbox()
+    expect(accept(...envelopesOf('x', { id: 0 }), ...envelopesOf('z', { id: 2 }))).toContain('a payload z')
+    expect(accept(...envelopesOf('late', { id: 1 }))).toEqual([])
+    expect(accept(...envelopesOf('repeated', { id: 2 }))).toEqual([])
+  })
+
+  test('a restart of the sender is reported, and messages of its old incarnation are dropped', () => {
+    const { accept } = createInbox()
+    accept(...envelopesOf('x', { incarnation: 7, id: 0 }))
     expect(accept(...envelopesOf('new', { incarnation: 8, id: 0 }))).toEqual([
       'a down: it restarted',
       'a payload new',
     ])
-    expect(accept(...envelopesOf('old incarnation', { incarnation: 7, id: 4 }))).toEqual([])
+    expect(accept(...envelopesOf('old', { incarnation: 7, id: 1 }))).toEqual([])
   })
 
-  test('fragments of several senders may alternate; a missing one loses its message only', () => {
+  test('fragments of several senders may alternate', () => {
     const { accept } = createInbox()
     const a = envelopesOf('abcdef', { id: 0, fragmentBytes: 2 })
     const b = envelopesOf('ghijkl', { from: 'b', id: 0, fragmentBytes: 2 })
     expect(a.length).toBe(3)
     const mixed = a.flatMap((fragment, index) => [fragment, b[index]])
     expect(accept(...mixed)).toEqual(['a up', 'b up', 'a payload abcdef', 'b payload ghijkl'])
+  })
+
+  test('a missing fragment loses only its own message', () => {
+    const { accept } = createInbox()
+    accept(...envelopesOf('x', { id: 0 }))
     const [first, , third] = envelopesOf('mnopqr', { id: 1, fragmentBytes: 2 })
     expect(accept(first, third)).toEqual([])
     expect(accept(...envelopesOf('next', { id: 2 }))).toEqual([
@@ -116,8 +127,13 @@ describe('NatsInbox', () => {
     accept(...envelopesOf('x', { id: 0 }))
     expect(inbox.interrupt()).toEqual(['a'])
     expect(accept(...envelopesOf('y', { id: 5 }))).toEqual(['a up', 'a payload y'])
+  })
+
+  test('a sender that says goodbye is reported down', () => {
+    const { accept } = createInbox()
+    accept(...envelopesOf('x', { id: 0 }))
     expect(
-      accept(encodeByeEnvelope({ from: 'a', versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation: 1, id: 6 })),
+      accept(encodeByeEnvelope({ from: 'a', versions: SUPPORTED_PROTOCOL_VERSIONS, incarnation: 1, id: 1 })),
     ).toEqual(['a down: it has left'])
   })
 
@@ -152,14 +168,19 @@ test('a NATS URL gives servers and credentials', () => {
   })
 })
 
-test('a malformed NATS URL is refused without showing its password', () => {
+test('a malformed NATS URL is refused with advice', () => {
   expect(() => parseNatsUrl('nats://h?pass=x')).toThrow(/has no option "pass"/)
   expect(() => parseNatsUrl('nats://h?tls=1')).toThrow(/use true or false/)
   expect(() => parseNatsUrl('nats://h?cert=/c')).toThrow(/needs its key/)
-  expect(() => parseNatsUrl('nats://u:secret@a b')).not.toThrow(/secret/)
   for (const bad of ['nats://', 'nats://h:99999', 'http://h', 'nats://h:1,,h:2', 'nats://a b']) {
     expect(() => parseNatsUrl(bad), bad).toThrow(/use nats:\/\/host:port/)
   }
+})
+
+test('the error for a malformed NATS URL does not show its password', () => {
+  const parse = () => parseNatsUrl('nats://u:secret@a b')
+  expect(parse).toThrow('use nats://host:port')
+  expect(parse).not.toThrow('secret')
 })
 
 describe('with a broker of small payloads', () => {
@@ -179,12 +200,13 @@ describe('with a broker of small payloads', () => {
 
   test('long payloads are cut to what the broker carries', async () => {
     const recorder = new EventRecorder()
-    const nodes = [await openNode('n1', new EventRecorder(), 'cut'), await openNode('n2', recorder, 'cut')]
+    const n1 = await openNode('n1', new EventRecorder(), 'cut')
+    const n2 = await openNode('n2', recorder, 'cut')
     const payload = new Uint8Array(1_000_000).map((_, n) => n * 13)
-    nodes[0]?.send('n2', payload)
+    n1.send('n2', payload)
     await recorder.until('the payload', () => recorder.payloads.length === 1)
     expect(Buffer.compare(recorder.payloads[0]?.payload ?? new Uint8Array(), payload)).toBe(0)
-    await Promise.all(nodes.map((node) => node.close()))
+    await Promise.all([n1.close(), n2.close()])
   })
 
   test('a peer that is not there is reported, because the broker says so', async () => {
@@ -194,6 +216,11 @@ describe('with a broker of small payloads', () => {
     await recorder.until('the report', () => recorder.downs.length > 0)
     expect(recorder.downs).toEqual([{ peer: 'n2', reason: 'nobody listens on its subject' }])
     expect(recorder.absent).toEqual(['n2'])
+    await n1.close()
+  })
+
+  test('a payload for an invalid name is refused', async () => {
+    const n1 = await openNode('n1', new EventRecorder(), 'invalid')
     expect(n1.send('not.a.name', numbered(1))).toBe(false)
     await n1.close()
   })

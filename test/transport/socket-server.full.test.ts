@@ -30,27 +30,28 @@ function listenOnFreePort(server: Server): Promise<Address> {
   return listen(server, { host: '127.0.0.1', port: 0 }, () => {})
 }
 
+/** Opens a port that sends "welcome" after each TLS handshake. */
 const openGreetingPort = (options: { waitingMax?: number; memberHosts?: () => string[] } = {}) =>
   listenOnFreePort(
     createSocketServer({ listener: 'native', tls, onSocket: (socket) => socket.end('welcome'), ...options }),
   )
 
-function closedAfterTest(socket: Socket): Socket {
+function closeAfterTest(socket: Socket): Socket {
   onTestFinished(() => void socket.destroy())
   return socket.on('error', () => {})
 }
 
 async function readGreeting(address: Address): Promise<string> {
-  const [greeting] = await once(closedAfterTest(dialSocket(address, CLIENT_TLS)), 'data')
+  const [greeting] = await once(closeAfterTest(dialSocket(address, CLIENT_TLS)), 'data')
   return String(greeting)
 }
 
 /** Returns the first message of a TLS handshake. */
 async function recordClientHello(options: TlsSource): Promise<Buffer> {
   const recorder = createServer()
-  closedAfterTest(dialSocket(await listenOnFreePort(recorder), options))
+  closeAfterTest(dialSocket(await listenOnFreePort(recorder), options))
   const [socket] = await once(recorder, 'connection')
-  const [hello] = await once(closedAfterTest(socket), 'data')
+  const [hello] = await once(closeAfterTest(socket), 'data')
   return hello
 }
 
@@ -59,13 +60,17 @@ test('a member names itself in its first bytes, and a client does not', async ()
   expect(String(await recordClientHello(CLIENT_TLS))).not.toContain(MEMBER_ALPN_PROTOCOL)
 })
 
-test("a caller at the address of a member's host name gets priority", async () => {
+test("a caller at the address of a member's host name is marked for priority in the admission queue", async () => {
   const add = vi.spyOn(AdmissionQueue.prototype, 'add')
   onTestFinished(() => add.mockRestore())
-  await lookUpName('localhost')
-  for (const host of ['elsewhere.test', 'localhost'])
+  const callerAtPortWithMember = async (host: string) => {
     await readGreeting(await openGreetingPort({ memberHosts: () => [host] }))
-  expect(add.mock.calls.map(([caller]) => caller.isAtMemberAddress)).toEqual([false, true])
+    return add.mock.lastCall?.[0]
+  }
+  // A listener knows the address of a host name only from an earlier lookup.
+  await lookUpName('localhost')
+  expect(await callerAtPortWithMember('elsewhere.test')).toMatchObject({ isAtMemberAddress: false })
+  expect(await callerAtPortWithMember('localhost')).toMatchObject({ isAtMemberAddress: true })
 })
 
 test('a caller that has left gets no handshake', async () => {
@@ -81,15 +86,16 @@ test('a burst of callers is served beside others that stall in their handshakes'
   const hello = await recordClientHello(CLIENT_TLS)
   const address = await openGreetingPort()
   const count = 2 * ADMISSION_LIMITS.handshakesMax
-  for (let i = 0; i < count; i++) closedAfterTest(connect(address)).write(hello)
+  // These callers send the first message of a handshake, and then nothing more.
+  for (let i = 0; i < count; i++) closeAfterTest(connect(address)).write(hello)
   const greetings = await Promise.all(Array.from({ length: count }, () => readGreeting(address)))
   expect(greetings).toEqual(Array(count).fill('welcome'))
 })
 
-test('if too many wait, the oldest makes room', async () => {
+test('if too many callers wait for a handshake, the oldest is disconnected', async () => {
   const address = await openGreetingPort({ waitingMax: 1 })
   const refusedBefore = counts.refused['queue-full']
-  const silent = closedAfterTest(connect(address))
+  const silent = closeAfterTest(connect(address))
   await once(silent, 'connect')
   expect(await readGreeting(address)).toBe('welcome')
   await expect.poll(() => silent.closed).toBe(true)

@@ -86,11 +86,11 @@ test('at the shared memory limit, only the connection that holds the most is clo
   large.socket.write(Buffer.concat([hello('large'), frameHeader(4 * MIB), new Uint8Array(3 * MIB)]))
   await large.closed
   expect(reasons(recorder)).toEqual([
-    'has the largest buffer, and all connections together may buffer only 3145728 bytes',
+    `has the largest buffer, and all connections together may buffer only ${3 * MIB} bytes`,
   ])
 
   small.socket.write(new Uint8Array(KIB - 100))
-  await recorder.until('the small one is heard', () => recorder.payloads.length === 1)
+  await recorder.until('the small frame arrives', () => recorder.payloads.length === 1)
 })
 
 test('one address cannot take all connections; those that leave make room', async () => {

@@ -11,17 +11,17 @@ afterEach(async () => {
 
 /** Starts fake servers on local ports, and returns their addresses. */
 async function startServers(names: readonly string[], cluster: FakeCluster): Promise<string[]> {
-  const ports: Record<string, number> = {}
+  const addresses: Record<string, { host: string; port: number; zone: string }> = {}
   for (const self of names) {
     const server = await cluster.listen(self, (events) =>
       openTcpServerTransport({ self, cluster: 'catenary', host: '127.0.0.1', port: 0, events }),
     )
     closers.push(async () => server.close())
-    ports[self] = server.address?.port ?? 0
+    const address = server.address ?? expect.fail(`${self} does not listen`)
+    addresses[self] = { ...address, zone: 'z' }
   }
-  const addresses = names.map((name) => [name, { host: '127.0.0.1', port: ports[name] ?? 0, zone: 'z' }])
-  cluster.map = { ...cluster.map, addresses: Object.fromEntries(addresses) }
-  return names.map((name) => `127.0.0.1:${ports[name]}`)
+  cluster.map = { ...cluster.map, addresses }
+  return Object.values(addresses).map(({ host, port }) => `${host}:${port}`)
 }
 
 test('over tcp one address is enough: the client discovers the other servers, and reads from all', async () => {
@@ -50,7 +50,10 @@ test('several values of 8 MiB can be sent at once', async () => {
   const client = await connect({ servers: [address], timeoutMs: 60_000 })
   closers.push(() => client.close())
   const value = new Uint8Array(8 * 1024 * 1024).fill(9)
-  await Promise.all(['a', 'b', 'c'].map((key) => client.put(key, value)))
-  const read = await client.getMany(['a', 'b', 'c'])
-  expect(read.map((item) => Buffer.compare(item?.value ?? Buffer.alloc(0), value))).toEqual([0, 0, 0])
+  const keys = ['a', 'b', 'c']
+  await Promise.all(keys.map((key) => client.put(key, value)))
+  const items = await client.getMany(keys)
+  // Compare the bytes here, because a failure would otherwise print 8 MiB.
+  const intactKeys = keys.filter((_, index) => Buffer.from(items[index]?.value ?? []).equals(value))
+  expect(intactKeys).toEqual(keys)
 })

@@ -53,13 +53,14 @@ const RECORDS = new Map(
 
 /** A user directory with the users ann and bob. */
 class FakeUserDirectory implements UserDirectory {
-  knowsAll = true
+  /** False while the users are still being loaded. */
+  isLoaded = true
   #listener: (principal: Principal, change: 'gone') => void = () => {}
   find(name: string) {
     return RECORDS.get(name) ?? null
   }
   isComplete(): boolean {
-    return this.knowsAll
+    return this.isLoaded
   }
   onChange(listener: (principal: Principal, change: 'gone') => void): () => void {
     this.#listener = listener
@@ -142,9 +143,11 @@ describe('successful authentication', () => {
     expect(recorder.payloads[0]?.principal).toBe(RECORDS.get('ann')?.principal)
     n1.send('client-1', numbered(2))
     await ann.recorder.until('the answer', () => ann.recorder.payloads.length === 1)
-    expect(ann.recorder.payloads.map(({ payload, principal }) => [numberOf(payload), principal])).toEqual([
-      [2, CLUSTER_MEMBER_PRINCIPAL],
-    ])
+    const answers = ann.recorder.payloads.map(({ payload, principal }) => ({
+      number: numberOf(payload),
+      principal,
+    }))
+    expect(answers).toEqual([{ number: 2, principal: CLUSTER_MEMBER_PRINCIPAL }])
     expect(recorder.errors).toEqual([])
   })
 
@@ -190,19 +193,20 @@ test('one user cannot take the connection slots of others', async () => {
     connectionsMax: 4,
     connectionsPerAddressMax: 4,
   })
-  for (const name of ['client-1', 'client-2', 'client-3', 'client-5']) dial(name, ANN_LOGIN, small)
+  // Ann asks for all four connections.
+  for (const name of ['ann-1', 'ann-2', 'ann-3', 'ann-4']) dial(name, ANN_LOGIN, small)
   await ownRecorder.until('one is refused', () => ownRecorder.errors.length > 0)
   expect(ownRecorder.errors[0]?.reason).toBe('user "ann" has too many connections')
 
-  dial('client-4', BOB_LOGIN, small)
-  await ownRecorder.until('bob is heard', () => ownRecorder.payloads.some(({ from }) => from === 'client-4'))
+  dial('bob-1', BOB_LOGIN, small)
+  await ownRecorder.until('bob is heard', () => ownRecorder.payloads.some(({ from }) => from === 'bob-1'))
 })
 
 describe('failed authentication', () => {
   const invalidLogins: Record<string, PasswordCredentials> = {
     'a wrong password': { user: 'ann', password: 'guessed-in-vain' },
     'a user that is not there': { user: 'eve', password: 'guessed-in-vain' },
-    'a wrong secret': { ...clusterMemberCredentials(secretOf(2)) },
+    'a wrong secret': clusterMemberCredentials(secretOf(2)),
   }
   for (const [what, credentials] of Object.entries(invalidLogins)) {
     test(`${what} is refused after a delay, with one log line that has the name but not the proof`, async () => {
@@ -229,7 +233,7 @@ describe('failed authentication', () => {
     expect(reasons()[0]).toMatch(/did not log in: it needs a user/)
   })
 
-  test('a peer that requires a proof refuses a server that has no secret', async () => {
+  test('a client with a password refuses a server that has no secret', async () => {
     const withoutSecret = await listen('n1', new EventRecorder(), {})
     const ann = dial('client-1', ANN_LOGIN, withoutSecret)
     await ann.recorder.until('the client is refused', () => ann.recorder.refusals.length === 1)
@@ -265,7 +269,7 @@ describe('failed authentication', () => {
   )
 
   test('while users are still being loaded, an unknown user is told to retry', async () => {
-    userDirectory.knowsAll = false
+    userDirectory.isLoaded = false
     const eve = dial('client-1', { user: 'eve', password: 'x' })
     await eve.recorder.until('the link breaks', () => eve.recorder.downs.length === 1)
     expect(eve.recorder.refusals).toEqual([])
@@ -273,10 +277,10 @@ describe('failed authentication', () => {
   })
 
   test('a user who was looked up before the users were loaded is told to retry, even if they are loaded by now', async () => {
-    userDirectory.knowsAll = false
+    userDirectory.isLoaded = false
     userDirectory.find = () => {
       setImmediate(() => {
-        userDirectory.knowsAll = true
+        userDirectory.isLoaded = true
       })
       return null
     }
@@ -336,7 +340,7 @@ describe('failed authentication', () => {
     await recorder.until('the application is heard', () => hasPayloadFrom('client-7'))
   })
 
-  test('payloads before the proof are not read, and long ones are not awaited', async () => {
+  test('a payload in place of the login is refused, and a long one already for its length', async () => {
     await dialRaw({}, numbered(1)).closed
     await dialRaw({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^invalid login message: the first SCRAM message is malformed/)
@@ -345,10 +349,9 @@ describe('failed authentication', () => {
   })
 
   test('a connection whose proof does not come in time is closed', async () => {
-    const late = new EventRecorder()
-    n1 = await listen('n1', late, { ...linkAuthentication(), helloTimeoutMs: 80 })
+    n1 = await listen('n1', recorder, { ...linkAuthentication(), helloTimeoutMs: 80 })
     await dialRaw({}).closed
-    expect(late.ups).toEqual([])
+    expect(recorder.ups).toEqual([])
   })
 })
 
@@ -357,6 +360,7 @@ describe('names', () => {
     const first = dial('twin', ANN_LOGIN)
     await recorder.until('the first', () => recorder.ups.length === 1)
 
+    // Neither an unauthenticated client nor Bob can take over Ann's client id.
     await dialRaw({ from: 'twin' }, numbered(9)).closed
     const bob = dial('twin', BOB_LOGIN)
     await recorder.until('bob is refused', () =>
@@ -365,6 +369,7 @@ describe('names', () => {
     expect(recorder.downs).toEqual([])
     expect(first.recorder.downs).toEqual([])
 
+    // Ann herself can.
     await bob.transport.close()
     dial('twin', ANN_LOGIN)
     await recorder.until('the second', () => recorder.ups.length === 2)

@@ -40,10 +40,15 @@ async function listen(
 function dial(
   self: string,
   recorder: EventRecorder,
-  cluster = 'test',
-  handshake = PATIENT_HANDSHAKE,
+  more: { cluster?: string; connectTimeoutMs?: number } = {},
 ): Transport {
-  const transport = openTcpClientTransport({ self, cluster, events: recorder, ...handshake })
+  const transport = openTcpClientTransport({
+    self,
+    cluster: 'test',
+    events: recorder,
+    ...PATIENT_HANDSHAKE,
+    ...more,
+  })
   open.push(transport)
   return transport
 }
@@ -229,6 +234,7 @@ describe('tcp links', () => {
     expect(answer && numberOf(answer)).toBe(3)
   })
 
+  // An alias is a name that begins with `@`. A client uses one for an address whose server it does not know.
   test('an alias reaches any server at its address, and an id reaches only its owner', async () => {
     const n1 = await listen('n1', new EventRecorder())
     const recorder = new EventRecorder()
@@ -239,7 +245,7 @@ describe('tcp links', () => {
     client.setAddress('n2', n1.address)
     client.send('n2', numbered(0))
     await recorder.until('n2 is not there', () => recorder.downs.some(({ peer }) => peer === 'n2'))
-    expect(recorder.errors.some(({ reason }) => reason === 'is "n1", not "n2"')).toBe(true)
+    expect(recorder.errors.map(({ reason }) => reason)).toContain('is "n1", not "n2"')
   })
 
   test('a connection to an alias does not replace the one to the same server under its id', async () => {
@@ -267,18 +273,18 @@ describe('tcp links', () => {
   test('a server that does not answer: the dial times out, and what was queued is reported lost', async () => {
     const silent = await silentServer()
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder, 'test', { ...PATIENT_HANDSHAKE, connectTimeoutMs: 500 })
+    const client = dial('client-1', recorder, { connectTimeoutMs: 500 })
     client.setAddress('n1', silent)
     expect(client.send('n1', numbered(0))).toBe(true)
     await recorder.until('a timeout', () =>
       recorder.downs.some(({ reason }) => /no hello within 500 ms/.test(reason)),
     )
-    expect(recorder.absent).toEqual([])
+    expect(recorder.absent, 'a timeout does not show that nobody listens').toEqual([])
   })
 
-  test('a login gets more time after each failure, up to a limit', async () => {
+  test('the timeout of a handshake doubles after each failure, up to four times its first value', async () => {
     const recorder = new EventRecorder()
-    const client = dial('client-1', recorder, 'test', { ...PATIENT_HANDSHAKE, connectTimeoutMs: 50 })
+    const client = dial('client-1', recorder, { connectTimeoutMs: 50 })
     client.setAddress('n1', await silentServer())
     for (const [attempt, timeoutMs] of [50, 100, 200, 200].entries()) {
       client.send('n1', numbered(attempt))
@@ -297,7 +303,8 @@ describe('tcp links', () => {
     await recorder.until('the first failure', () => recorder.downs.length === 1)
     client.send('n1', numbered(1))
     await recorder.until('the second failure, after a pause', () => recorder.downs.length === 2)
-    expect(recorder.downs.every(({ reason }) => /ECONNREFUSED/.test(reason))).toBe(true)
+    const refusal = { peer: 'n1', reason: expect.stringContaining('ECONNREFUSED') }
+    expect(recorder.downs).toEqual([refusal, refusal])
     expect(recorder.absent).toEqual(['n1', 'n1'])
   })
 
@@ -315,9 +322,9 @@ describe('tcp links', () => {
     await serverRecorder.until('the other end, too', () => serverRecorder.downs.length === 1)
   })
 
-  test('names that some transport could not carry are refused at once', async () => {
+  test('names that some transport could not carry are refused at once', () => {
     expect(() => dial('a.b', new EventRecorder())).toThrow(/node name "a.b"/)
-    expect(() => dial('n1', new EventRecorder(), 'a>b')).toThrow(/cluster name/)
+    expect(() => dial('n1', new EventRecorder(), { cluster: 'a>b' })).toThrow(/cluster name/)
   })
 
   test('the payloads of one iteration share one write to the socket', async () => {
@@ -341,10 +348,19 @@ describe('tcp links', () => {
   })
 })
 
-test('the backoff is zero at first, and then doubles from 50 ms to 1 s, with half of it random', () => {
-  // The second argument is the random draw. At 0, the delay is half of the full backoff.
-  expect([0, 1, 2, 5, 6, 100].map((failures) => reconnectBackoffMs(failures, 0))).toEqual([
-    0, 25, 50, 400, 500, 500,
-  ])
-  expect(reconnectBackoffMs(100, 0.999)).toBeLessThanOrEqual(1000)
-})
+test.each([
+  { failures: 0, fullMs: 0 },
+  { failures: 1, fullMs: 50 },
+  { failures: 2, fullMs: 100 },
+  { failures: 5, fullMs: 800 },
+  { failures: 6, fullMs: 1000 },
+  { failures: 100, fullMs: 1000 },
+])(
+  'after $failures failures, the backoff is between half of $fullMs ms and all of it',
+  ({ failures, fullMs }) => {
+    const [lowestDraw, highestDraw] = [0, 0.999]
+    expect(reconnectBackoffMs(failures, lowestDraw)).toBe(fullMs / 2)
+    expect(reconnectBackoffMs(failures, highestDraw)).toBeGreaterThanOrEqual(0.95 * fullMs)
+    expect(reconnectBackoffMs(failures, highestDraw)).toBeLessThanOrEqual(fullMs)
+  },
+)

@@ -1,5 +1,7 @@
 /**
- * A client with a password and without a CA knows a server by its proof, which is bound to the connection.
+ * Tests how a client authenticates a server whose certificate it cannot verify. A client with a password and
+ * without a CA relies on the server's SCRAM proof, which is bound to the TLS connection. An impostor is a man
+ * in the middle: it has a certificate of `FOREIGN_CA`, and relays to the real server.
  */
 import { once } from 'node:events'
 import type { AddressInfo } from 'node:net'
@@ -16,12 +18,13 @@ import { dialSocket } from '../../transport/dial-socket.ts'
 import { httpGet } from '../../transport/http-get.ts'
 import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { openTcpClientTransport, type TcpTransportOptions } from '../../transport/tcp-outbound.ts'
+import { DENO_NEEDS_CA, DENO_NEEDS_ISSUER } from '../../transport/tls-mistakes.ts'
 import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
 
 const HOST = '127.0.0.1'
 const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
-const proof = createLinkAuthentication(secret, null)
-const { credentials } = proof
+const authentication = createLinkAuthentication(secret, null)
+const { credentials } = authentication
 const noop = () => {}
 
 async function openServer(): Promise<Address> {
@@ -37,7 +40,7 @@ async function openServer(): Promise<Address> {
     host: HOST,
     port: 0,
     secure,
-    authenticator: { ...proof.authenticator, refusalMs: 0 },
+    authenticator: { ...authentication.authenticator, refusalMs: 0 },
     events: { onPayload: noop, onDown: noop },
   })
   onTestFinished(() => server.close().then(() => secure.close()))
@@ -103,8 +106,9 @@ test('an unverified server without TLS 1.3 gets no proof', async () => {
   expect(seen.text).not.toContain('n=member')
 })
 
+const fingerprintOf = (pem: string) => clusterCaFingerprint(pem) ?? expect.fail('the CA has no fingerprint')
 const ownCa = new ClusterCa(secret).pem
-const fingerprint = clusterCaFingerprint(ownCa) ?? ''
+const fingerprint = fingerprintOf(ownCa)
 
 test('a fingerprint admits the servers of its CA, under any name', async () => {
   const tls = { fingerprint: fingerprint.toUpperCase(), servername: 'alias.example' }
@@ -135,10 +139,15 @@ test.for([
   expect(received).toBe('')
 })
 
-test('a CA that a profile has pinned cannot pass a proof on, and such a profile accepts no other', async () => {
+// `isPinned` says that the CA was not given by the user, but learnt and stored in the client's profile.
+test('an impostor cannot relay a proof even if the profile has pinned its CA', async () => {
   const { address } = await openImpostor({ host: HOST, port: 0 }, await openServer())
   const tls = { ca: FOREIGN_CA.pem, isPinned: true }
   expect(await dial(address, { credentials, tls })).toContain('something intercepts the connection')
+})
+
+test('a pinned profile without its CA verifies the certificate, although it has a password', async () => {
+  const { address } = await openImpostor({ host: HOST, port: 0 }, await openServer())
   expect(await dial(address, { credentials, tls: { isPinned: true } })).toContain(
     'not signed by a trusted CA',
   )
@@ -146,7 +155,7 @@ test('a CA that a profile has pinned cannot pass a proof on, and such a profile 
 
 test('a login with a fingerprint is bound to the connection, if the runtime can do that', async () => {
   const { address } = await openImpostor({ host: HOST, port: 0 }, await openServer())
-  const tls = { fingerprint: clusterCaFingerprint(FOREIGN_CA.pem) ?? '' }
+  const tls = { fingerprint: fingerprintOf(FOREIGN_CA.pem) }
   expect(await dial(address, { credentials, tls })).toContain('something intercepts the connection')
 })
 
@@ -166,7 +175,7 @@ describe('in a runtime that cannot bind a login to TLS', () => {
   test.for([
     ['no CA', {}, 'this runtime cannot bind a login'],
     [
-      'a CA that a profile has learnt',
+      'a CA that a profile has pinned',
       { ca: FOREIGN_CA.pem, isPinned: true },
       'this runtime cannot bind a login',
     ],
@@ -179,16 +188,18 @@ describe('in a runtime that cannot bind a login to TLS', () => {
   })
 })
 
-const issued = new ClusterCa(secret).issue(HOST)
-
 test.for([
-  ['accepts any CA of the file', issued, { ca: FOREIGN_CA.pem + ownCa }, false],
-  ['refuses another CA', issued, { ca: FOREIGN_CA.pem }, true],
-  ['refuses every server if no CA is given', issued, {}, true],
-] as const)('the check for Deno %s', async ([, shown, tls, isRefused]) => {
-  const { address } = await openImpostor({ host: HOST, port: 0 }, undefined, shown)
+  { what: 'accepts any CA of the file', tls: { ca: FOREIGN_CA.pem + ownCa }, error: undefined },
+  { what: 'refuses another CA', tls: { ca: FOREIGN_CA.pem }, error: DENO_NEEDS_ISSUER },
+  { what: 'refuses every server if no CA is given', tls: {}, error: DENO_NEEDS_CA },
+])('the check for Deno $what', async ({ tls, error }) => {
+  // This server relays nothing. It only shows a certificate of the cluster's own CA.
+  const certificate = new ClusterCa(secret).issue(HOST)
+  const { address } = await openImpostor({ host: HOST, port: 0 }, undefined, certificate)
   const socket = dialSocket(address, {}, { acceptsUnverified: true }).on('error', noop)
+  onTestFinished(() => void socket.destroy())
   await once(socket, 'secureConnect')
   requireIssuerInCa(socket as TLSSocket, tls)
-  expect(socket.destroyed).toBe(isRefused)
+  expect(socket.errored?.message).toBe(error)
+  expect(socket.destroyed).toBe(error !== undefined)
 })

@@ -10,12 +10,15 @@ function takeAll(quotas: UserQuotas, user: string): number {
 
 test('a lone user gets nine tenths of the connections, and others still get some', () => {
   const quotas = new UserQuotas(10_000, MAIN_CONNECTION_SHARE)
+  expect(takeAll(quotas, 'ann')).toBe(9000)
   // Each later user gets half of the connections that are still free.
-  expect(['ann', 'bob', 'cyd'].map((user) => takeAll(quotas, user))).toEqual([9000, 500, 250])
+  expect(takeAll(quotas, 'bob')).toBe(500)
+  expect(takeAll(quotas, 'cyd')).toBe(250)
 })
 
 test('one connection of another user does not halve the share of the main user', () => {
   const quotas = new UserQuotas(10_000, MAIN_CONNECTION_SHARE)
-  quotas.take('monitor')
+  expect(quotas.take('monitor')).toBe(true)
+  // Ann gets nine tenths of the other 9,999 connections, rounded down.
   expect(takeAll(quotas, 'ann')).toBe(8999)
 })

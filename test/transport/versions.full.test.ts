@@ -28,14 +28,14 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     events: new EventRecorder(),
   })
 
-  async function server(self: string, versions: ProtocolVersionRange) {
+  async function openServer(self: string, versions: ProtocolVersionRange) {
     const options = optionsOf(self, versions)
     const opened = await openServerTransport({ ...options, listen: { host: '127.0.0.1', port: 0 } })
     open.push(opened.transport)
     return { ...opened, recorder: options.events }
   }
 
-  async function client(self: string, versions: ProtocolVersionRange) {
+  async function openClient(self: string, versions: ProtocolVersionRange) {
     const options = optionsOf(self, versions)
     const transport = await openClientTransport(options)
     open.push(transport)
@@ -43,25 +43,27 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
   }
 
   test.each([
-    ['server', server],
-    ['client', client],
+    ['server', openServer],
+    ['client', openClient],
   ])('a %s and a server agree on the newest version that both have', async (_, openDialler) => {
     const a = await openDialler('a', { oldest: 7, newest: 9 })
-    const b = await server('b', { oldest: 6, newest: 8 })
+    const b = await openServer('b', { oldest: 6, newest: 8 })
     a.transport.setAddress('b', b.address)
+    // A client has no address. A server answers it over the client's own connection.
     if (a.address !== null) b.transport.setAddress('a', a.address)
-    const agreed = () => [a.transport.versionOf('b'), b.transport.versionOf('a')]
-    expect(agreed(), 'before they have heard each other').toEqual([7, 6])
+    const versionsInUse = () => ({ atA: a.transport.versionOf('b'), atB: b.transport.versionOf('a') })
+    // Until it has heard from its peer, each side uses its own oldest version.
+    expect(versionsInUse()).toEqual({ atA: 7, atB: 6 })
     a.transport.send('b', numbered(1))
     await b.recorder.until('the request', () => b.recorder.payloads.length === 1)
     b.transport.send('a', numbered(2))
     await a.recorder.until('the reply', () => a.recorder.payloads.length === 1)
-    expect(agreed()).toEqual([8, 8])
+    expect(versionsInUse()).toEqual({ atA: 8, atB: 8 })
   })
 
   test('without a common version, no payload passes, and both sides say who must be upgraded', async () => {
-    const a = await server('a', { oldest: 8, newest: 9 })
-    const b = await server('b', { oldest: 7, newest: 7 })
+    const a = await openServer('a', { oldest: 8, newest: 9 })
+    const b = await openServer('b', { oldest: 7, newest: 7 })
     a.transport.setAddress('b', b.address)
     a.transport.send('b', numbered(1))
     await a.recorder.until('the link is down', () => a.recorder.downs.length > 0)
@@ -76,10 +78,11 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
   })
 
   test('a native client without a common version fails at once', async () => {
-    const { address } = await server('n1', {
+    const { address } = await openServer('n1', {
       oldest: SUPPORTED_PROTOCOL_VERSIONS.newest + 1,
       newest: SUPPORTED_PROTOCOL_VERSIONS.newest + 1,
     })
+    // Over NATS, a server has no address, and is reached by its name.
     const options =
       address === null
         ? { servers: ['n1'], transport: broker.url }
