@@ -64,8 +64,11 @@ const read = (key: string) => ({ type: 'read', key }) as const
 const update = (key: string, value: string) => ({ type: 'update', key, value: bytes(value) }) as const
 
 describe('redis', () => {
+  const startDriver = ({ requiredReplicas }: { requiredReplicas: number }) =>
+    createHarness((connection) => new RedisDriver(connection, requiredReplicas))
+
   test('replies that arrive in chunks are matched in order', () => {
-    const harness = createHarness((connection) => new RedisDriver(connection, 0))
+    const harness = startDriver({ requiredReplicas: 0 })
     harness.feed(Buffer.from('+PONG\r\n'))
     expect(harness.isReady()).toBe(true)
     harness.submit(read('a'))
@@ -79,9 +82,10 @@ describe('redis', () => {
     expect(harness.answers).toEqual(['0: done', '1: done', '2: done', '3: LOADING the data'])
   })
 
-  test('the writes of one iteration count once their WAITAOF has told of every server', () => {
-    const harness = createHarness((connection) => new RedisDriver(connection, 2))
+  test('the writes of one iteration succeed only if their WAITAOF reports that every server has synced', () => {
+    const harness = startDriver({ requiredReplicas: 2 })
     harness.feed(Buffer.from('+PONG\r\n'))
+    // These are the values that four iterations write. The last one writes nothing, so it does not wait.
     for (const values of [['1', '2'], ['3'], ['4'], []]) {
       for (const value of values) harness.submit(update('a', value))
       harness.driver.onFlush?.()
@@ -93,11 +97,17 @@ describe('redis', () => {
     expect(commands?.join(' ')).toBe('SET SET WAIT WAITAOF SET WAIT WAITAOF SET WAIT WAITAOF')
     // WAIT answers with a number of replicas. WAITAOF answers with two numbers: synced primaries and
     // replicas.
+    const waitAofReply = ({ primaries, replicas }: { primaries: number; replicas: number }) =>
+      Buffer.from(`*2\r\n:${primaries}\r\n:${replicas}\r\n`)
     harness.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
     expect(harness.answers).toEqual([])
-    harness.feed(
-      Buffer.from('*2\r\n:1\r\n:2\r\n+OK\r\n:2\r\n*2\r\n:1\r\n:1\r\n+OK\r\n:2\r\n*2\r\n:0\r\n:2\r\n'),
-    )
+    harness.feed(waitAofReply({ primaries: 1, replicas: 2 }))
+    // In the second iteration a replica has not synced, and in the third the primary has not.
+    for (const synced of [
+      { primaries: 1, replicas: 1 },
+      { primaries: 0, replicas: 2 },
+    ])
+      harness.feed(Buffer.concat([Buffer.from('+OK\r\n:2\r\n'), waitAofReply(synced)]))
     const failed = 'WAITAOF: 2 of 3 servers have synced'
     expect(harness.answers).toEqual(['0: done', '1: done', `2: ${failed}`, `3: ${failed}`])
   })
@@ -123,13 +133,19 @@ describe('jetstream', () => {
     harness.feed(Buffer.from('HMSG _B.x.2 1 32 32\r\nNATS/1.0 404 Message Not Found\r\n\r\n\r\n'))
     harness.feed(Buffer.from('MSG _B.x.3 1 15\r\n{"error":"full"\r\n'))
     expect(harness.answers).toEqual(['1: done', '0: done', '2: done', '3: {"error":"full"'])
+  })
+
+  test('a ping of the broker is answered', () => {
+    const harness = startDriver()
+    harness.feed(Buffer.from('INFO {}\r\nPONG\r\n'))
+    harness.takeWritten()
     harness.feed(Buffer.from('PING\r\n'))
     expect(harness.takeWritten().toString()).toBe('PONG\r\n')
   })
 })
 
 describe('names', () => {
-  test('a key becomes one path component, and one subject token, and no two become the same', () => {
+  test('a key becomes one path component, and one subject token, in which special characters are escaped', () => {
     expect(keyToZnodePath('user42')).toBe('/bench/user42')
     expect(keyToZnodePath('a/b%')).toBe('/bench/a%2fb%25')
     expect(keyToZnodePath('..')).toBe('/bench/%2e%2e')
@@ -237,6 +253,7 @@ describe('zookeeper', () => {
   const CONNECTION_LOSS = -4
   const PING_XID = -2
   const SET_DATA = 5
+  const XID_OFFSET = 4
   const OP_CODE_OFFSET = 8
 
   const packet = (...words: readonly number[]) => {
@@ -248,28 +265,43 @@ describe('zookeeper', () => {
   /** Builds a reply header: the request's id, a zxid in two words, and an error code. */
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
 
-  test('a sync and its read count as one operation, and an insert overwrites an existing znode', () => {
-    const harness = createHarness((connection) => new ZooKeeperDriver(connection, true))
+  /** Returns a driver that has a session, and sends a sync before each read. */
+  function startDriver() {
+    const syncsBeforeRead = true
+    const harness = createHarness((connection) => new ZooKeeperDriver(connection, syncsBeforeRead))
     // Answer the handshake, and then the creation of the parent znode.
     harness.feed(packet(0, 30_000, 0, 1, 0))
     harness.feed(reply(0, NODE_EXISTS))
     expect(harness.isReady()).toBe(true)
-    harness.submit(read('a'))
-    harness.submit({ type: 'insert', key: 'b', value: bytes('v') })
+    harness.takeWritten()
+    return harness
+  }
 
+  test('a sync and its read count as one operation', () => {
+    const harness = startDriver()
+    harness.submit(read('a'))
     harness.feed(reply(0)) // this answers the sync
     expect(harness.answers).toEqual([])
     harness.feed(packet(1, 0, 9, 0, 1, 0x61000000)) // the reply to the read, with the one-byte value "a"
     expect(harness.answers).toEqual(['0: done'])
-    harness.takeWritten()
-    harness.feed(reply(2, NODE_EXISTS))
-    expect(harness.answers).toEqual(['0: done'])
+  })
+
+  test('an insert overwrites an existing znode, and the reply to a ping does not answer it', () => {
+    const harness = startDriver()
+    harness.submit({ type: 'insert', key: 'b', value: bytes('v') })
+    const xid = harness.takeWritten().readInt32BE(XID_OFFSET)
+    harness.feed(reply(xid, NODE_EXISTS))
     expect(harness.takeWritten().readInt32BE(OP_CODE_OFFSET)).toBe(SET_DATA)
 
     harness.feed(reply(PING_XID))
-    harness.feed(reply(2))
-    expect(harness.answers).toEqual(['0: done', '1: done'])
+    expect(harness.answers).toEqual([])
+    harness.feed(reply(xid))
+    expect(harness.answers).toEqual(['0: done'])
+  })
 
+  test('a failed sync throws', () => {
+    const harness = startDriver()
+    harness.submit(read('a'))
     expect(() => harness.feed(reply(0, CONNECTION_LOSS))).toThrow('sync: error -4')
   })
 })
@@ -292,18 +324,21 @@ describe('a connection', () => {
     const endpoint = `127.0.0.1:${(server.address() as { port: number }).port}`
     const target = await openThirdPartyLoadTarget({ kind: 'redis', endpoint, wait: 0 }, { retries: true })
     try {
+      // The server drops the connection while an operation waits.
       const waiting = submitOne(target, update('a', '1'))
       await expect.poll(() => sockets.length).toBe(1)
       sockets[0]?.destroy()
       expect(await waiting).toMatch(new RegExp(`^${endpoint}: `))
       expect(await submitOne(target, update('a', '1'))).toMatch(/^no member is connected/)
 
+      // The driver reconnects by itself.
       isAnswering = true
       await expect.poll(() => submitOne(target, update('a', '2'))).toBe(null)
 
+      // The new connection sends the operations of one iteration in one write.
       heard.length = 0
       await submitAll(target, [update('a', '3'), update('b', '3'), update('c', '3')])
-      expect(heard).toHaveLength(1) // operations submitted in one iteration are sent in one write
+      expect(heard).toHaveLength(1)
     } finally {
       await target.close()
       server.close()

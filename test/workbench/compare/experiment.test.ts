@@ -33,9 +33,9 @@ describe('the values of a parameter', () => {
 describe('an experiment', () => {
   test('with two lists has one case for each value of the second', () => {
     const { cases } = experiment({ replicas: '3,5', delay: [0, 40], vary: 'replicas' })
-    expect(cases.map(({ name, varies, points }) => [name, varies, points.map(({ x }) => x)])).toEqual([
-      ['no delay', 'replicas', [3, 5]],
-      ['40 ms on every link', 'replicas', [3, 5]],
+    expect(cases).toMatchObject([
+      { name: 'no delay', varies: 'replicas', points: [{ x: 3 }, { x: 5 }] },
+      { name: '40 ms on every link', varies: 'replicas', points: [{ x: 3 }, { x: 5 }] },
     ])
   })
 
@@ -59,10 +59,12 @@ describe('an experiment', () => {
     const point = onlyPoint({ regions: ['us-east-1', 'eu-west-1', 'us-east-1'] })
     expect(point).toMatchObject({ replicas: 3, clients: 3, placement: 'best', loop: { perSecond: 1000 } })
     expect(point.network.sites).toMatchObject({ n2: 'eu-west-1', client2: 'eu-west-1', n3: 'us-east-1' })
+    // A round trip between us-east-1 and eu-west-1 takes 70.5 ms.
     expect(findLinkConditions(point.network, { from: 'client1', to: 'n2' }).delayMs).toBe(70.5 / 2)
   })
 
   test('takes the figures of a published workload, except those that it sets itself', () => {
+    // The figures are those of `twitter-52` in published-workloads.ts.
     expect(onlyPoint({ workload: 'twitter-52', values: 10 })).toMatchObject({
       loop: { perSecond: 24_250 },
       workload: { name: '93 % reads', valueBytes: 10, keys: { type: 'skewed', skew: 1.2117 } },
@@ -74,10 +76,11 @@ describe('an experiment', () => {
   })
 
   test('gives some writes to a published workload whose share of reads is rounded to 100 %', () => {
+    // A published workload has at most 99.75 % reads.
     expect(onlyPoint({ workload: 'twitter-2' }).workload.shares.update).toBeCloseTo(0.0025)
   })
 
-  test('measures beyond its last fault', () => {
+  test('sorts its faults by time, and measures until 6 s after the last one', () => {
     expect(onlyPoint({ replicas: 5, kill: ['last@2s'], slow: ['n2=10x'] })).toMatchObject({
       faults: [
         { type: 'slow', replica: 1, atMs: 0, times: 10 },
@@ -87,7 +90,7 @@ describe('an experiment', () => {
     })
   })
 
-  test('obeys a flag in all its cases, also where a case has the flag’s alternative', () => {
+  test('applies --outstanding to all its cases, also to one that sets a rate', () => {
     const file = parseExperimentDescription({
       rate: 100,
       cases: [{ name: 'a' }, { name: 'b', rate: 5, reads: 0 }],
@@ -158,15 +161,22 @@ describe('an experiment', () => {
   })
 })
 
+const LEADER = 0
+const FOLLOWERS = [1, 2]
+const ALL = [LEADER, ...FOLLOWERS]
+
+// `reads` is a percentage. The primary and the head count as leaders here.
 test.each([
-  // Replica 0 is the leader, primary or head. `reads` is a percentage.
-  ['raft-followers', { reads: 50 }, [0, 1, 2]],
-  ['raft-followers', { reads: 95, bandwidth: '10Mbit' }, [0, 1, 2]],
-  ['raft-followers', { reads: 50, bandwidth: '10Mbit' }, [1, 2]],
-  ['raft-followers-only', { reads: 95 }, [1, 2]],
-  ['raft-followers-only', { reads: 95, chains: 3 }, [0, 1, 2]],
-  ['primary-backup-spared', { reads: 95 }, [1, 2]],
-  ['craq', { reads: 50, bandwidth: '10Mbit' }, [0, 1, 2]],
+  // These clients avoid the leader only if the copies of many writes make its narrow link the busiest.
+  ['raft-followers', { reads: 50 }, ALL],
+  ['raft-followers', { reads: 95, bandwidth: '10Mbit' }, ALL],
+  ['raft-followers', { reads: 50, bandwidth: '10Mbit' }, FOLLOWERS],
+  // These always avoid it, unless several groups give every server a leader.
+  ['raft-followers-only', { reads: 95 }, FOLLOWERS],
+  ['raft-followers-only', { reads: 95, chains: 3 }, ALL],
+  ['primary-backup-spared', { reads: 95 }, FOLLOWERS],
+  // The head of a chain sends only one copy.
+  ['craq', { reads: 50, bandwidth: '10Mbit' }, ALL],
 ])('the clients of %s with %j read at the replicas %j', (protocol, fields, positions) => {
   const data = { protocols: [protocol], route: 'spread', ...fields }
   const [contender] = experiment(data).contenders

@@ -5,39 +5,6 @@ import type { MetricName } from '../../../workbench/compare/description/metrics.
 import { predictMetricByFormula } from '../../../workbench/compare/formulas/formulas.ts'
 import { describePlacement } from '../../../workbench/compare/formulas/placement.ts'
 
-describe('the formulas, for CRAQ, Raft with a lease, primary/backup, Hermes and ABD', () => {
-  /** Returns one prediction for each protocol, in the order of `names`. Latencies are in microseconds. */
-  function predictions(data: object, metric: MetricName) {
-    const names = ['craq', 'raft-lease', 'primary-backup-local', 'hermes', 'abd']
-    const { points, contenders } = buildExperiment(parseExperimentDescription({ protocols: names, ...data }))
-    return points.flatMap((point) => contenders.map((one) => predictMetricByFormula(one, point, metric)))
-  }
-
-  test('count n + 1, 4, 4, 4 and 6 delays for a write', () => {
-    expect(predictions({ replicas: 5, delay: 1 }, 'write-median')).toEqual([6000, 4000, 4000, 4000, 6000])
-  })
-
-  test('let only the quorums ignore a distant replica', () => {
-    const found = predictions({ delay: 1, link: ['last=10ms'] }, 'write-median')
-    expect(found).toEqual([24_000, 4000, 24_000, 24_000, 6000])
-  })
-
-  test('let five leaders on five servers tie with five chains, but not two leaders', () => {
-    const found = predictions(
-      { replicas: 5, chains: '2,5', reads: 0, values: 1000, bandwidth: 8 },
-      'relative-throughput',
-    )
-    const shares = found.map((share) => share?.toFixed(2))
-    expect(shares.slice(0, 5), 'two chains').toEqual(['1.00', '0.50', '0.50', '1.00', '1.00'])
-    expect(shares.slice(5), 'five chains').toEqual(['1.00', '1.00', '1.00', '1.00', '1.00'])
-  })
-
-  test('let a leader send each value to all others', () => {
-    const found = predictions({ replicas: 5, reads: 0, values: 1000, bandwidth: 8 }, 'throughput')
-    expect(found).toEqual([1000, 250, 250, 1000, 1000])
-  })
-})
-
 /** Gives the predictions for one protocol under settings that have a single point. */
 function formulasFor(protocol: string, settings: object) {
   const { contenders, points } = buildExperiment(
@@ -49,11 +16,68 @@ function formulasFor(protocol: string, settings: object) {
   const figure = (metric: MetricName, site?: string) =>
     predictMetricByFormula(contender, point, metric, site) ?? Number.NaN
   return {
+    figure,
     dirtyShare: figure('dirty-reads'),
     ms: (metric: MetricName, site?: string) => figure(metric, site) / 1000,
     placement: describePlacement(contender, point),
   }
 }
+
+describe('the formulas of writes', () => {
+  // The client's request and its reply are two of the delays.
+  test.each([
+    { protocol: 'craq', delays: 2 + 4, between: 'four hops' },
+    { protocol: 'raft-lease', delays: 2 + 2, between: 'one round trip' },
+    { protocol: 'primary-backup-local', delays: 2 + 2, between: 'one round trip' },
+    { protocol: 'hermes', delays: 2 + 2, between: 'one round trip' },
+    { protocol: 'abd', delays: 2 + 4, between: 'two round trips' },
+  ])('count $between among five replicas of $protocol', ({ protocol, delays }) => {
+    expect(formulasFor(protocol, { replicas: 5, delay: 1 }).ms('write-median')).toBe(delays)
+  })
+
+  // Each delay is 1 ms, and a message to or from the last of three replicas takes 10 ms longer. Only the
+  // protocols with quorums do not wait for that replica.
+  test.each([
+    { protocol: 'craq', delays: 4, farMessages: 2 },
+    { protocol: 'raft-lease', delays: 4, farMessages: 0 },
+    { protocol: 'primary-backup-local', delays: 4, farMessages: 2 },
+    { protocol: 'hermes', delays: 4, farMessages: 2 },
+    { protocol: 'abd', delays: 6, farMessages: 0 },
+  ])(
+    'let $protocol wait for $farMessages messages of a distant replica',
+    ({ protocol, delays, farMessages }) => {
+      const { ms } = formulasFor(protocol, { delay: 1, link: ['last=10ms'] })
+      expect(ms('write-median')).toBe(delays + 10 * farMessages)
+    },
+  )
+
+  /** The link of each of the five replicas carries 1,000 values a second. */
+  const NARROW_LINKS = { replicas: 5, reads: 0, values: 1000, bandwidth: 8 }
+
+  describe.each(['raft-lease', 'primary-backup-local'])('with the leader of %s', (protocol) => {
+    test('divide its link among the four other replicas', () => {
+      expect(formulasFor(protocol, NARROW_LINKS).figure('throughput')).toBe(1000 / 4)
+    })
+
+    test('reach half the rate of a link with two leaders, and all of it with five', () => {
+      const shareOfLink = (chains: number) =>
+        formulasFor(protocol, { ...NARROW_LINKS, chains }).figure('relative-throughput')
+      expect(shareOfLink(2)).toBeCloseTo(0.5)
+      expect(shareOfLink(5)).toBeCloseTo(1)
+    })
+  })
+
+  test.each(['craq', 'hermes', 'abd'])(
+    'let %s reach the rate of a link with any number of groups',
+    (protocol) => {
+      expect(formulasFor(protocol, NARROW_LINKS).figure('throughput')).toBe(1000)
+      for (const chains of [2, 5])
+        expect(formulasFor(protocol, { ...NARROW_LINKS, chains }).figure('relative-throughput')).toBeCloseTo(
+          1,
+        )
+    },
+  )
+})
 
 describe('the formulas of dirty reads', () => {
   /** The only client is beside the head, and the round trip to the tail takes 100 ms. */
@@ -73,6 +97,7 @@ describe('the formulas of dirty reads', () => {
   })
 
   test.each([0, 0.7, 1, 2.5])('agree with the sum over all keys at a skew of %d', (skew) => {
+    // There are 500 writes a second on 10,000 keys, and a round trip takes 0.1 s.
     const writesPerRoundTrip = 50
     const weights = Array.from({ length: 10_000 }, (_, i) => (i + 1) ** -skew)
     const totalWeight = weights.reduce((sum, weight) => sum + weight)
@@ -99,26 +124,15 @@ describe('the formulas of dirty reads', () => {
 test('by the formulas, a write with quorum leases waits for a distant replica only if that is read', () => {
   const writeMs = (settings: object) =>
     formulasFor('raft-quorum-leases', { link: ['n3=20ms'], rate: 1000, ...settings }).ms('write-mean')
-  expect(writeMs({ route: 'spread' })).toBe(40)
+  expect(writeMs({ route: 'spread' })).toBe(2 * 20)
   expect(writeMs({ route: 'nearest' })).toBe(0)
   expect(writeMs({ route: 'spread', reads: 0 })).toBe(0)
 })
 
 test('by the formulas, each client of a closed loop has the rate that its own distance allows', () => {
-  const settings = {
-    protocols: ['raft-lease'],
-    reads: 100,
-    clients: 2,
-    outstanding: 2,
-    delay: 5,
-    link: ['client2=45ms'],
-  }
-  const { contenders, points } = buildExperiment(settings)
-  const rates = points.flatMap((point) =>
-    contenders.map((one) => predictMetricByFormula(one, point, 'throughput')),
-  )
+  const settings = { reads: 100, clients: 2, outstanding: 2, delay: 5, link: ['client2=45ms'] }
   // The round trips take 10 and 100 ms.
-  expect(rates).toEqual([100 + 10])
+  expect(formulasFor('raft-lease', settings).figure('throughput')).toBe(100 + 10)
 })
 
 describe('the placement', () => {

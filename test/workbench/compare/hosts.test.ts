@@ -1,4 +1,4 @@
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import type { ExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
 import { checkExperimentFitsHosts, parseRemoteHosts } from '../../../workbench/compare/hosts/hosts.ts'
@@ -7,10 +7,10 @@ import { warningsOfBusyMachine, warningsOfSharedCores } from '../../../workbench
 const HOSTS = parseRemoteHosts(['10.0.0.1=ssh -o A=b m1', 'm2.example=ssh m2', '[fd00::3]=ip netns exec n3'])
 
 test('a host is an address and a command prefix', () => {
-  expect(HOSTS.map(Object.values)).toEqual([
-    ['10.0.0.1', 'ssh -o A=b m1'],
-    ['m2.example', 'ssh m2'],
-    ['fd00::3', 'ip netns exec n3'],
+  expect(HOSTS).toEqual([
+    { address: '10.0.0.1', prefix: 'ssh -o A=b m1' },
+    { address: 'm2.example', prefix: 'ssh m2' },
+    { address: 'fd00::3', prefix: 'ip netns exec n3' },
   ])
 })
 
@@ -42,13 +42,23 @@ test('a machine that is busy gets a warning', () => {
   expect(warningsOfBusyMachine({ name: 'm1', cores: 16, busyCores: 1 })).toEqual([])
 })
 
-test('a machine with too few cores gets a warning', () => {
-  const warningCount = (description: ExperimentDescription, cores: number) =>
-    warningsOfSharedCores(buildExperiment(description), cores).length
-  // The load generator needs one core. Each of the three replicas needs one too, or `cpu` percent of one.
-  expect(warningCount({}, 2)).toBe(1)
-  expect(warningCount({}, 4)).toBe(0)
-  expect(warningCount({ cpu: 30 }, 2)).toBe(0)
-  expect(warningCount({ cpu: 40 }, 2)).toBe(1)
-  expect(warningCount({ bandwidth: 8 }, 2)).toBe(0)
+// The load generator needs one core. Each of the three replicas needs one too, or `cpu` percent of one.
+describe('the warning about too few cores', () => {
+  const warningsFor = (description: ExperimentDescription, { cores }: { cores: number }) =>
+    warningsOfSharedCores(buildExperiment(description), cores)
+  const WARNING = expect.stringContaining('may need more than the 2 cores')
+
+  test('is given unless each process has a core', () => {
+    expect(warningsFor({}, { cores: 2 })).toEqual([WARNING])
+    expect(warningsFor({}, { cores: 4 })).toEqual([])
+  })
+
+  test('counts the CPU quotas of the replicas', () => {
+    expect(warningsFor({ cpu: 30 }, { cores: 2 })).toEqual([])
+    expect(warningsFor({ cpu: 40 }, { cores: 2 })).toEqual([WARNING])
+  })
+
+  test('is not given if narrow links limit the load', () => {
+    expect(warningsFor({ bandwidth: 8 }, { cores: 2 })).toEqual([])
+  })
 })

@@ -58,6 +58,7 @@ async function read(socket: Socket, length: number): Promise<Buffer> {
   return Buffer.concat(chunks)
 }
 
+/** Sends the bytes, checks their echo, and returns how long it took. */
 async function echoMs(socket: Socket, bytes: Buffer): Promise<number> {
   const beganMs = performance.now()
   socket.write(bytes)
@@ -65,7 +66,7 @@ async function echoMs(socket: Socket, bytes: Buffer): Promise<number> {
   return performance.now() - beganMs
 }
 
-test('an open connection is delayed and narrowed, and keeps its order when the network changes', async () => {
+test('a new delay or bandwidth applies to a connection that is already open', async () => {
   const { dial, shape } = await startEchoServer()
   const socket = await dial()
   await shape('n1=20ms')
@@ -74,11 +75,16 @@ test('an open connection is delayed and narrowed, and keeps its order when the n
   await shape('n1=8Mbit')
   // At 8 Mbit/s, 100,000 bytes take 100 ms.
   expect(await echoMs(socket, Buffer.alloc(100_000, 'abcdefg'))).toBeGreaterThan(99)
+})
+
+test('a connection keeps its order when its delay is removed', async () => {
+  const { dial, shape } = await startEchoServer()
+  const socket = await dial()
   await shape('n1=100ms')
   socket.write('first ')
   await shape()
   socket.write('second')
-  expect(String(await read(socket, 12))).toBe('first second')
+  expect(String(await read(socket, 'first second'.length))).toBe('first second')
 })
 
 test('a narrow link holds its sender back, and another connection gets through', async () => {

@@ -6,6 +6,11 @@ import { predictMetricByFormula } from '../../../workbench/compare/formulas/form
 import { PUBLISHED_MAPS, renderMap } from '../../../workbench/compare/report/map.ts'
 import { simulatedSlices } from '../../support/simulated-slices.ts'
 
+/** A site has 375 reads, whose mean varies by some percent. */
+const SAMPLING_ERROR = 0.15
+/** The formulas leave out the time of CPUs and disks. */
+const PROCESSING_US = 1000
+
 test.each(Object.entries(PUBLISHED_MAPS))('%s is what `npm run docs` draws', (file, options) => {
   const published = new URL(`../../../docs/comparing/results/${file}`, import.meta.url)
   expect(readFileSync(published, 'utf8')).toBe(renderMap(options))
@@ -19,23 +24,22 @@ test('at each site, the simulated reads and writes are near their formulas, alth
   const { of: sliceOf } = await simulatedSlices(description)
   expect(contenders.map(({ name }) => name)).toEqual(['craq', 'raft-lease', 'raft-quorum-leases'])
 
-  // A site has 375 reads, whose mean varies by some percent. The formulas leave out the time of CPUs and disks.
-  const expectNear = (what: string, simulatedUs = Number.NaN, formulaUs: number | null) =>
-    expect.soft(Math.abs(simulatedUs - (formulaUs ?? 0)), what).toBeLessThan(0.15 * (formulaUs ?? 0) + 1000)
-  for (const contender of contenders)
-    for (const point of points)
-      for (const site of regions) {
-        const { reads, writes } = sliceOf(contender.name).sites?.[site] ?? {}
-        const where = `${contender.name} in ${site}`
-        expectNear(
-          `reads of ${where}`,
-          reads?.meanUs,
-          predictMetricByFormula(contender, point, 'read-mean', site),
-        )
-        expectNear(
-          `writes of ${where}`,
-          writes?.meanUs,
-          predictMetricByFormula(contender, point, 'write-mean', site),
-        )
+  const point = points[0] ?? expect.fail('the experiment has no point')
+  for (const contender of contenders) {
+    for (const site of regions) {
+      const { reads, writes } = sliceOf(contender.name).sites?.[site] ?? {}
+      for (const [metric, latencies] of [
+        ['read-mean', reads],
+        ['write-mean', writes],
+      ] as const) {
+        const label = `${metric} of ${contender.name} in ${site}`
+        const simulatedUs = latencies?.meanUs ?? expect.fail(`${label} was not measured`)
+        const formulaUs =
+          predictMetricByFormula(contender, point, metric, site) ?? expect.fail(`${label} has no formula`)
+        expect
+          .soft(Math.abs(simulatedUs - formulaUs), label)
+          .toBeLessThan(SAMPLING_ERROR * formulaUs + PROCESSING_US)
       }
+    }
+  }
 })

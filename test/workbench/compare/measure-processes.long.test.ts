@@ -1,4 +1,7 @@
-/** Short experiments on real processes. */
+/**
+ * Runs short experiments on real processes. A slice is one measurement of one protocol. The control measures
+ * the first protocol again, and is marked with a star: `craq*`.
+ */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -57,6 +60,7 @@ test('a far replica delays the writes of a chain, and a killed one leaves it', {
   for (const { writes, cpuUs, coordinatorCpuUs, relayCpuShare } of slices.filter(
     ({ point }) => point === 0,
   )) {
+    // A write travels 20 ms to the tail n3, and its answer travels 20 ms back.
     expect(writes?.p50Us).toBeGreaterThan(40_000)
     expect(relayCpuShare).toBeDefined()
     expect(cpuUs).toHaveLength(3)
@@ -73,6 +77,7 @@ test('a slow disk delays the writes of a chain', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const slices = await run({ ...SHORT, protocols: ['craq'], reads: 50, rate: 200, disk: ['n2=200ms'] })
+  expect(slices.map(sideOf)).toEqual(['craq', 'craq*'])
   for (const { writes, dirtyShare } of slices) {
     expect(writes?.p50Us).toBeGreaterThan(200_000)
     expect(dirtyShare).toBeGreaterThan(0)
@@ -80,10 +85,9 @@ test('a slow disk delays the writes of a chain', {
 })
 
 test('five Raft groups get five leaders', { timeout: TIMEOUT_MS }, async () => {
-  // A system whose leaders are not spread is a problem, which `run` refuses.
-  expect(await run({ ...SHORT, protocols: ['raft-lease'], replicas: 5, chains: 5, rate: 200 })).toHaveLength(
-    2,
-  )
+  // The experiment reports a problem if the leaders are not spread over the servers, and `run` then fails.
+  const slices = await run({ ...SHORT, protocols: ['raft-lease'], replicas: 5, chains: 5, rate: 200 })
+  expect(slices, 'the protocol and the control were measured').toHaveLength(2)
 })
 
 test('a cluster that runs already is measured as it is, and keeps only its own keys', {
@@ -107,6 +111,7 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   onTestFinished(() => client.close())
   await client.put('mine', 'stays')
 
+  // Settings that would have to change the cluster are refused.
   for (const unsupportedSetting of [
     { replicas: 3 },
     { protocols: ['raft'] },
@@ -117,13 +122,14 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
       `${Object.keys(unsupportedSetting)[0]}: `,
     )
 
+  // The experiment takes its shape from the cluster.
   const description = await adaptExperimentToExistingCluster(cluster, { ...SHORT, ycsb: 'E', values: 10 })
   expect(description).toMatchObject({ protocols: ['chain'], replicas: 2, chains: 1, durability: 'memory' })
   const slices = await run(description, cluster)
-  // The star marks the control.
   expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])
   expect(slices.every(({ perSecond, errors }) => perSecond > 0 && errors === 0)).toBe(true)
 
+  // The keys of the load are deleted afterwards.
   const keys: string[] = []
   for await (const { key } of client.scan()) keys.push(String(key))
   expect(keys).toEqual(['mine'])

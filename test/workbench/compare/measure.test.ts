@@ -3,7 +3,8 @@
  *
  * A point is one combination of parameters. A side is a contender or the control, which repeats the first
  * contender and is written with a star: `craq*`. A slice is one measurement of one side at one point. A start
- * is one repetition on fresh clusters.
+ * is one repetition on fresh clusters. A stage is the work that is done on one cluster. The relay is the
+ * process that delays links.
  */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -180,16 +181,21 @@ const pointsOfStages = (description: ExperimentDescription) =>
     .map(({ points }) => points)
 
 test('each system runs alone, in an order that changes, and the control is a system of its own', async () => {
-  const { slices, clusters, shares } = await run({ starts: 2 })
-  expect(clusters.map(({ othersRunning }) => othersRunning)).toEqual([0, 0, 0, 0, 0, 0])
+  const { slices, clusters } = await run({ starts: 2 })
+  // Each of the two starts has three clusters, and each cluster is measured in two rounds.
+  expect(clusters).toMatchObject(Array(2 * 3).fill({ othersRunning: 0 }))
   expect(slices.map(sideOf).join(' ')).toBe('craq craq raft raft craq* craq* raft raft craq craq craq* craq*')
-  // `shares` are the reports of progress, from 0 to 1.
-  expect(shares.at(-1)).toBe(1)
-  expect(shares.every((share) => share >= 0 && share <= 1)).toBe(true)
 })
 
-test('points share a start if they need the same cluster, and every second start takes them backwards', () => {
+test('the reports of progress lie between 0 and 1, and end at 1', async () => {
+  const { shares } = await run({ starts: 2 })
+  expect(shares.at(-1)).toBe(1)
+  expect(shares.filter((share) => !(share >= 0 && share <= 1))).toEqual([])
+})
+
+test('points share a stage if they need the same cluster, and every second start takes them backwards', () => {
   const stages = pointsOfStages({ replicas: [1, 3], rate: [10, 20], vary: 'rate', starts: 2 })
+  // The points 0 and 1 are the two rates with one replica, and 2 and 3 are those with three.
   expect(stages).toEqual([
     [0, 1],
     [2, 3],
@@ -198,24 +204,32 @@ test('points share a start if they need the same cluster, and every second start
   ])
 })
 
-test('a case without shaped links does not pass the relay', () => {
+test('a case without delays has a stage of its own, so that it does not pass the relay', () => {
   const stages = pointsOfStages({ cases: [{ name: 'near' }, { name: 'far', delay: [0, 40] }] })
+  // Point 0 is the near case. The points 1 and 2 are the two delays of the far case.
   expect(stages).toEqual([[0], [1, 2]])
+})
+
+test('a delay of 0 in a list of delays shares its stage with the others', () => {
+  // There is one stage for each number of replicas.
   expect(pointsOfStages({ delay: [0, 40], replicas: [1, 3], vary: 'replicas' })).toHaveLength(2)
 })
 
 test('read modes of one protocol share a cluster', () => {
   const protocols = ['raft-lease', 'raft-followers']
+  // The second stage is that of the control.
   expect(plan({ protocols }).map(({ sides }) => sides)).toEqual(['raft-lease+raft-followers', 'raft-lease'])
 })
 
-test('a point with faults comes last, and each side then has its own cluster', () => {
+test('a kill comes last in its stage, a slow replica gets another stage, and no sides share a cluster', () => {
   const protocols = ['raft-lease', 'raft-followers']
   const cases = [{ name: 'kill', kill: ['n1@1s'] }, { name: 'slow', slow: ['n2=2x'] }, { name: 'calm' }]
-  const clusters = ['raft-lease', 'raft-followers', 'raft-lease']
+  const [kill, slow, calm] = [0, 1, 2]
+  const control = 'raft-lease'
+  const clusters = [...protocols, control]
   expect(plan({ protocols, cases })).toEqual([
-    ...clusters.map((sides) => ({ points: [2, 0], sides })),
-    ...clusters.map((sides) => ({ points: [1], sides })),
+    ...clusters.map((sides) => ({ points: [calm, kill], sides })),
+    ...clusters.map((sides) => ({ points: [slow], sides })),
   ])
 })
 
@@ -226,12 +240,13 @@ test('a point with faults gets one slice', async () => {
 test('the warm-up has all kinds of requests, and no delayed links', async () => {
   const { loads } = await run({ reads: [0, 100], delay: 5 })
   const warming = loads.filter(({ load }) => isWarmUp(load))
-  expect(warming).toHaveLength(6)
+  // Each of the three sides has two loads.
+  expect(warming).toHaveLength(3 * 2)
   expect(warming[0]?.load.workload.shares).toEqual({ update: 0.5, read: 0.5 })
   expect(loads.filter(({ isDelayed }) => !isDelayed)).toEqual(warming)
 })
 
-test('each side warms up until its rate is level, and a side that never is level is marked', async () => {
+test('each side warms up until its rate stops rising, and a side whose rate never stops is marked as cold', async () => {
   /** Runs an experiment in which Raft gets 10 % faster with each of its first `loads` loads. */
   const climbing = (loads: number) =>
     run({ warmUp: 5 }, { rateOf: ({ name }, n) => (name === 'raft' ? 1.1 ** Math.min(n, loads) : 1) })
@@ -250,7 +265,7 @@ test('on delayed links, each side has one slice to adapt before the one that is 
   expect(loads.filter(({ isDelayed }) => isDelayed)).toHaveLength(2 * slices.length)
 })
 
-test('records are written once for each size, and not at all for mere writes', async () => {
+test('records are written once for each size, and not at all for a load that only writes', async () => {
   expect(
     (await run({ values: [10, 20], reads: [50, 100], vary: 'reads' })).clusters[0]?.filledValueSizes,
   ).toEqual([10, 20])

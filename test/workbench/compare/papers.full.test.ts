@@ -6,11 +6,11 @@ import { buildExperiment } from '../../../workbench/compare/description/experime
 import { simulatedSlices } from '../../support/simulated-slices.ts'
 
 const FOLDER = 'workbench/compare/experiments/papers'
-const figure = (file: string) =>
+const readFigure = (file: string) =>
   parseExperimentDescription(JSON.parse(readFileSync(`${FOLDER}/${file}`, 'utf8')))
 
 test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file) => {
-  const { costs, description } = buildExperiment(figure(file))
+  const { costs, description } = buildExperiment(readFigure(file))
   expect(costs).not.toBeNull()
   // Chain Replication was published in 2004, and CRAQ in 2009.
   expect(description.note).toMatch(/200[49], figure/)
@@ -19,7 +19,7 @@ test.each(readdirSync(FOLDER))('%s is a simulation that names its source', (file
 // `sliceOf(protocol, index)` returns a protocol's measurement at the point with that index, by default 0.
 test('CRAQ, figure 4: three replicas answer about three times as many reads as the tail', async () => {
   const { of: sliceOf } = await simulatedSlices({
-    ...figure('craq-4.json'),
+    ...readFigure('craq-4.json'),
     replicas: 3,
     seconds: 0.05,
     bandwidth: 10,
@@ -28,15 +28,19 @@ test('CRAQ, figure 4: three replicas answer about three times as many reads as t
 })
 
 test('CRAQ, figure 13: reads stay in their site while writes are rare, and the chain’s never do', async () => {
-  const { of: sliceOf } = await simulatedSlices({ ...figure('craq-13.json'), rate: [5, 50], seconds: 1 })
-  expect(sliceOf('craq', 0).reads?.p50Us).toBeLessThan(1000)
-  expect(sliceOf('craq', 1).reads?.p50Us).toBeGreaterThan(40_000)
-  expect(sliceOf('chain', 0).reads?.p50Us).toBeGreaterThan(80_000)
+  const { of: sliceOf } = await simulatedSlices({ ...readFigure('craq-13.json'), rate: [5, 50], seconds: 1 })
+  const [rareWrites, frequentWrites] = [0, 1]
+  // The tail is at the other site, and a round trip to it takes 80 ms. A dirty read ends as soon as the write
+  // that it has met is committed, so it may take only a part of that.
+  const roundTripUs = 80_000
+  expect(sliceOf('craq', rareWrites).reads?.p50Us).toBeLessThan(1000)
+  expect(sliceOf('craq', frequentWrites).reads?.p50Us).toBeGreaterThan(roundTripUs / 2)
+  expect(sliceOf('chain', rareWrites).reads?.p50Us).toBeGreaterThan(roundTripUs)
 })
 
 test('Chain Replication, figure 4: at 30 % updates a chain of two beats primary/backup and weak reads', async () => {
   const changes = { vary: undefined, replicas: 2, reads: 70, records: 100, seconds: 0.1 }
-  const { of: sliceOf } = await simulatedSlices({ ...figure('chain-replication-4.json'), ...changes })
+  const { of: sliceOf } = await simulatedSlices({ ...readFigure('chain-replication-4.json'), ...changes })
   expect(sliceOf('chain').perSecond).toBeGreaterThan(sliceOf('primary-backup').perSecond)
   expect(sliceOf('chain').perSecond).toBeGreaterThan(sliceOf('craq-eventual').perSecond)
 })

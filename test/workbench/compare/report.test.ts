@@ -15,7 +15,10 @@ import {
 } from '../../../workbench/compare/results.ts'
 import { parseResults, serializeResults } from '../../../workbench/compare/results-file.ts'
 
-/** Makes results in which each contender has the given throughput in each start, at every point. */
+/**
+ * Makes results in which each contender has the given throughput in each start, at every point. Each slice has
+ * 10 reads and 10 writes, with a median of 1 ms and a p99 of 2 ms.
+ */
 function resultsOf(data: object, rates: Readonly<Record<string, readonly number[]>>): ExperimentResults {
   const protocols = Object.keys(rates).filter((name) => name !== 'control')
   const description = parseExperimentDescription({ protocols, ...data })
@@ -58,9 +61,11 @@ function resultsOf(data: object, rates: Readonly<Record<string, readonly number[
   }
 }
 
+/** Builds a report whose files are named `x.md`, `x.csv`, `x.svg`, `x-2.svg` and so on. */
+const reportOf = (results: ExperimentResults) => buildComparisonReport(results, 'x')
+
 /** Returns the sentences of the advice for the first case. */
-const adviceOf = (results: ExperimentResults) =>
-  buildComparisonReport(results, 'x').advice[0]?.sentences ?? []
+const adviceOf = (results: ExperimentResults) => reportOf(results).advice[0]?.sentences ?? []
 const adviceForRates = (rates: Parameters<typeof resultsOf>[1]) => adviceOf(resultsOf({}, rates))
 const WITHIN_NOISE = 'This run names no winner, because the differences are within the noise.'
 
@@ -71,6 +76,15 @@ const textOf = (svg = '') => [...svg.matchAll(/<text[^>]*>([^<]*)/g)].map(([, te
 function linePathsOf(svg = '') {
   const linePath = /d="([^"]*L[^"]*)" fill="none" stroke="#\w+" stroke-width="2"/g
   return [...svg.matchAll(linePath)].map(([, path]) => path)
+}
+
+/** Returns one object for each row of a CSV file that has no quoted cells. */
+function parseCsv(text = '') {
+  const [header = [], ...rows] = text
+    .trimEnd()
+    .split('\n')
+    .map((line) => line.split(','))
+  return rows.map((cells) => Object.fromEntries(cells.map((cell, column) => [header[column], cell])))
 }
 
 const withChangedSlices = (
@@ -101,17 +115,28 @@ describe('the winner', () => {
     expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
 
-  test('is not named while a rate climbs in every start, or climbed at the end of its warm-up', () => {
-    const level = resultsOf({}, { craq: [100, 100, 100], control: [100, 100, 100], raft: [200, 200, 200] })
-    const adviceWith = (change: Parameters<typeof withChangedSlices>[1]) => {
-      const later = withChangedSlices(level, (slice) => ({ ...change(slice), round: 1 })).slices
-      return adviceOf({ ...level, slices: [...level.slices, ...later] }).join(' ')
+  describe('after a second round', () => {
+    /** Returns the advice for three starts in which Raft is twice as fast, with these changes in a second round. */
+    function adviceWithSecondRound(change: (slice: TimeSliceResult) => Partial<TimeSliceResult>): string {
+      const first = resultsOf({}, { craq: [100, 100, 100], control: [100, 100, 100], raft: [200, 200, 200] })
+      const second = withChangedSlices(first, (slice) => ({ ...change(slice), round: 1 }))
+      return adviceOf({ ...first, slices: [...first.slices, ...second.slices] }).join(' ')
     }
-    const faster = (starts: number) => (slice: TimeSliceResult) =>
-      slice.contender === 'craq' && slice.start < starts ? { perSecond: 120 } : {}
-    expect(adviceWith(faster(2))).toContain('Choose Raft')
-    expect(adviceWith(faster(3))).toContain('a rate still climbs')
-    expect(adviceWith(({ contender }) => ({ isCold: contender === 'craq' }))).toContain('a rate still climbs')
+
+    test('is not named if a rate climbs in every start', () => {
+      const adviceIfCraqClimbs = ({ inStarts }: { inStarts: number }) =>
+        adviceWithSecondRound(({ contender, start }) =>
+          contender === 'craq' && start < inStarts ? { perSecond: 120 } : {},
+        )
+      expect(adviceIfCraqClimbs({ inStarts: 2 })).toContain('Choose Raft')
+      expect(adviceIfCraqClimbs({ inStarts: 3 })).toContain('a rate still climbs')
+    })
+
+    test('is not named if a rate still climbed at the end of its warm-up', () => {
+      expect(adviceWithSecondRound(({ contender }) => ({ isCold: contender === 'craq' }))).toContain(
+        'a rate still climbs',
+      )
+    })
   })
 
   test('is not named after a single slice, and the flag that helps is named', () => {
@@ -133,13 +158,13 @@ describe('the winner', () => {
       ({ isControl, point }) => (isControl && point === 1 ? { perSecond: 139 } : {}),
     )
     expect(adviceOf(results)[0]).toContain('CRAQ at 3 and 7; no winner at 5')
-    expect(buildComparisonReport(results, 'x').tables[0]?.notes).toContainEqual(
+    expect(reportOf(results).tables[0]?.notes).toContainEqual(
       expect.stringContaining('At 5: There is no winner in the throughput, because the control fails.'),
     )
-    expect(buildComparisonReport(results, 'x').files['x.svg']).toMatch(/>!<.*the control fails/s)
+    expect(reportOf(results).files['x.svg']).toMatch(/>!<.*the control fails/s)
   })
 
-  test('does not leave out a contender whose median is better than that of one that is named', () => {
+  test('is not named if it beats the second in every start, but not the third', () => {
     const rates = { craq: [100, 100, 100], control: [100, 100, 100], raft: [90, 90, 90], abd: [80, 80, 101] }
     expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
@@ -165,21 +190,19 @@ describe('the winner', () => {
   test('has in its caption the factor of the two bars, and not that of the single starts', () => {
     // The factors of the starts are 2, 3 and 1.5.
     const rates = { craq: [100, 300, 180], control: [100, 300, 180], raft: [50, 100, 120] }
-    expect(textOf(buildComparisonReport(resultsOf({}, rates), 'x').files['x.svg'])).toContain(
+    expect(textOf(reportOf(resultsOf({}, rates)).files['x.svg'])).toContain(
       'CRAQ reaches 180/s, which is 1.80 times the 100/s of Raft (ReadIndex).',
     )
   })
 })
 
 describe('a report', () => {
-  test('says in every file whether the control holds', () => {
-    const { files } = buildComparisonReport(
-      resultsOf({}, { craq: [100, 100], control: [115, 115], raft: [1, 1] }),
-      'x',
-    )
+  test('says in its chart and its text whether the control holds', () => {
+    // The control holds if it is within 10 % of the first contender.
+    const { files } = reportOf(resultsOf({}, { craq: [100, 100], control: [115, 115], raft: [1, 1] }))
     expect(textOf(files['x.svg'])).toContain('no winner, because the control fails')
     expect(files['x.md']).toContain('THE CONTROL FAILS')
-    const held = buildComparisonReport(resultsOf({}, { craq: [100, 100], control: [108, 95] }), 'x')
+    const held = reportOf(resultsOf({}, { craq: [100, 100], control: [108, 95] }))
     expect(held.files['x.md']).toContain('The control holds')
   })
 
@@ -187,12 +210,11 @@ describe('a report', () => {
     const results = withChangedSlices(resultsOf({}, { craq: [1, 1, 1], raft: [1, 1, 1] }), ({ contender }) =>
       contender === 'raft' ? { writes: { count: 2, p50Us: 1, p99Us: 1, maxUs: 1 }, isCapped: true } : {},
     )
-    expect(buildComparisonReport(results, 'x').tables[0]?.notes).toContain(
+    expect(reportOf(results).tables[0]?.notes).toContain(
       'Raft (ReadIndex): a slice ended with too few requests, and a higher --seconds helps.',
     )
-    expect(buildComparisonReport(results, 'x').files['x.md']).toContain(
-      '30 reads and 6 to 30 writes. 1 of 2 have',
-    )
+    // In three starts, CRAQ has 3 × 10 writes, and Raft has 3 × 2.
+    expect(reportOf(results).files['x.md']).toContain('30 reads and 6 to 30 writes. 1 of 2 have')
   })
 
   test('has a picture for each figure of each case, in which only the winners are bold', () => {
@@ -200,12 +222,12 @@ describe('a report', () => {
       { name: 'first', show: ['throughput', 'read-median'] },
       { name: 'second', show: ['throughput'] },
     ]
-    const { files } = buildComparisonReport(
+    const { files } = reportOf(
       resultsOf({ cases }, { craq: [100, 100], control: [100, 100], abd: [200, 200] }),
-      'x',
     )
     const boldIn = (file: string) =>
       [...(files[file]?.matchAll(/"bold"[^>]*>([^<]*)/g) ?? [])].map(([, text]) => text)
+    // The name of the case is always bold. The read medians are equal, so the second chart has no winner.
     expect(['x.svg', 'x-2.svg', 'x-3.svg'].map(boldIn)).toEqual([
       ['first', 'ABD', '200/s'],
       ['first'],
@@ -214,7 +236,7 @@ describe('a report', () => {
   })
 
   test('draws equal figures at the same place', () => {
-    const { files } = buildComparisonReport(resultsOf({ replicas: '3,5' }, { craq: [497], raft: [497] }), 'x')
+    const { files } = reportOf(resultsOf({ replicas: '3,5' }, { craq: [497], raft: [497] }))
     // The last two paths are the curves of the two contenders.
     const [craq, raft] = linePathsOf(files['x.svg']).slice(-2)
     expect(craq).toMatch(/^M.*L/)
@@ -224,11 +246,8 @@ describe('a report', () => {
   test('has at most six lines in a chart, drawn without a style sheet, and says that it was simulated', () => {
     const names = ['craq', 'chain', 'raft', 'raft-lease', 'abd', 'hermes', 'primary-backup', 'control']
     const rates = Object.fromEntries(names.map((name) => [name, [100, 0]]))
-    const { files } = buildComparisonReport(
-      resultsOf({ replicas: '3,5', simulate: true, title: 'a < b' }, rates),
-      'x',
-    )
-    // Each line is also in the legend.
+    const { files } = reportOf(resultsOf({ replicas: '3,5', simulate: true, title: 'a < b' }, rates))
+    // The eight lines are divided among two charts. Each line is also drawn in the legend.
     expect(linePathsOf(files['x.svg'])).toHaveLength(2 * 6)
     expect(linePathsOf(files['x-2.svg'])).toHaveLength(2 * 2)
     expect(files['x.svg']).toContain('SIMULATED')
@@ -236,14 +255,29 @@ describe('a report', () => {
   })
 
   test('marks a system that falls behind the offered rate', () => {
-    const { tables, files } = buildComparisonReport(
-      resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }),
-      'x',
-    )
+    const { tables, files } = reportOf(resultsOf({ rate: '100,200', starts: 2 }, { craq: [100, 100] }))
     expect(tables[0]?.notes).toEqual(['At 200: CRAQ: overloaded at 100/s.'])
-    expect(files['x.csv']).toContain(
-      'measured,,rate,200,craq,read-p99,microseconds,2000,2000,2000,20,20,2,false,,,,,true\n',
-    )
+    expect(parseCsv(files['x.csv'])).toContainEqual({
+      origin: 'measured',
+      case: '',
+      parameter: 'rate',
+      x: '200',
+      protocol: 'craq',
+      figure: 'read-p99',
+      unit: 'microseconds',
+      median: '2000',
+      min: '2000',
+      max: '2000',
+      reads: '20',
+      writes: '20',
+      starts: '2',
+      is_capped: 'false',
+      formula: '',
+      control: '',
+      noise: '',
+      is_best: '',
+      is_overloaded: 'true',
+    })
   })
 
   test('has a row for each site, with the figure of the clients there', () => {
@@ -255,7 +289,7 @@ describe('a report', () => {
       resultsOf({ regions: ['us-east-1', 'eu-west-1'], show: ['read-mean'] }, { craq: [1000] }),
       () => ({ sites: { 'us-east-1': atSite(500), 'eu-west-1': atSite(1500) } }),
     )
-    const { rows = [] } = buildComparisonReport(parseResults(serializeResults(results)), 'x').tables[0] ?? {}
+    const { rows = [] } = reportOf(parseResults(serializeResults(results))).tables[0] ?? {}
     expect(rows.map(([title, craq]) => [title, craq])).toEqual([
       ['mean of reads', '1.00 ms'],
       ['– in us-east-1', '500 µs'],
@@ -267,10 +301,7 @@ describe('a report', () => {
     const names = ['primary-backup-local', 'primary-backup-spared', 'primary-backup', 'raft-followers-only']
     const rates = Object.fromEntries([...names, 'control'].map((name, i) => [name, [100 * (i + 1), 12_345]]))
     const results = resultsOf({ regions: ['ap-northeast-1', 'ap-southeast-2'], rate: '100,100k' }, rates)
-    const tables = [
-      ...buildEstimateTables(buildExperiment(results.description)),
-      ...buildComparisonReport(results, 'x').tables,
-    ]
+    const tables = [...buildEstimateTables(buildExperiment(results.description)), ...reportOf(results).tables]
     expect(tables.map(({ title }) => title.split(/\W/)[0])).toEqual(['ESTIMATED', 'MEASURED'])
     const lines = tables.flatMap((table) => formatReportTable(table).split('\n'))
     expect(lines.filter((line) => line.length > 100)).toEqual([])
@@ -278,9 +309,7 @@ describe('a report', () => {
 
   test('is the same from the saved file', () => {
     const results = resultsOf({ values: '1,10' }, { craq: [1, 2], control: [2, 2], raft: [3, 4] })
-    expect(buildComparisonReport(parseResults(serializeResults(results)), 'x')).toEqual(
-      buildComparisonReport(results, 'x'),
-    )
+    expect(reportOf(parseResults(serializeResults(results)))).toEqual(reportOf(results))
   })
 
   test('refuses a file of another version', () => {

@@ -2,7 +2,7 @@
  * Tests simulated experiments. `sliceOf(protocol, index)` returns the measurement of a protocol at one point:
  * the index selects a case, or a value of the parameter that is a list. `reads` and `cpu` are percentages.
  */
-import { expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
 import { simulatedSlices } from '../../support/simulated-slices.ts'
 
@@ -21,49 +21,66 @@ test('a write takes as many link delays as its protocol has messages in a row', 
     rate: 300,
     seconds: 1,
   })
-  for (const [protocol, count] of Object.entries(delays))
-    expect(Math.floor((sliceOf(protocol).writes?.p50Us ?? 0) / 10_000), protocol).toBe(count)
+  const linkDelayUs = 10_000
+  for (const [protocol, count] of Object.entries(delays)) {
+    const medianUs = sliceOf(protocol).writes?.p50Us ?? 0
+    expect(Math.floor(medianUs / linkDelayUs), protocol).toBe(count)
+  }
 })
 
 test('on a narrow link a chain sends each value once, and a primary once for each backup', async () => {
   const protocols = ['craq', 'primary-backup']
   const load = { values: '10kB', bandwidth: '80Mbit', rate: 800, seconds: 0.2 }
   const { of: sliceOf } = await simulatedSlices({ ...WRITES, ...load, protocols })
-  // The link carries 1,000 values a second.
+  // A link carries 1,000 values a second. So the chain keeps up with the offered 800, and a primary with two
+  // backups reaches at most 500.
   expect(sliceOf('craq').perSecond / 800).toBeCloseTo(1, 1)
   expect(sliceOf('primary-backup').perSecond).toBeGreaterThan(0.7 * 500)
   expect(sliceOf('primary-backup').perSecond).toBeLessThan(1.1 * 500)
 })
 
 test('a replica with a share of a core answers as many reads as its costs allow, and an overload shows', async () => {
-  const costs = { readUs: 100, messageUs: 0, kilobyteUs: 0 }
+  const costs = { readUs: 100, messageUs: 0, kilobyteUs: 0, batching: false }
   const { of: sliceOf } = await simulatedSlices({
     protocols: ['chain'],
     reads: 100,
     records: 10,
     cpu: 10,
     rate: [500, 2000],
-    costs: { ...costs, batching: false },
+    costs,
   })
-  // Replica 2 is the tail. With 10 % of a core and 100 µs for a read, it answers 1,000 reads a second.
-  expect(sliceOf('chain', 0).cpuUs?.[2]).toBe(100)
-  expect(sliceOf('chain', 0).reads?.p99Us).toBeLessThan(3000)
-  expect(sliceOf('chain', 1).perSecond / 1000).toBeCloseTo(1, 1)
-  expect(sliceOf('chain', 1).reads?.p50Us).toBeGreaterThan(100_000)
+  // With 10 % of a core and 100 µs for a read, the tail answers 1,000 reads a second.
+  const tail = 2
+  const [halfLoad, overload] = [sliceOf('chain', 0), sliceOf('chain', 1)]
+  expect(halfLoad.cpuUs?.[tail]).toBe(costs.readUs)
+  expect(halfLoad.reads?.p99Us).toBeLessThan(3000)
+  expect(overload.perSecond / 1000).toBeCloseTo(1, 1)
+  expect(overload.reads?.p50Us).toBeGreaterThan(100_000)
 })
 
-test('a killed head is replaced without an error, and the same seed gives the same slices', async () => {
+describe('an experiment that kills the head', () => {
   const description = { ...WRITES, protocols: ['craq'], rate: 40, kill: ['n1@250ms'], seconds: 1 }
-  const { slices, of: sliceOf } = await simulatedSlices(description)
-  const { events, timeline, errors } = sliceOf('craq')
-  expect(events.map(({ what }) => what)).toEqual([expect.stringContaining('n2, n3')])
-  expect(timeline?.map(({ atMs }) => atMs)).toEqual([0, 250, 500, 750])
-  expect(errors).toBe(0)
+  let result: Awaited<ReturnType<typeof simulatedSlices>>
+  beforeAll(async () => {
+    result = await simulatedSlices(description)
+  })
 
-  const [measured, control] = slices
-  expect(control?.isControl).toBe(true)
-  expect(control?.writes).not.toEqual(measured?.writes)
-  expect((await simulatedSlices(description)).slices).toEqual(slices)
+  test('goes on with the other replicas, without an error', () => {
+    const { events, timeline, errors } = result.of('craq')
+    expect(events.map(({ what }) => what)).toEqual([expect.stringContaining('n2, n3')])
+    expect(timeline?.map(({ atMs }) => atMs)).toEqual([0, 250, 500, 750])
+    expect(errors).toBe(0)
+  })
+
+  test('has a control that is a run of its own, with other latencies', () => {
+    const [measured, control] = result.slices
+    expect(control?.isControl).toBe(true)
+    expect(control?.writes).not.toEqual(measured?.writes)
+  })
+
+  test('gives the same slices when it is repeated', async () => {
+    expect((await simulatedSlices(description)).slices).toEqual(result.slices)
+  })
 })
 
 test('a slow disk delays a chain, but not Raft, even at its leader', async () => {

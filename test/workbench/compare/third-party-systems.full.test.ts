@@ -63,44 +63,46 @@ test('a third-party store says why it cannot be measured at a point', () => {
   expect(thirdPartyStore('jetstream').refusal({ ...PLAIN_POINT, replicas: 7 })).toMatch(/at most 5/)
 })
 
-/** Debian 12 has no Redis with WAITAOF. Where one is installed, it is tested as well. */
-const withWaitAof =
-  (await thirdPartyStore('redis-waitaof').missing()) === null ? ['redis-waitaof', 'redis-waitaof-tls'] : []
+const hasWaitAof = (await thirdPartyStore('redis-waitaof').missing()) === null
 
 describe('a third-party store is started, driven and stopped', () => {
-  test.each(['etcd', 'zookeeper-sync', 'jetstream', 'redis', ...withWaitAof])('%s', async (name) => {
-    const system = thirdPartyStore(name)
-    await mustBeThere(system)
-    await withFolder(async (directory) => {
-      const durability = system.refusal(PLAIN_POINT) === null ? 'durable' : 'relaxed'
-      const running = await system.start({ directory, durability, replicas: 3 })
-      const pids = running.servers.map(({ pid }) => pid)
-      try {
-        const spec = await targetOf(running)
-        expect(pids).toHaveLength(running.record.replicas)
-        expect(await running.members()).toHaveLength(running.record.replicas)
-        expect(running.record.version).toMatch(/^[\w-]+ [1-9]\d*\.\d+\.\d+$/)
-        expect(running.record.reads).toMatch(/linearizable/)
-        expect(running.record.durability).toMatch(/synced/)
-
-        await expectReadsAbsentKey(spec)
-        const [target, reader] = [await openLoadTarget(spec), await openReader(spec)]
+  test.for(['etcd', 'zookeeper-sync', 'jetstream', 'redis', 'redis-waitaof', 'redis-waitaof-tls'])(
+    '%s',
+    async (name, { skip }) => {
+      skip(name.includes('waitaof') && !hasWaitAof, 'the installed Redis has no WAITAOF, as on Debian 12')
+      const system = thirdPartyStore(name)
+      await mustBeThere(system)
+      await withFolder(async (directory) => {
+        const durability = system.refusal(PLAIN_POINT) === null ? 'durable' : 'relaxed'
+        const running = await system.start({ directory, durability, replicas: 3 })
+        const pids = running.servers.map(({ pid }) => pid)
         try {
-          await expectStoresValues(spec.kind, target, reader)
-          await expectAcceptsSpecialKeys(spec.kind, target, reader)
-          await expectHandlesConcurrency(target)
-          await expectAnswersScans(spec.kind, target)
+          const spec = await targetOf(running)
+          expect(pids).toHaveLength(running.record.replicas)
+          expect(await running.members()).toHaveLength(running.record.replicas)
+          expect(running.record.version).toMatch(/^[\w-]+ [1-9]\d*\.\d+\.\d+$/)
+          expect(running.record.reads).toMatch(/linearizable/)
+          expect(running.record.durability).toMatch(/synced/)
+
+          await expectReadsAbsentKey(spec)
+          const [target, reader] = [await openLoadTarget(spec), await openReader(spec)]
+          try {
+            await expectStoresValues(spec.kind, target, reader)
+            await expectAcceptsSpecialKeys(spec.kind, target, reader)
+            await expectHandlesConcurrency(target)
+            await expectAnswersScans(spec.kind, target)
+          } finally {
+            await reader.close()
+            await target.close()
+          }
         } finally {
-          await reader.close()
-          await target.close()
+          await running.stop()
         }
-      } finally {
-        await running.stop()
-      }
-      expect(pids.filter(isAlive)).toEqual([])
-      expect(await processesIn(directory)).toEqual([])
-    })
-  })
+        expect(pids.filter(isAlive)).toEqual([])
+        expect(await processesIn(directory)).toEqual([])
+      })
+    },
+  )
 })
 
 /** Reads an absent key in each way in which the store reads. */

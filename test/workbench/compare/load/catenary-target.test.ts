@@ -2,22 +2,23 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { Client } from '../../../../client/client.ts'
 import { ClientEngine } from '../../../../client/engine.ts'
 import { openLoadTarget } from '../../../../workbench/compare/load/open-target.ts'
-import type { LoadTarget, SingleRequestLoadOperation } from '../../../../workbench/compare/load/target.ts'
+import type { SingleRequestLoadOperation } from '../../../../workbench/compare/load/target.ts'
+import { submitAll } from '../third-party-kit.ts'
 import { startFakeServer } from './fake-server.ts'
 
-/** Starts a fake server with the given number of chains. `heard` collects the requests that it receives. */
-async function startServer(...shape: Parameters<typeof startFakeServer>) {
-  const { heard, spec } = await startFakeServer(...shape)
+/** Opens a load target at a fake server. `heard` collects the requests that the server receives. */
+async function openTarget({
+  chainCount = 1,
+  answer,
+}: {
+  chainCount?: number
+  answer?: Parameters<typeof startFakeServer>[1]
+} = {}) {
+  const { heard, spec } = await startFakeServer(chainCount, answer)
   const target = await openLoadTarget(spec)
   onTestFinished(() => target.close())
   return { heard, target }
 }
-
-/** Returns the error of each operation, or null if it has succeeded. */
-const submitAll = (target: LoadTarget, ...operations: SingleRequestLoadOperation[]) =>
-  Promise.all(
-    operations.map((operation) => new Promise<string | null>((done) => target.submit(operation, done))),
-  )
 
 const read = (key: string): SingleRequestLoadOperation => ({ type: 'read', key })
 const update = (key: string): SingleRequestLoadOperation => ({
@@ -26,12 +27,14 @@ const update = (key: string): SingleRequestLoadOperation => ({
   value: new Uint8Array(3),
 })
 
+// `submitAll` returns the error of each operation, or null if it has succeeded.
 describe('a load on the store', () => {
   test('uses the real client, so writes are numbered in a session of their chain', async () => {
-    const { heard, target } = await startServer(1)
-    expect(await submitAll(target, update('a'), update('b'), read('a'))).toEqual([null, null, null])
+    const { heard, target } = await openTarget()
+    expect(await submitAll(target, [update('a'), update('b'), read('a')])).toEqual([null, null, null])
     const writes = heard.flatMap((message) => (message.type === 'write' ? [message] : []))
     expect(writes.map(({ command }) => command.type)).toEqual(['open-session', 'put', 'put'])
+    // The request that opens the session has no number yet.
     expect(writes.map(({ identity }) => identity?.requestNumber)).toEqual([undefined, 1, 2])
   })
 
@@ -46,22 +49,28 @@ describe('a load on the store', () => {
       onTestFinished(() => void vi.restoreAllMocks())
 
       const operations = Array.from({ length: 64 }, (_, i) => read(`user${i}`))
-      expect(await submitAll(target, ...operations)).toEqual(operations.map(() => null))
+      expect(await submitAll(target, operations)).toEqual(operations.map(() => null))
       expect(get).toHaveBeenCalledTimes(64)
       expect(submitToStateMachine).toHaveBeenCalledTimes(0)
 
       // A write has no fast path, so it shows that the count works.
-      await submitAll(target, update('a'))
+      await submitAll(target, [update('a')])
       expect(submitToStateMachine).toHaveBeenCalledTimes(1)
     },
   )
 
-  test('keys go to the chains of their slots, scans to all chains', async () => {
-    const { heard, target } = await startServer(2)
+  test('spreads its keys over the chains', async () => {
+    const { heard, target } = await openTarget({ chainCount: 2 })
     const keys = Array.from({ length: 20 }, (_, i) => `user${i}`)
-    expect(new Set(await submitAll(target, ...keys.map(read), ...keys.map(update)))).toEqual(new Set([null]))
+    expect(new Set(await submitAll(target, [...keys.map(read), ...keys.map(update)]))).toEqual(
+      new Set([null]),
+    )
     expect(new Set(heard.map(({ chain }) => chain))).toEqual(new Set(['c0', 'c1']))
-    expect(await submitAll(target, { type: 'scan', key: 'user5', limit: 3 })).toEqual([null])
+  })
+
+  test('sends a scan to every chain', async () => {
+    const { heard, target } = await openTarget({ chainCount: 2 })
+    expect(await submitAll(target, [{ type: 'scan', key: 'user5', limit: 3 }])).toEqual([null])
     const scans = heard.filter(({ command }) => command.type === 'scan')
     expect(scans.map(({ chain }) => chain).sort()).toEqual(['c0', 'c1'])
     // `after` is exclusive, so the scan starts after a key just below `user5`.
@@ -70,7 +79,9 @@ describe('a load on the store', () => {
 
   test('counts a refused request as an error', async () => {
     const failure = { type: 'failure', code: 'BAD_ARGUMENT', message: 'as told' } as const
-    const { target } = await startServer(1, ({ call }) => ({ type: 'failed', call, failure, map: null }))
-    expect(await submitAll(target, read('a'))).toEqual([expect.stringContaining('as told')])
+    const { target } = await openTarget({
+      answer: ({ call }) => ({ type: 'failed', call, failure, map: null }),
+    })
+    expect(await submitAll(target, [read('a')])).toEqual([expect.stringContaining('as told')])
   })
 })

@@ -5,7 +5,7 @@ import type { LoadTarget } from '../../../../workbench/compare/load/target.ts'
 import { ycsbWorkload } from '../../../../workbench/compare/workload/workloads.ts'
 import { shortLoad } from './short-load.ts'
 
-test('a load finds the records that were loaded first', async () => {
+test('a load uses only the records that were inserted before it', async () => {
   const keys = new Set<string>()
   const target: LoadTarget = {
     submit({ type, key }, done) {
@@ -22,7 +22,7 @@ test('a load finds the records that were loaded first', async () => {
   expect(figures.all?.count).toBeGreaterThan(100)
 })
 
-test('a target that fails in the middle of a load gives its first error', async () => {
+test('a load reports the first error of a target that fails from its tenth request on', async () => {
   let count = 0
   const target: LoadTarget = {
     submit(_, done) {
@@ -34,18 +34,22 @@ test('a target that fails in the middle of a load gives its first error', async 
   expect((await runLoad(shortLoad(), [target])).firstError).toBe('error 10')
 })
 
-test('loading gives up with the last error, and at the signal', async () => {
-  const workload = ycsbWorkload('A', { recordCount: 10, valueBytes: 10 })
+const TEN_RECORDS = ycsbWorkload('A', { recordCount: 10, valueBytes: 10 })
+
+test('inserting gives up after 20 refusals, and names the last error', async () => {
   const failing: LoadTarget = {
     submit: (_, done) => setImmediate(() => done('no room')),
     close: async () => {},
   }
-  await expect(insertInitialRecords(failing, workload)).rejects.toThrow(
+  await expect(insertInitialRecords(failing, TEN_RECORDS)).rejects.toThrow(
     'was refused 20 times; the last time: no room',
   )
+})
+
+test('inserting stops when its signal aborts, although the target never answers', async () => {
   const silent: LoadTarget = { submit() {}, close: async () => {} }
   const stop = new AbortController()
-  const loading = insertInitialRecords(silent, workload, stop.signal)
+  const loading = insertInitialRecords(silent, TEN_RECORDS, stop.signal)
   stop.abort(new Error('enough'))
   await expect(loading).rejects.toThrow('enough')
 })

@@ -81,9 +81,11 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
     const load = { workload: readWriteWorkload(90, { valueBytes: 10, recordCount: 10 }), loop }
     // The slice is extended until it has this many reads and writes, but to at most `msMax`.
     const enough = { reads: 20, writes: 20, msMax: 5000 }
+    // Both loops make 100 requests a second, of which 10 are writes. So 20 writes take about 2 s.
 
     test('goes on until it has enough samples of both reads and writes, and keeps its rate', () => {
       const { writes, perSecond, isCapped, endedMs } = run({ ...load, enough }, answeringAfterMs(10))
+      // One more write may be in flight when the twentieth ends.
       expect([20, 21]).toContain(writes?.count)
       expect(perSecond / 100).toBeCloseTo(1, 1)
       expect(isCapped).toBeUndefined()
@@ -92,6 +94,7 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
 
     test('lasts its minimum time even if it has enough samples sooner', () => {
       const { all } = run({ ...load, measureMs: 4000, enough }, answeringAfterMs(10))
+      // The minimum of 4 s has 400 requests.
       expect((all?.count ?? 0) / 400).toBeCloseTo(1, 1)
     })
 
@@ -114,6 +117,7 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
 test('percentiles are right to 0.2 %', () => {
   const latencies = createPreciseHistogram()
   expect(summarizeLatencies(latencies)).toBeNull()
+  // The latencies are 1, 2, ..., 10,000 µs. The histogram takes them in milliseconds.
   for (let i = 1; i <= 10_000; i++) latencies.add(i / 1000)
   const { count, p50Us = 0, p99Us = 0, maxUs } = summarizeLatencies(latencies) ?? {}
   expect({ count, maxUs }).toEqual({ count: 10_000, maxUs: 10_000 })
@@ -128,13 +132,15 @@ describe('a closed loop', () => {
       { inFlightMax: 3, inFlight: 0 },
       { inFlightMax: 2, inFlight: 0 },
     ])
+    // Five requests end every 5 ms, which makes 200 in the 200 ms.
     expect(result).toMatchObject({ perSecond: 1000, errors: 0, writes: null, timeline: null })
     expect(result.reads).toEqual({ count: 200, meanUs: 5000, p50Us: 5000, p99Us: 5000, maxUs: 5000 })
   })
 
   test.each([80, 160, 500])('finds the true rate of requests that end in waves of %i ms', (ms) => {
-    const result = run({}, answeringAfterMs(ms))
-    expect(result.perSecond).toBeCloseTo(4000 / ms, 1)
+    const outstanding = 4
+    const result = run({ loop: { type: 'closed', outstanding } }, answeringAfterMs(ms))
+    expect(result.perSecond).toBeCloseTo((outstanding * 1000) / ms, 1)
     expect(result.all?.p50Us).toBe(ms * 1000)
   })
 
@@ -177,6 +183,7 @@ describe('a closed loop', () => {
 describe('an open loop', () => {
   test('holds its rate and its shares, and ends with its last answer', () => {
     const result = run({ loop: openLoop(2000), workload: halfWrites }, answeringAfterMs(1))
+    // 400 requests are due in the 200 ms. The last one is due before 250 ms, and takes 1 ms.
     expect(result.reads?.count).toBe(200)
     expect(result.writes?.count).toBe(200)
     expect(result.perSecond).toBeCloseTo(2000, -2)
@@ -188,11 +195,13 @@ describe('an open loop', () => {
     const result = run({ loop: openLoop(1000, { outstandingMax: 10 }) }, stalling)
     expect(result.clients[0]?.inFlightMax).toBe(10)
     expect(result.all?.count).toBe(200)
+    // 150 of the 200 requests are due in the stall, and wait from 150 ms down to 0. So the median is near 50 ms.
     expect(result.all?.p50Us).toBeGreaterThan(45_000)
   })
 
-  test('counts what it could not send with the time that it waited, and ends soon', () => {
+  test('counts a request that it could never send with the time that it waited, and does not send it later', () => {
     const result = run({ loop: openLoop(20_000, { outstandingMax: 10 }) }, answeringAfterMs(20))
+    // 4,000 requests are due in the 200 ms, but only 10 are answered every 20 ms. So most are never sent.
     expect(result).toMatchObject({ perSecond: 500, all: { count: 4000 } })
     expect(result.all?.p50Us).toBeGreaterThan(190_000)
     expect(result.endedMs).toBeLessThan(400)
@@ -210,9 +219,9 @@ describe('an open loop', () => {
     )
     const slowIntervalsMs = (kind: 'reads' | 'writes') =>
       timeline?.filter((one) => (one[kind]?.p99Us ?? 0) > 2000).map(({ atMs }) => atMs)
-    expect(timeline?.map(({ atMs, all }) => [atMs, all?.count])).toEqual(
-      [0, 250, 500, 750].map((ms) => [ms, 500]),
-    )
+    // Each interval of 250 ms has 500 requests. The writes are blocked from 550 ms, which is 500 ms after the
+    // lead-in.
+    expect(timeline).toMatchObject([0, 250, 500, 750].map((atMs) => ({ atMs, all: { count: 500 } })))
     expect(slowIntervalsMs('reads')).toEqual([])
     expect(slowIntervalsMs('writes')).toEqual([500, 750])
   })

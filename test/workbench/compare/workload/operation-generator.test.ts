@@ -16,7 +16,7 @@ const spec = (change: Partial<WorkloadSpec>): WorkloadSpec => ({
   ...change,
 })
 
-function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): LoadOperation[] {
+function draw(workload: WorkloadSpec, { count = DRAWS, seed = 5 } = {}): LoadOperation[] {
   const generator = new WorkloadOperationGenerator(workload, new Rng(seed))
   return Array.from({ length: count }, () => {
     const operation = generator.next()
@@ -26,28 +26,30 @@ function draw(workload: WorkloadSpec, count = DRAWS, seed = 5): LoadOperation[] 
 }
 
 describe('the operations of a workload', () => {
-  test('each YCSB workload has its shares', () => {
-    for (const letter of Object.keys(YCSB_WORKLOADS) as YcsbWorkloadLetter[]) {
+  test.each(Object.keys(YCSB_WORKLOADS) as YcsbWorkloadLetter[])(
+    'YCSB workload %s has its shares',
+    (letter) => {
       const operations = draw(ycsbWorkload(letter, { recordCount: 1000, valueBytes: 10 }))
-      for (const [type, share] of Object.entries(YCSB_WORKLOADS[letter].shares))
-        expect(
-          operations.filter((operation) => operation.type === type).length / DRAWS,
-          `${letter} ${type}`,
-        ).toBeCloseTo(share, 1.5)
-    }
-  })
+      for (const [type, share] of Object.entries(YCSB_WORKLOADS[letter].shares)) {
+        const count = operations.filter((operation) => operation.type === type).length
+        expect(count / DRAWS, type).toBeCloseTo(share, 2)
+      }
+    },
+  )
 
-  test('a record is one value of 1,000 bytes by default, incompressible', () => {
+  test('a record is one value of 1,000 random bytes by default', () => {
     const [first] = draw(ycsbWorkload('A', { recordCount: 10 })).filter(({ type }) => type === 'update')
     if (first?.type !== 'update') throw new Error('no update')
     expect(first.value.length).toBe(1000)
+    // 1,000 random bytes take nearly all of the 256 possible values.
     expect(new Set(first.value).size).toBeGreaterThan(200)
   })
 
   test('the same seed draws the same operations, and another seed draws different ones', () => {
     const workload = ycsbWorkload('E', { recordCount: 1000, valueBytes: 1 })
-    expect(draw(workload, 100, 1)).toEqual(draw(workload, 100, 1))
-    expect(draw(workload, 100, 1)).not.toEqual(draw(workload, 100, 2))
+    const drawWithSeed = (seed: number) => draw(workload, { count: 100, seed })
+    expect(drawWithSeed(1)).toEqual(drawWithSeed(1))
+    expect(drawWithSeed(1)).not.toEqual(drawWithSeed(2))
   })
 
   test('scan lengths are uniform from 1 to 100', () => {
@@ -56,7 +58,8 @@ describe('the operations of a workload', () => {
     )
     expect(Math.min(...scans)).toBe(1)
     expect(Math.max(...scans)).toBe(100)
-    expect(scans.reduce((sum, limit) => sum + limit, 0) / scans.length).toBeCloseTo(50.5, -0.5)
+    const meanLength = scans.reduce((sum, limit) => sum + limit, 0) / scans.length
+    expect(Math.abs(meanLength - (1 + 100) / 2)).toBeLessThan(1.5)
   })
 
   test('inserts are new records, one after another; the newest are read most', () => {
@@ -70,18 +73,20 @@ describe('the operations of a workload', () => {
   })
 
   test('a zipfian draw finds only records that are there', () => {
-    const generator = new WorkloadOperationGenerator(
-      spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }),
-      new Rng(1),
-    )
+    const operations = draw(spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }), {
+      count: 5000,
+      seed: 1,
+    })
     const existingKeys = new Set(Array.from({ length: 100 }, (_, i) => ycsbKeyName(i)))
-    for (let i = 0; i < 5000; i++) {
-      const operation = generator.next()
-      if (operation.type === 'insert') {
-        existingKeys.add(operation.key)
-        generator.inserted()
-      } else expect(existingKeys.has(operation.key)).toBe(true)
+    let scanCount = 0
+    for (const { type, key } of operations) {
+      if (type === 'insert') existingKeys.add(key)
+      else {
+        scanCount++
+        expect(existingKeys.has(key), key).toBe(true)
+      }
     }
+    expect(scanCount).toBe(5000 / 2)
   })
 
   test('writes can have another skew than reads', () => {
@@ -94,6 +99,7 @@ describe('the operations of a workload', () => {
     )
     const keyCountOf = (wanted: string) =>
       new Set(operations.filter(({ type }) => type === wanted).map(({ key }) => key)).size
+    // A skew of 4 puts nearly all reads on a few of the 100 records. A skew of 0 is uniform.
     expect(keyCountOf('read')).toBeLessThan(30)
     expect(keyCountOf('update')).toBe(100)
   })
@@ -103,7 +109,7 @@ describe('the operations of a workload', () => {
   })
 
   test('a repeated read of a record reuses its operation object', () => {
-    const reads = draw(spec({ recordCount: 1 }), 2)
+    const reads = draw(spec({ recordCount: 1 }), { count: 2 })
     expect(reads[0]).toBe(reads[1])
   })
 

@@ -13,11 +13,12 @@ import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 
 const DRAWS = 200_000
 
+/** Returns how often `next` draws each of the items 0 to `count - 1`. Any other draw fails the test. */
 function shares(count: number, next: () => number): number[] {
   const found = new Array<number>(count).fill(0)
   for (let i = 0; i < DRAWS; i++) {
     const item = next()
-    found[item] = (found[item] ?? 0) + 1 / DRAWS
+    found[item] = (found[item] ?? expect.fail(`item ${item} is out of range`)) + 1 / DRAWS
   }
   return found
 }
@@ -49,7 +50,6 @@ describe('an exact Zipf distribution', () => {
       const count = 20
       const rng = new Rng(5)
       const found = shares(count, () => drawZipfRank(rng, { count, skew }) - 1)
-      expect(found).toHaveLength(count)
       for (const [i, share] of found.entries())
         expect(share, `rank ${i + 1}`).toBeCloseTo((i + 1) ** -skew / zipfianZetaSum(count, skew), 2)
     },
@@ -57,7 +57,8 @@ describe('an exact Zipf distribution', () => {
 
   test('with a single key draws only that', () => {
     const rng = new Rng(5)
-    expect(shares(1, () => drawZipfRank(rng, { count: 1, skew: 1 }) - 1)).toHaveLength(1)
+    const ranks = Array.from({ length: DRAWS }, () => drawZipfRank(rng, { count: 1, skew: 1 }))
+    expect(new Set(ranks)).toEqual(new Set([1]))
   })
 })
 
@@ -75,20 +76,18 @@ describe('zipfian', () => {
     const topHundredShare = found.slice(0, 100).reduce((sum, share) => sum + share, 0)
     expect(topTenShare).toBeCloseTo(zipfianZetaSum(10, 0.99) / zetaSum, 1)
     expect(topHundredShare).toBeCloseTo(zipfianZetaSum(100, 0.99) / zetaSum, 1)
-    for (let i = 2; i < 20; i++)
-      expect((found[i] ?? 0) * zetaSum * (i + 1) ** 0.99, `item ${i}`).toSatisfy(
-        (r: number) => r > 0.6 && r < 1.5,
-      )
+    // Single items are approximated more roughly than their sums.
+    for (let i = 2; i < 20; i++) {
+      const exactShare = (i + 1) ** -0.99 / zetaSum
+      expect(found[i], `item ${i}`).toBeGreaterThan(0.6 * exactShare)
+      expect(found[i], `item ${i}`).toBeLessThan(1.5 * exactShare)
+    }
   })
 
-  test('stays within its items, however few', () => {
-    for (const count of [1, 2, 3, 10]) {
-      const rng = new Rng(count)
-      const zipfian = new ZipfianGenerator(count)
-      const found = shares(count, () => zipfian.next(rng))
-      expect(found.length).toBe(count)
-      expect(found.every((share) => share > 0)).toBe(true)
-    }
+  test.each([1, 2, 3, 10])('draws each of %i items, and no other', (count) => {
+    const rng = new Rng(count)
+    const zipfian = new ZipfianGenerator(count)
+    expect(Math.min(...shares(count, () => zipfian.next(rng)))).toBeGreaterThan(0)
   })
 
   test('a generator that has grown draws like one that was created at that size', () => {
@@ -125,6 +124,7 @@ describe('scrambled zipfian', () => {
     const rng = new Rng(2)
     const draw = createScrambledZipfianPicker(100, 0.5)
     const found = shares(100, () => draw(rng))
+    // An even share would be 0.01.
     expect(Math.max(...found)).toBeLessThan(0.02)
   })
 })
