@@ -18,8 +18,9 @@ import { inProcess } from './students.ts'
  */
 const grade = async (exports: StudentModuleExports, seeds = 4) =>
   (await gradeSubmission(inProcess(exports), seeds)).grade
-const violated = (result: Grade) => violatedProperties(result).map(({ id }) => id)
+const violatedIds = (result: Grade) => violatedProperties(result).map(({ id }) => id)
 
+// `solution(lab, mutant)` has the bug that `mutant` names, or none if that is null.
 test.each([1, 2, 3, 4])('a correct solution of lab %i gets all points', async (lab) => {
   const result = await grade(solution(lab, null), 10)
   expect(result).toMatchObject({ passed: true, points: 100, pointsMax: 100 })
@@ -28,6 +29,8 @@ test.each([1, 2, 3, 4])('a correct solution of lab %i gets all points', async (l
 
 /**
  * A mutant is a solution with one deliberate bug. `seeds` is given where the default is too few to find it.
+ * `points` is 100 minus the points of the violated properties in the mutant's lab (see properties.ts). A mutant
+ * that completes fewer than half of the runs gets only the 5 points for running without an error.
  */
 const EXPECTED_BY_MUTANT: Readonly<
   Record<string, { violates: GradedPropertyId[]; points: number; seeds?: number }>
@@ -62,7 +65,7 @@ test.each(LABS.flatMap(({ MUTANTS }, i) => MUTANTS.map((name) => [name, i + 1] a
   async (name, lab) => {
     const { violates, points, seeds } = EXPECTED_BY_MUTANT[name] ?? expect.fail(`no expectation for ${name}`)
     const result = await grade(solution(lab, name), seeds)
-    expect(violated(result)).toEqual(violates)
+    expect(violatedIds(result)).toEqual(violates)
     expect(result.points).toEqual(points)
 
     const backend = new LabPageBackend(async () => inProcess(solution(lab, name)))
@@ -122,12 +125,12 @@ describe('faulty submissions', () => {
   })
 
   test('lab 4 fails a follower that returns no result, and a leader that backs up to a wrong index', async () => {
-    expect(violated(await grade({ ...solution(4, null), onAppendEntries: () => null }))).toEqual(['runs'])
-    expect(violated(await grade({ ...solution(4, null), nextIndexAfter: () => 0 }))).toEqual(['goes-back'])
+    expect(violatedIds(await grade({ ...solution(4, null), onAppendEntries: () => null }))).toEqual(['runs'])
+    expect(violatedIds(await grade({ ...solution(4, null), nextIndexAfter: () => 0 }))).toEqual(['goes-back'])
   })
 })
 
-test('the page’s backend makes only possible moves, and goes on after a wrong request', async () => {
+test('the page’s backend survives a malformed request, and stops a replay at an impossible move', async () => {
   const backend = new LabPageBackend(async () => inProcess(solution(1, null)))
   await expect(backend.answer(null)).rejects.toThrow('the type of a request')
   const put = { type: 'put', at: 'n1', key: 'x' }

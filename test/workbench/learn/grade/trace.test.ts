@@ -37,25 +37,31 @@ describe('the trace of a graded run', () => {
     const steps = Array.from({ length: 400 }, (_, i) => `${i} ${'x'.repeat(1000)}`)
     const read = decodeRunTraceFromUrl(encodeRunTraceForUrl({ ...trace, steps }))
     if ('error' in read) throw new Error(read.error)
+    expect(read.steps.length).toBeLessThan(steps.length)
     expect(read.steps.at(-1)).toBe(steps.at(-1))
   })
 
-  test('gives an error message if its URL is damaged', () => {
-    const link = encodeRunTraceForUrl(trace)
-    // The cases are: empty, an unknown version, no version, cut short, garbage, and the base64 of `[]`.
-    for (const text of ['', '2.x', 'rubbish', link.slice(0, -9), `1.${'-'.repeat(1000)}`, '1.W10'])
-      expect(decodeRunTraceFromUrl(text)).toHaveProperty('error')
+  test.each([
+    ['is empty', ''],
+    ['has an unknown version', '2.x'],
+    ['has no version', 'rubbish'],
+    ['is cut short', encodeRunTraceForUrl(trace).slice(0, -9)],
+    ['holds no JSON', `1.${'-'.repeat(1000)}`],
+    ['holds an empty list', `1.${Buffer.from('[]').toString('base64url')}`],
+  ])('gives an error message if its URL %s', (_, text) => {
+    expect(decodeRunTraceFromUrl(text)).toEqual({ error: expect.stringContaining('is damaged') })
   })
 
   test('is drawn with its messages, its dead servers, and the failure at the end', () => {
     const frames = runTraceToSlideshowFrames(trace)
-    expect(frames.map(({ arrows: [arrow] }) => arrow && `${arrow.from} ${arrow.to}`)).toEqual([
-      'client-2 n1',
-      'n1 n2',
-      undefined,
-      undefined,
-      'n1 client-2',
-      undefined,
+    // Each step has a frame, and the failure has one more.
+    expect(frames.map(({ arrows }) => arrows)).toMatchObject([
+      [{ from: 'client-2', to: 'n1' }],
+      [{ from: 'n1', to: 'n2' }],
+      [], // n3 learns of the epoch
+      [], // n2 crashes
+      [{ from: 'n1', to: 'client-2' }],
+      [],
     ])
     expect(frames.at(-1)).toMatchObject({ tone: 'bad', caption: trace.failure })
     expect(frames.at(-1)?.nodes.map(({ id, state }) => `${id} ${state}`)).toEqual([

@@ -21,7 +21,8 @@ function settle(group: AbdGroup, members: readonly number[]): void {
     }
 }
 
-function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): void {
+/** Runs and checks one walk. Returns how many requests are known to have succeeded. */
+function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): number {
   const rng = new Rng(seed)
   const memberCount = rng.pick([2, 3, 3, 3, 4, 5])
   const limits = { roundBytesMax: rng.pick([4, 1000]), inFlightBytesMax: rng.pick([2000, 100_000]) }
@@ -74,23 +75,29 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): v
   // Once the faults have ended, every operation must succeed long before its member would give up.
   settle(group, members)
   group.assertLinearizable()
+  let successCount = 0
   for (const member of members) {
-    const { refusal, waiting, waitingBytes, rounds, ownAcks } = group.core(member)
-    expect(waiting, `seed ${seed}`).toBe(0)
-    expect(waitingBytes, `seed ${seed}`).toBe(0)
-    expect(rounds.size, `seed ${seed}`).toBe(0)
-    expect(ownAcks.size, `seed ${seed}`).toBe(0)
-    // A request fails exactly if its member refuses to serve.
+    const core = group.core(member)
+    const label = `seed ${seed}, member ${member}`
+    expect(core, label).toMatchObject({ waiting: 0, waitingBytes: 0 })
+    expect(core.rounds.size, label).toBe(0)
+    expect(core.ownAcks.size, label).toBe(0)
     for (const request of awaitedRequests[member] ?? []) {
-      const result = group.resultOf(request)
-      expect(result?.type, `seed ${seed}: the reply to request ${request}`).toBeDefined()
-      expect(result?.type === 'failure', `seed ${seed}`).toBe(refusal !== null)
+      const result = group.resultOf(request) ?? expect.fail(`${label}: request ${request} has no reply`)
+      const hasFailed = result.type === 'failure'
+      expect(hasFailed, `${label}: a request fails exactly if its member refuses to serve`).toBe(
+        core.refusal !== null,
+      )
+      if (!hasFailed) successCount++
     }
   }
+  return successCount
 }
 
 test('random walks are linearizable, and every operation ends', () => {
-  for (let seed = 1; seed <= WALKS; seed++) walk(seed, { writesBack: true })
+  let successCount = 0
+  for (let seed = 1; seed <= WALKS; seed++) successCount += walk(seed, { writesBack: true })
+  expect(successCount, 'the walks have done some work').toBeGreaterThan(WALKS)
 }, 600_000)
 
 test('the same walks find a stale read if the write-back is left out', () => {

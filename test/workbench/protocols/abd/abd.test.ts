@@ -1,7 +1,7 @@
 /**
  * Tests ABD cores whose messages and disk syncs are driven by hand. A to E are the members. An operation
  * first queries a majority for the key's tag (its version), and then stores a value at a majority. A query
- * "widens" when it is sent to further peers.
+ * "widens" when it is sent to further peers. A probe is a query without keys, which measures a peer's delay.
  */
 import { describe, expect, test } from 'vitest'
 import { ABD_LIMITS } from '../../../../workbench/protocols/abd/core/limits.ts'
@@ -16,7 +16,7 @@ const requestsOf = ({ wire }: AbdGroup) =>
       : [],
   )
 
-/** Delivers and syncs everything at these members, until nothing more happens. */
+/** Delivers and syncs everything at these members, for more rounds than any operation needs. */
 function settle(group: AbdGroup, members: readonly number[] = [A, B, C]): void {
   for (let i = 0; i < 8; i++) {
     for (const from of members) for (const to of members) group.deliver(from, to)
@@ -49,10 +49,11 @@ describe('what an operation costs', () => {
     })
   })
 
-  test('an answer has a value only for a reader that lacks it, who then needs only its own sync', () => {
+  test('an answer carries a value only if the reader lacks it, and the reader then needs only its own sync', () => {
     const group = new AbdGroup()
     group.put(B, 'value')
     group.finish(B, C)
+    /** Completes a round trip from A to B, and returns how many values B has sent. */
     const valuesSent = () => {
       group.deliver(A, B)
       const answers = group.wire.flatMap(({ message }) =>
@@ -61,11 +62,14 @@ describe('what an operation costs', () => {
       group.deliver(B, A)
       return answers.filter(({ value }) => value !== null).length
     }
-    const stale = group.get(A)
+    // A has missed the write.
+    const read = group.get(A)
     expect(valuesSent()).toBe(1)
     expect(requestsOf(group)).toEqual(['store 1 to C'])
     group.sync(A)
-    expect(group.valueOf(stale)).toBe('value')
+    expect(group.valueOf(read)).toBe('value')
+
+    // Now A has the value.
     group.iterate(A, group.reading(), group.writing('next'))
     expect(valuesSent()).toBe(0)
   })
@@ -99,16 +103,20 @@ describe('what an operation costs', () => {
     expect(group.valueOf(read)).toBe('value')
   })
 
-  test('a group of one needs no message, and a group of two needs both members', () => {
+  test('a group of one needs no message', () => {
     const alone = new AbdGroup({ memberCount: 1 })
     alone.put(A, '1')
     alone.sync(A)
     expect(alone.valueOf(alone.get(A))).toBe('1')
+    expect(alone.wire).toEqual([])
+  })
+
+  test('a group of two needs both members', () => {
     const pair = new AbdGroup({ memberCount: 2 })
     const read = pair.get(A)
-    expect(pair.resultOf(read)).toBeNull()
+    expect(pair.resultOf(read), 'the read has no result yet').toBeNull()
     pair.roundTrip(A, B)
-    expect(pair.valueOf(read)).toBeNull()
+    expect(pair.valueOf(read), 'the read has found that the key is absent').toBeNull()
   })
 })
 
@@ -120,7 +128,7 @@ describe('a slow or dead minority', () => {
     expect(requestsOf(group)).toEqual(['query 1 to B'])
     group.tick(A, 10)
     group.roundTrip(A, C)
-    expect(group.valueOf(read)).toBeNull()
+    expect(group.valueOf(read), 'the read has found that the key is absent').toBeNull()
     group.wire = []
     group.get(A)
     expect(requestsOf(group)).toEqual(['query 1 to C'])
@@ -135,7 +143,8 @@ describe('a slow or dead minority', () => {
 
   test('a distant member is not asked, until probes show that it is near again', () => {
     const group = new AbdGroup({ memberCount: 5 })
-    const askedWith = (delayOfBMs: number) => {
+    /** Runs a read in which B answers after this delay, and the others at once. Returns its first queries. */
+    const queriesOfRead = ({ delayOfBMs }: { delayOfBMs: number }) => {
       group.nowMs += 100
       group.get(A)
       const asked = requestsOf(group)
@@ -144,10 +153,10 @@ describe('a slow or dead minority', () => {
       group.roundTrip(A, B)
       return asked
     }
-    askedWith(20)
-    expect(askedWith(20)).toEqual(['query 1 to C', 'query 1 to D'])
-    for (let i = 0; i < 10; i++) askedWith(0)
-    expect(askedWith(0)).toEqual(['query 1 to B', 'query 1 to C'])
+    queriesOfRead({ delayOfBMs: 20 })
+    expect(queriesOfRead({ delayOfBMs: 20 })).toEqual(['query 1 to C', 'query 1 to D'])
+    for (let i = 0; i < 10; i++) queriesOfRead({ delayOfBMs: 0 })
+    expect(queriesOfRead({ delayOfBMs: 0 })).toEqual(['query 1 to B', 'query 1 to C'])
   })
 
   test('a frozen peer gets one window of requests, and takes part again when it has answered a probe', () => {
@@ -199,11 +208,15 @@ describe('without a majority', () => {
     const group = new AbdGroup({ limits: { waitingMax: 3 } })
     const tagged = group.put(A, '1')
     group.roundTrip(A, B)
-    const requests = [tagged, group.put(A, '2'), group.get(A), group.get(A)]
+    const untagged = group.put(A, '2')
+    const read = group.get(A)
+    const oneTooMany = group.get(A)
     group.tick(A, ABD_LIMITS.giveUpMs)
-    expect(requests.map((request) => group.resultOf(request))).toMatchObject(
-      ['TIMEOUT', 'NOT_SERVING', 'NOT_SERVING', 'OVERLOADED'].map((code) => ({ code })),
-    )
+    // TIMEOUT is indefinite, because a peer may have stored the value. The other codes are definite.
+    expect(group.resultOf(tagged)).toMatchObject({ code: 'TIMEOUT' })
+    expect(group.resultOf(untagged)).toMatchObject({ code: 'NOT_SERVING' })
+    expect(group.resultOf(read)).toMatchObject({ code: 'NOT_SERVING' })
+    expect(group.resultOf(oneTooMany)).toMatchObject({ code: 'OVERLOADED' })
     expect(group.core(A)).toMatchObject({ waiting: 0, waitingBytes: 0 })
   })
 

@@ -10,13 +10,13 @@ import { HermesGroup } from './hermes-group.ts'
 import { HERMES_STORIES } from './hermes-stories.ts'
 
 describe('ValidMeansSynced, OneValuePerTag: each rule keeps a history linearizable', () => {
-  for (const [title, tell] of Object.entries(HERMES_STORIES)) test(title, tell)
+  for (const [title, story] of Object.entries(HERMES_STORIES)) test(title, story)
 })
 
 const invsOn = ({ wire }: HermesGroup) =>
   wire.flatMap(({ message }) => (message.type === 'batch' ? message.invs : []))
 
-/** Delivers what is on the wire, and syncs all disks. */
+/** Delivers what is on the wire, and syncs all disks. A write takes three hops: its INV, the ACKs and its VAL. */
 function hop(group: HermesGroup): void {
   group.deliverLate(group.wire.splice(0))
   group.sync(...group.names)
@@ -24,7 +24,7 @@ function hop(group: HermesGroup): void {
 
 function versionOf(group: HermesGroup, request: RequestId): number {
   const result = group.resultOf(request)
-  return result?.type === 'written' ? result.version : Number.NaN
+  return result?.type === 'written' ? result.version : expect.fail(`request ${request} has not written`)
 }
 
 test('§3.2: any member answers a write after one round trip, and a read without a message', () => {
@@ -49,6 +49,7 @@ test('waiting reads are answered at the VAL, although the next INV is in the sam
   const read = group.get('n2')
   hop(group)
   expect(group.resultOf(read)).toBeNull()
+  // One batch carries both the VAL of the first write and the INV of the second.
   expect(group.wire.filter(({ to }) => to === 'n2')).toHaveLength(1)
   hop(group)
   expect(group.valueOf(read)).toBe('1')
@@ -60,12 +61,14 @@ test('the waiting writes of a hot key share one INV, and each gets a version of 
   const puts = Array.from({ length: 200 }, (_, i) => group.put('n1', i))
   hop(group)
   hop(group)
-  // The same INV goes to each of the two peers.
+  // The first write has ended. The other 199 share one INV, which goes to each of the two peers.
   expect(invsOn(group)).toHaveLength(2)
   hop(group)
   hop(group)
   const versions = puts.map((put) => versionOf(group, put))
-  expect(versions.every((version, i) => version > (versions[i - 1] ?? 0))).toBe(true)
+  expect(versions).toEqual(versions.toSorted((a, b) => a - b))
+  expect(new Set(versions).size).toBe(puts.length)
+  expect(versions[0]).toBeGreaterThan(0)
   expect(group.valueOf(group.get('n1'))).toBe('199')
 })
 
@@ -78,6 +81,7 @@ test('a member whose increments are aborted wins against one that always has a f
     )
   add('n3', 20 * RMWS_PER_ROUND_MAX)
   const competingIncrement = group.increment('n1', 1)
+  // Six hops are three rounds, so n3 is still far from the end of its twenty.
   for (let i = 0; i < 6; i++) hop(group)
   expect(group.resultOf(competingIncrement)?.type).toBe('written')
   group.settle()
@@ -119,9 +123,14 @@ test('§3.4: a slow link gets no INV twice, and nobody replays while the coordin
 
 test('a peer that does not answer is reported, and the writes that wait for it are bounded', () => {
   const group = new HermesGroup(undefined, { dirtyEntriesMax: 2 })
-  const puts = ['a', 'b', 'c'].map((key) => group.put('n1', 1, key))
-  expect(puts.map((put) => group.resultOf(put))).toMatchObject([null, null, { code: 'OVERLOADED' }])
-  for (let i = 0; i < 14; i++) {
+  const [first, second, third] = [group.put('n1', 1, 'a'), group.put('n1', 1, 'b'), group.put('n1', 1, 'c')]
+  expect(group.resultOf(first), 'the first write waits').toBeNull()
+  expect(group.resultOf(second), 'the second write waits').toBeNull()
+  expect(group.resultOf(third)).toMatchObject({ code: 'OVERLOADED' })
+
+  // All messages to n3 are lost. Each tick takes `retryMs`, and the first two may pass before n3 is probed.
+  const { stallMs, retryMs } = group.core('n1').limits
+  for (let i = 0; i < 2 + stallMs / retryMs; i++) {
     group.settle(({ to }) => to === 'n3')
     group.tick('n1')
   }
@@ -146,6 +155,7 @@ test('a new member copies in bounded pages while writes go on, and keeps tombsto
       if (message.type === 'copy-page') pageSizes.push(message.items.length)
     hop(group)
   }
+  // The 100 keys have come in many small pages.
   expect(pageSizes.length).toBeGreaterThan(10)
   expect(Math.max(...pageSizes)).toBeLessThan(20)
 
@@ -153,10 +163,10 @@ test('a new member copies in bounded pages while writes go on, and keeps tombsto
   group.settle()
   const storeOf = (name: string) => keys.map((key) => group.core(name).registers.synced(asKey(key)))
   expect(storeOf('n3')).toEqual(storeOf('n1'))
-  expect(group.core('n3').keys.size).toBe(0)
+  expect(group.core('n3').keys.size, 'no write is left unfinished').toBe(0)
 })
 
-test('a member that an operator resets the group to serves at once, although its copy is incomplete', () => {
+test('if an operator resets the group to a joining member, that member serves although its copy is incomplete', () => {
   const group = new HermesGroup(['n1', 'n2'])
   group.configure('n1', group.names)
   group.configure('n1 n2*')

@@ -23,13 +23,14 @@ import { CrashableStore } from '../../../../workbench/sim/server/crashable-store
 const KEY = asKey('k')
 const WALL_MS = 1_800_000_000_000
 
+/** Builds a register with a value of one byte, or a tombstone. `isRmw` varies, so that both kinds are stored. */
 const registerOf = (counter: number, value: number | null): TaggedRegister => ({
   tag: { counter, incarnation: WALL_MS, member: 2 },
   value: value === null ? null : Uint8Array.of(value),
   isRmw: counter % 2 === 1,
 })
 
-test('a higher tag never has a lower version', () => {
+test('different tags never tie, and a higher tag never has a lower version', () => {
   // A version has room for 32 members and 2048 incarnations. These tags lie at and beyond those limits.
   const tags: LogicalTimestampTag[] = [1, 2, 2 ** 36].flatMap((counter) =>
     [1, 2047, 2048, WALL_MS].flatMap((incarnation) =>
@@ -39,27 +40,36 @@ test('a higher tag never has a lower version', () => {
   const versions = [NO_TAG, ...tags].sort(compareTags).map(versionOfTag)
   expect(versions).toEqual(versions.toSorted((a, b) => a - b))
   expect(versions.every(Number.isSafeInteger)).toBe(true)
-  expect(tags.every((a) => tags.every((b) => a === b || compareTags(a, b) !== 0))).toBe(true)
+  for (const tag of tags) expect(tags.filter((other) => compareTags(tag, other) === 0)).toEqual([tag])
 })
 
-test('the store tells an empty value from a tombstone, and keeps large numbers', () => {
+test('the encoding tells an empty value from a tombstone, and keeps large numbers', () => {
   for (const value of [null, new Uint8Array(0), new Uint8Array(5000).fill(7)]) {
     const register = { ...registerOf(2 ** 36 + 1, null), value }
     expect(decodeStoredRegister(encodeStoredRegister(register))).toEqual(register)
   }
 })
 
-test('the writes of an iteration share one record, and count as synced only when it is', () => {
+test('a put is accepted only if its tag is higher than the stored one', () => {
   const registers = new RegisterStore(new MemoryStore())
   const acceptsCounter = (counter: number) => registers.put(KEY, registerOf(counter, 1))
   expect(acceptsCounter(2)).toBe(true)
   expect(acceptsCounter(3)).toBe(true)
   expect(acceptsCounter(3)).toBe(false)
   expect(acceptsCounter(1)).toBe(false)
+})
+
+// Log records are numbered from 1. The sync point of a key is the record that holds its newest write.
+test('the writes of an iteration share one record, and count as synced only when that is durable', () => {
+  const registers = new RegisterStore(new MemoryStore())
+  registers.put(KEY, registerOf(2, 1))
+  registers.put(KEY, registerOf(3, 1))
   registers.put(asKey('other'), registerOf(1, 1))
   expect(registers.takeRecords().map(({ number }) => number)).toEqual([1])
   expect(registers.synced(KEY)).toEqual(UNWRITTEN_REGISTER)
   expect(registers.syncPointOf(KEY)).toBe(1)
+
+  // A newer write belongs to record 2, so the sync of record 1 does not cover it.
   registers.put(KEY, registerOf(4, 2))
   registers.onDurable(1)
   expect(registers.synced(KEY)).toEqual(registerOf(3, 1))
@@ -81,7 +91,7 @@ function allPages(registers: RegisterStore): [Key, TaggedRegister][] {
   }
 }
 
-test('a trimmed log without its store is forgotten, but not what is written afterwards', () => {
+test('a member that has lost its store ignores its trimmed log, but recovers what it writes afterwards', () => {
   const log: RegisterLogRecord[] = []
   const write = (registers: RegisterStore, counter: number) => {
     registers.put(KEY, registerOf(counter, counter))

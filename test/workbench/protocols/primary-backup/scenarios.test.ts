@@ -3,11 +3,12 @@ import { replayScenario } from '../../../support/scenario-file.ts'
 import { ScenarioWorld } from '../../../support/scenario-world.ts'
 import { primaryBackup, SCENARIOS } from './stories.ts'
 
-// `REWRITE=1 npx vitest run test/workbench/protocols/primary-backup/scenarios.test.ts` writes the current behaviour into the
-// scenario files. Review the diff like code.
+const WITH_LOCAL_READS = true
+
+// With REWRITE=1, this test writes the current behaviour into the scenario files. Review the diff like code.
 for (const file of SCENARIOS) {
   test(file.title, () => {
-    const actual = replayScenario(file, new ScenarioWorld(primaryBackup(true)))
+    const actual = replayScenario(file, new ScenarioWorld(primaryBackup(WITH_LOCAL_READS)))
     if (process.env['REWRITE'] === '1') file.write(actual)
     else expect(actual).toBe(file.text)
   })

@@ -1,7 +1,14 @@
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../../../chain/events.ts'
 import { MemoryStore } from '../../../../chain/store/memory-store.ts'
-import { asIncarnation, asKey, asMillis, asServerId, type RequestId } from '../../../../protocol/ids.ts'
+import {
+  asIncarnation,
+  asKey,
+  asMillis,
+  asRequestId,
+  asServerId,
+  type RequestId,
+} from '../../../../protocol/ids.ts'
 import { createPrimaryBackupState } from '../../../../workbench/protocols/primary-backup/state.ts'
 import { step } from '../../../../workbench/protocols/primary-backup/step.ts'
 import { C0, config } from '../../../coordinator/manager/sketch.ts'
@@ -9,25 +16,28 @@ import { C0, config } from '../../../coordinator/manager/sketch.ts'
 test('a primary whose handover has failed carries out its held writes before a newer one', () => {
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
   const state = createPrimaryBackupState({ chain: C0, ...self, store: new MemoryStore() })
-  const written: string[] = []
+  const keysByRequest = new Map<RequestId, string>()
   // This outbox ignores all effects, and lacks the optional method `defer`.
   const out = new Proxy({} as ReplicaOutbox, { get: (_, name) => (name === 'defer' ? undefined : () => {}) })
-  const tell = (event: ReplicaEvent) => step(state, event, out)
+  const handle = (event: ReplicaEvent) => step(state, event, out)
   const write = (key: string) => {
-    const request = written.push(key) as RequestId
+    const request = asRequestId(keysByRequest.size + 1)
+    keysByRequest.set(request, key)
     const command = { type: 'delete', key: asKey(key), condition: null } as const
-    tell({ type: 'write', request, owner: '', identity: null, command })
+    handle({ type: 'write', request, owner: '', identity: null, command })
   }
-  const waiting = () => state.replica.writesAwaitingCommit.map(({ request }) => written[request - 1])
+  /** Returns the keys of the writes that the primary has carried out. None commits, because n2 never answers. */
+  const startedWrites = () =>
+    state.replica.writesAwaitingCommit.map(({ request }) => keysByRequest.get(request))
 
-  tell({ type: 'config', config: config(1, 'n1 n2') })
+  handle({ type: 'config', config: config(1, 'n1 n2') })
   // In epoch 2, the primary n1 is told to hand over its role, so it holds new writes back.
-  tell({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
+  handle({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
   write('held')
-  expect(waiting()).toEqual([])
+  expect(startedWrites()).toEqual([])
   // A second passes without a new primary, so the handover has failed.
-  tell({ type: 'clock', nowMs: asMillis(1_000), wallMs: asMillis(1_000) })
+  handle({ type: 'clock', nowMs: asMillis(1_000), wallMs: asMillis(1_000) })
   write('newer')
-  tell({ type: 'tick' })
-  expect(waiting()).toEqual(['held', 'newer'])
+  handle({ type: 'tick' })
+  expect(startedWrites()).toEqual(['held', 'newer'])
 })

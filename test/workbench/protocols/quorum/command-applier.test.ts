@@ -2,30 +2,30 @@ import { expect, test } from 'vitest'
 import { CommandApplier } from '../../../../workbench/protocols/quorum/command-applier.ts'
 import { handScheduler } from '../../../support/scheduler.ts'
 
-test('committed programs run one in each iteration, and nothing overtakes them', () => {
+test('long commands run one in each iteration of the event loop, and short ones do not overtake them', () => {
   const { scheduler, clock, iterate } = handScheduler()
   const applier = new CommandApplier(scheduler)
   const ran: string[] = []
-  /** Commits a command that takes `ms` to apply. One that takes any time stands for a Redis program. */
-  const commit = (name: string, ms: number) =>
-    applier.run(
-      () => {
-        clock.ms += ms
-        ran.push(name)
-      },
-      { mayBeLong: ms > 0 },
-    )
-  commit('put', 0)
-  commit('first', 90)
-  commit('second', 90)
-  commit('read', 0)
+  const commitShort = (name: string) => applier.run(() => void ran.push(name), { mayBeLong: false })
+  /** Commits a command, such as a Redis script, that uses up all the time of an iteration. */
+  const commitLong = (name: string) => {
+    const command = () => {
+      clock.ms += 90
+      ran.push(name)
+    }
+    applier.run(command, { mayBeLong: true })
+  }
+  commitShort('put')
+  commitLong('first script')
+  commitLong('second script')
+  commitShort('read')
 
-  expect(ran).toEqual(['put'])
+  expect(ran, 'a short command runs at once if nothing waits').toEqual(['put'])
   iterate()
-  expect(ran).toEqual(['put', 'first'])
+  expect(ran).toEqual(['put', 'first script'])
   iterate()
-  expect(ran).toEqual(['put', 'first', 'second'])
+  expect(ran).toEqual(['put', 'first script', 'second script'])
   iterate()
-  expect(ran).toEqual(['put', 'first', 'second', 'read'])
-  expect(applier.count).toBe(0)
+  expect(ran).toEqual(['put', 'first script', 'second script', 'read'])
+  expect(applier.count, 'nothing waits').toBe(0)
 })

@@ -1,11 +1,22 @@
 import { describe, expect, test } from 'vitest'
+import { QUORUM_TIMING } from '../../../../workbench/protocols/quorum/limits.ts'
 import { groupWithKey, leaderAmong, QUORUM_STORIES } from './lease-stories.ts'
 import { get, type Node, othersOf, put, type QuorumWorld } from './quorum-world.ts'
 
-/** Returns the time until another member leads. */
+const { electionSpread, heartbeatMsMax, idleElectionHeartbeatsMin, leaseMs } = QUORUM_TIMING
+/** A dead leader's address refuses connections, so its followers wait for no timeout, only for a few ticks. */
+const ELECTION_AFTER_CRASH_MS_MAX = 100
+/** The time of one or two ticks, which a timeout may be early or late. */
+const TICK_SLACK_MS = 50
+
+/** Returns the simulated time until another member leads. */
 async function electionMs(world: QuorumWorld, old: Node): Promise<number> {
   let ms = 0
-  for (; ms < 10_000 && leaderAmong(othersOf(world, old)) === undefined; ms += 10) await world.pass(10)
+  while (leaderAmong(othersOf(world, old)) === undefined) {
+    if (ms >= 10_000) throw new Error('no other member leads after 10 s')
+    await world.pass(10)
+    ms += 10
+  }
   return ms
 }
 
@@ -16,22 +27,26 @@ describe('PromiseKept', () => {
 describe('a Raft group detects a failure as quickly as a chain', () => {
   test.each([200, 500, 2_000])('a leader is replaced after a silence of %i ms', async (silenceMs) => {
     const { world, leader } = await groupWithKey()
-    for (const { savedState } of world.servers)
-      if (savedState.options !== null) savedState.learnOptions({ ...savedState.options, silenceMs })
+    for (const { savedState } of world.servers) {
+      const options = savedState.options ?? expect.fail('a server does not know the options of its cluster')
+      savedState.learnOptions({ ...options, silenceMs })
+    }
     await world.pass(300)
+    // The lease that this read begins is too short to delay the election.
     await get(world, leader, 'k')
     expect(leader.host.status.leaseMs).toBeLessThan(silenceMs / 2)
     await put(world, leader, 'k', 'two')
     world.cutOnly(leader)
     const ms = await electionMs(world, leader)
-    expect(ms).toBeGreaterThan(silenceMs - 150)
-    expect(ms).toBeLessThan(1.5 * silenceMs + 50)
+    // The silence began with the last heartbeat before the cut. A follower draws its timeout at random.
+    expect(ms).toBeGreaterThan(silenceMs - heartbeatMsMax - TICK_SLACK_MS)
+    expect(ms).toBeLessThan(electionSpread * silenceMs + TICK_SLACK_MS)
   })
 
   test.each([
     // A read gives the leader a lease, and the followers do not vote until it has expired.
-    { readers: false, msMax: 100 },
-    { readers: true, msMax: 350 },
+    { readers: false, msMax: ELECTION_AFTER_CRASH_MS_MAX },
+    { readers: true, msMax: leaseMs + ELECTION_AFTER_CRASH_MS_MAX },
   ])('a killed leader is replaced within $msMax ms (readers: $readers)', async ({ readers, msMax }) => {
     const { world, leader } = await groupWithKey()
     if (readers) await get(world, leader, 'k')
@@ -46,12 +61,12 @@ describe('a Raft group detects a failure as quickly as a chain', () => {
       const term = leader.host.raft?.term ?? 0
       await world.pass(ms)
       world.server(leader.name).crash()
-      expect(await electionMs(world, leader)).toBeLessThan(100)
+      expect(await electionMs(world, leader)).toBeLessThan(ELECTION_AFTER_CRASH_MS_MAX)
       expect(leaderAmong(othersOf(world, leader))?.host.raft?.term).toBe(term + 1)
     },
   )
 
-  test('an idle group rests and keeps its leader, and still notices silence', async () => {
+  test('a group without requests becomes idle and keeps its leader, and still notices silence', async () => {
     const { world, leader } = await groupWithKey()
     const term = leader.host.raft?.term
     await world.pass(10_000)
@@ -60,6 +75,8 @@ describe('a Raft group detects a failure as quickly as a chain', () => {
       expect(host.raft?.term).toEqual(term)
     }
     world.cutOnly(leader)
-    expect(await electionMs(world, leader)).toBeLessThan(2_400)
+    // An idle leader sends fewer heartbeats, so its followers have a longer timeout.
+    const idleTimeoutMsMax = electionSpread * idleElectionHeartbeatsMin * heartbeatMsMax
+    expect(await electionMs(world, leader)).toBeLessThan(idleTimeoutMsMax + heartbeatMsMax + TICK_SLACK_MS)
   })
 })

@@ -6,5 +6,7 @@ test('a leader waits 2 s before it tries to hand over, and twice as long after e
   // The first wait outlasts the time in which a restarted member has promised not to vote.
   backoff.postpone(0)
   const seconds = Array.from({ length: 64 }, (_, i) => i)
-  expect(seconds.filter((second) => backoff.tryBegin(1000 * second))).toEqual([2, 6, 14, 30, 62])
+  const secondsOfTries = seconds.filter((second) => backoff.tryBegin(1000 * second))
+  const waitSeconds = secondsOfTries.map((second, i) => second - (secondsOfTries[i - 1] ?? 0))
+  expect(waitSeconds).toEqual([2, 4, 8, 16, 32])
 })

@@ -1,22 +1,27 @@
 import { expect, test } from 'vitest'
-import { QuorumWorld } from './quorum-world.ts'
+import { leaderAmong } from './lease-stories.ts'
+import { NAMES, QuorumWorld } from './quorum-world.ts'
 
 test.each(['sync', 'interval', 'memory'] as const)(
   'durability %s: after a power cut, the leader and a voter still know their term and vote (Raft §5.2)',
   async (durability) => {
     const world = new QuorumWorld({ durability })
-    const leader = () => [...world.nodes.values()].find(({ host }) => host.raft?.role.type === 'leader')
-    await world.until(() => leader() !== undefined, 10)
-    const elected = { term: leader()?.host.raft?.term, votedFor: leader()?.name }
-    expect(elected.term).toBeGreaterThan(0)
+    const findLeader = () => leaderAmong([...world.nodes.values()])
+    // The power fails as soon as a member has won the election.
+    await world.until(() => findLeader() !== undefined, 10)
+    const leader = findLeader() ?? expect.fail('nobody was elected within 10 s')
+    const term = leader.host.raft?.term
+    expect(term).toBeGreaterThan(0)
     for (const server of world.servers) {
-      server.disk.keeps = 'none'
+      server.disk.keeps = 'none' // every write that was not synced is lost
       server.crash()
     }
-    const restored = [...world.nodes.keys()].map((name) => world.restart(name).host.raft)
-    const voters = restored.filter(
-      (raft) => raft?.term === elected.term && raft?.votedFor === elected.votedFor,
-    )
-    expect(voters.length).toBeGreaterThanOrEqual(2)
+
+    const restarted = NAMES.map((name) => world.restart(name))
+    const voters = restarted
+      .filter(({ host: { raft } }) => raft?.term === term && String(raft?.votedFor) === leader.name)
+      .map(({ name }) => name)
+    expect(voters).toContain(leader.name)
+    expect(voters.length, 'a majority of the three').toBeGreaterThanOrEqual(2)
   },
 )

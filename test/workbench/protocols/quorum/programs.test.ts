@@ -37,18 +37,29 @@ function memberAfter(...programs: readonly Requests[]) {
   return { store, last: outcomes.at(-1) }
 }
 
+type Member = ReturnType<typeof memberAfter>
+
+const lastAnswerOf = ({ last }: Member) =>
+  last?.answer?.type === 'read-back' ? programAnswerFromResult(last.answer) : null
+
+/** Returns the replies of a program, in the Redis protocol. */
+function repliesOf(answer: ReturnType<typeof lastAnswerOf>): string {
+  if (answer?.type !== 'replies') throw new Error('the program did not run')
+  return Buffer.concat(answer.replies).toString()
+}
+
 /** Expects that the last program wrote nothing, and was refused because Raft does not support it. */
-function expectRefused({ last }: ReturnType<typeof memberAfter>): void {
-  expect(last?.entry.writes).toEqual([])
-  const answer = last?.answer?.type === 'read-back' ? programAnswerFromResult(last.answer) : null
+function expectRefused(member: Member): void {
+  expect(member.last?.entry.writes).toEqual([])
+  const answer = lastAnswerOf(member)
   if (answer?.type !== 'refused') throw new Error('the program was not refused')
   expect(Buffer.from(answer.reason).toString()).toContain('--replication raft')
 }
 
 afterEach(() => void vi.restoreAllMocks())
 
-describe('the members of a quorum agree', () => {
-  test('to refuse scripts that write, however fast their clocks run', () => {
+describe('all members get the same result', () => {
+  test('for scripts that write, which they refuse however fast their clocks run', () => {
     const scripts = Array<string[]>(5).fill(['EVAL', "return redis.call('INCR', KEYS[1])", '1', 'k'])
     const fast = memberAfter(scripts)
     expectRefused(fast)
@@ -58,17 +69,19 @@ describe('the members of a quorum agree', () => {
     expect(memberAfter(scripts).last).toEqual(fast.last)
   })
 
-  test('to refuse a script that would store a memory address', () => {
+  test('for a script that would store a memory address, which they refuse', () => {
     const script = [['EVAL', "return redis.call('SET', KEYS[1], tostring({}))", '1', 'k']]
     const member = memberAfter(script)
     expectRefused(member)
     expect(memberAfter(script).last).toEqual(member.last)
   })
 
-  test('if a program that only draws random members is sent as a write', () => {
+  test('for a program that draws random members of a set, if it is sent as a write', () => {
     const add = [['SADD', 'k', ...Array.from({ length: 100 }, (_, i) => `m${i}`)]]
     const draw = [['SRANDMEMBER', 'k', '-20']]
-    expect(memberAfter(add, draw).last).toEqual(memberAfter(add, draw).last)
+    const member = memberAfter(add, draw)
+    expect(repliesOf(lastAnswerOf(member)), 'an array of 20 members').toMatch(/^\*20\r\n/)
+    expect(memberAfter(add, draw).last).toEqual(member.last)
   })
 })
 
@@ -76,6 +89,10 @@ describe('a quorum', () => {
   test('finishes a large trim by commands of its garbage collector', () => {
     const items = Array.from({ length: 3000 }, (_, i) => `${i}`)
     const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
+    // The items of a list are stored under reserved keys.
+    const storedItemCount = () => store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 }).length
+    expect(storedItemCount(), 'the trim has left garbage').toBeGreaterThan(1)
+
     const collector = new LeaderGarbageCollector()
     // The two programs have used seq 1 and 2.
     for (let seq = 3; seq < 10; seq++)
@@ -86,8 +103,7 @@ describe('a quorum', () => {
         )
         collector.onCommandEnded()
       }
-    // The items of a list are stored under reserved keys. Only the last item is left.
-    expect(store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100 })).toHaveLength(1)
+    expect(storedItemCount(), 'only the last item is left').toBe(1)
   })
 
   test.each([
@@ -106,7 +122,6 @@ describe('a quorum', () => {
     const { store } = memberAfter([['SET', 'k', 'v']])
     const call = programOf([['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', 'k']])
     const { reply } = runReadOnlyProgram(call, { ...RULES, store, wallMs }, { at: asSeq(1) })
-    const answer = decodeProgramAnswer(reply)
-    expect(answer.type === 'replies' && Buffer.concat(answer.replies).toString()).toBe('$1\r\nv\r\n')
+    expect(repliesOf(decodeProgramAnswer(reply))).toBe('$1\r\nv\r\n')
   })
 })

@@ -8,10 +8,15 @@ import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
 import { RESERVED_KEYS_START } from '../../../../protocol/collections.ts'
 import { asKey } from '../../../../protocol/ids.ts'
 import { encodeProgram } from '../../../../protocol/programs.ts'
+import { QUORUM_TIMING } from '../../../../workbench/protocols/quorum/limits.ts'
 import { get, NAMES, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
 
 const getEventual = (world: QuorumWorld, node: Node, key: string) => get(world, node, key, true)
 
+const followerOf = (world: QuorumWorld, leader: Node) =>
+  othersOf(world, leader)[0] ?? expect.fail('there is no follower')
+
+/** Lets the flushes of a member's store run. They wait until the test calls this. */
 function completeFlushes(node: Node): void {
   for (const complete of node.flushes.splice(0)) complete()
 }
@@ -26,9 +31,14 @@ describe('a member of a quorum', () => {
       expect(node.host.config).toEqual(leader.host.config)
       expect(node.host.status.serving).toBe(true)
     }
+    // Clients see the leader as the head of a chain, and each term as an epoch.
     expect(leader.host.config?.members[0]?.server).toBe(leader.name)
     expect(leader.host.config?.epoch).toBe(1 + (leader.host.raft?.term ?? 0))
-    const follower = othersOf(world, leader)[0] ?? expect.fail('there is no follower')
+  })
+
+  test('a follower refuses writes', async () => {
+    const world = new QuorumWorld()
+    const follower = followerOf(world, await world.elected())
     expect(await put(world, follower, 'k', 'two')).toMatchObject({ code: 'NOT_HEAD' })
   })
 
@@ -40,7 +50,7 @@ describe('a member of a quorum', () => {
     world.cutOnly(leader)
     expect(await get(world, leader, 'k')).toBe('one')
     expect(leader.host.status.counters.localReads).toBe(1)
-    await world.pass(250)
+    await world.pass(QUORUM_TIMING.leaseMs)
     expect(await get(world, leader, 'k')).toBeUndefined()
     expect(await getEventual(world, leader, 'k')).toBe('one')
   })
@@ -49,34 +59,38 @@ describe('a member of a quorum', () => {
     ['DEL', ['DEL', 'h']],
     ['SET', ['SET', 'h', 'plain']],
     ['the end of its time to live', ['PEXPIRE', 'h', '50']],
-  ])('%s ends a hash at once, and every member deletes its fields later', async (_, ending) => {
-    const world = new QuorumWorld()
-    const leader = await world.elected()
-    const call = async (...parts: string[]) => {
-      const options = { keys: [asKey('h')], protocol: 3, watched: new Map() } as const
-      const command = encodeProgram([packRedisArguments(parts)], options)
-      const write = { type: 'write', owner: NON_USER_SESSION_OWNER, identity: null, command } as const
-      expect(await world.ask(leader, (request) => ({ ...write, request }))).toMatchObject({
-        type: 'read-back',
-      })
-    }
-    // The fields of a large hash are stored under reserved keys.
-    const reservedKeyCount = ({ host }: Node) =>
-      host.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100_000 }).length
+  ])(
+    'after %s has ended a large hash, every member deletes its fields in the background',
+    async (_, ending) => {
+      const world = new QuorumWorld()
+      const leader = await world.elected()
+      const call = async (...parts: string[]) => {
+        const options = { keys: [asKey('h')], protocol: 3, watched: new Map() } as const
+        const command = encodeProgram([packRedisArguments(parts)], options)
+        const write = { type: 'write', owner: NON_USER_SESSION_OWNER, identity: null, command } as const
+        expect(await world.ask(leader, (request) => ({ ...write, request }))).toMatchObject({
+          type: 'read-back',
+        })
+      }
+      // The fields of a large hash are stored under reserved keys.
+      const reservedKeyCount = ({ host }: Node) =>
+        host.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: 100_000 }).length
 
-    const fields = Array.from({ length: 10_000 }, (_, i) => [`f${i}`, 'x']).flat()
-    await call('HSET', 'h', ...fields)
-    await call(...ending)
-    // All 10,000 fields are still there, with one record that marks them for deletion.
-    if (ending[0] !== 'PEXPIRE') expect(reservedKeyCount(leader)).toBe(10_001)
+      const fields = Array.from({ length: 10_000 }, (_, i) => [`f${i}`, 'x']).flat()
+      await call('HSET', 'h', ...fields)
+      await call(...ending)
+      // All 10,000 fields are still there, with one record that marks them for deletion. After PEXPIRE, the
+      // hash has not ended yet.
+      if (ending[0] !== 'PEXPIRE') expect(reservedKeyCount(leader)).toBe(10_001)
 
-    // Once the old fields are collected, only the one field of a new hash remains.
-    await world.pass(2_000)
-    await call('DEL', 'h')
-    await call('HSET', 'h', 'f7', 'too large to be packed'.repeat(200))
-    await world.pass(150) // the next heartbeat tells the followers of the commit
-    expect([...world.nodes.values()].map(reservedKeyCount)).toEqual([1, 1, 1])
-  })
+      // Once the old fields are collected, only the one field of a new hash remains.
+      await world.pass(2_000)
+      await call('DEL', 'h')
+      await call('HSET', 'h', 'f7', 'too large to be packed'.repeat(200))
+      await world.pass(150) // the next heartbeat tells the followers of the commit
+      for (const node of world.nodes.values()) expect(reservedKeyCount(node), node.name).toBe(1)
+    },
+  )
 
   test('without a lease, the leader confirms its leadership before it answers a read', async () => {
     const world = new QuorumWorld()
@@ -112,7 +126,7 @@ describe('a member that lacks compacted entries', () => {
   async function leftBehind() {
     const world = new QuorumWorld()
     const leader = await world.elected()
-    const absent = othersOf(world, leader)[0] ?? expect.fail('there is no follower')
+    const absent = followerOf(world, leader)
     await put(world, leader, 'before', 'x')
     world.cutOnly(absent)
     for (let i = 0; i < 20; i++) await put(world, leader, `k${i % 3}`, `value ${i}`)
@@ -139,7 +153,7 @@ describe('a member that lacks compacted entries', () => {
   test('costs the leader no snapshot while it does not answer', async () => {
     const world = new QuorumWorld()
     const leader = await world.elected()
-    world.cutOnly(othersOf(world, leader)[0] ?? null)
+    world.cutOnly(followerOf(world, leader))
     await world.pass(1_000)
 
     const { store, raft } = leader.host
@@ -157,6 +171,11 @@ describe('a member that lacks compacted entries', () => {
     const progress = raft?.role.type === 'leader' ? [...raft.role.progress.values()] : []
     expect(progress.map(({ mode }) => mode.type)).toContain('snapshot')
     expect(snapshots).toBe(0)
+
+    // Once the follower answers again, the leader does read a snapshot.
+    world.cutOnly(null)
+    await world.pass(2_000)
+    expect(snapshots).toBeGreaterThan(0)
   })
 
   test('discards a partial snapshot at a restart, but keeps its term', async () => {
@@ -164,6 +183,8 @@ describe('a member that lacks compacted entries', () => {
     await world.pass(600)
     const { name, host } = absent
     const term = host.raft?.term
+    expect(host.store.keyCount).toBeGreaterThan(0)
+    // Mark the store as it is while a snapshot is incomplete.
     host.store.setMeta({ receivingSnapshot: true })
     const restarted = world.restart(name)
     expect(restarted.host.store.keyCount).toBe(0)
@@ -199,14 +220,14 @@ describe('a member that lacks compacted entries', () => {
 
     // Restart a second time. The store is now empty, and no longer shows that a snapshot was interrupted. So
     // the member must learn from its log that the older records are invalid.
-    const third = world.restart(absent.name)
-    expect(third.host.raft).toMatchObject({ term, log: { last: 0 } })
+    const restarted = world.restart(absent.name)
+    expect(restarted.host.raft).toMatchObject({ term, log: { last: 0 } })
     world.cutOnly(null)
     await world.pass(600)
-    completeFlushes(third)
+    completeFlushes(restarted)
     await world.pass(200)
     await put(world, leader, 'after', 'y')
-    expect(await get(world, third, 'before')).toBe('x')
-    expect(await get(world, third, 'after')).toBe('y')
+    expect(await get(world, restarted, 'before')).toBe('x')
+    expect(await get(world, restarted, 'after')).toBe('y')
   })
 })
