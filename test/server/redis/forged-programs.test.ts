@@ -3,7 +3,7 @@
  * the server must cope with programs that contain any bytes.
  */
 
-import { expect, test } from 'vitest'
+import { describe, expect, test } from 'vitest'
 import { asKey, asMillis, asSeq } from '../../../protocol/ids.ts'
 import {
   decodeProgramAnswer,
@@ -18,56 +18,80 @@ import { runProgram } from '../../support/program-host.ts'
 const DECLARED_KEY = asKey('own')
 const EMPTY_STORE = { newest: () => null, newestFrom: () => [], seq: asSeq(1), wallMs: asMillis(1) }
 
-function refusalOf(request: RedisCommandArguments, watched: WatchedKeyVersions = new Map()): string | null {
-  const call = encodeProgram([request], { keys: [DECLARED_KEY], protocol: 2, watched })
+/** Runs a program that names only `DECLARED_KEY`. @returns why it was refused, or null if it has run. */
+function refusalOf(
+  requests: readonly RedisCommandArguments[],
+  watched: WatchedKeyVersions = new Map(),
+): string | null {
+  const call = encodeProgram(requests, { keys: [DECLARED_KEY], protocol: 2, watched })
   const answer = decodeProgramAnswer(runProgram(call, EMPTY_STORE).reply)
   return answer.type === 'refused' ? Buffer.from(answer.reason).toString() : null
 }
 
 test('a program cannot watch a key that it does not name, because no grant was checked for that key', () => {
   const get = RespRequestArguments.of(['GET', DECLARED_KEY])
-  expect(refusalOf(get, new Map([[DECLARED_KEY, null]]))).toBeNull()
-  expect(refusalOf(get, new Map([[asKey('other'), null]]))).toContain('only use the keys that it names')
+  expect(refusalOf([get], new Map([[DECLARED_KEY, null]]))).toBeNull()
+  expect(refusalOf([get], new Map([[asKey('other'), null]]))).toContain('only use the keys that it names')
 })
 
-test('the arguments of a request cannot be longer than the request', () => {
-  const repeated = RespRequestArguments.of(['MGET', DECLARED_KEY])
-  repeated.add(4, 7) // a third argument, which reuses the bytes of the key
-  expect(refusalOf(repeated)).toContain('begins inside another one')
-  const prefixed = RespRequestArguments.of(['GET', DECLARED_KEY])
-  prefixed.databasePrefix = 'a'.repeat(100)
-  expect(refusalOf(prefixed)).toContain('no such database')
+test('the arguments of a request cannot overlap', () => {
+  const request = RespRequestArguments.of(['MGET', DECLARED_KEY])
+  // Add a third argument, which reuses the bytes of the key.
+  const keyStart = 'MGET'.length
+  request.add(keyStart, keyStart + DECLARED_KEY.length)
+  expect(refusalOf([request])).toContain('begins inside another one')
 })
 
-test('an undeclared key needs a grant of both the sender and the user on whose behalf the program runs', () => {
-  const script = RespRequestArguments.of(['EVAL', "return redis.call('GET', '{own}x')", '1', DECLARED_KEY])
-  const state = { ...EMPTY_STORE, undeclared: { isOnlyChain: true, use: () => {}, useAll: () => {} } }
-  const over = (prefix: string) => [{ role: 'write', prefix: asKey(prefix) }] as const
-  const replyTo = (sender: string | null, user: string) => {
+test('a request cannot put a prefix before its keys that belongs to no database', () => {
+  const request = RespRequestArguments.of(['GET', DECLARED_KEY])
+  request.databasePrefix = 'a'.repeat(100)
+  expect(refusalOf([request])).toContain('no such database')
+})
+
+describe('a script that reads an undeclared key', () => {
+  const writeGrantFor = (prefix: string) => [{ role: 'write', prefix: asKey(prefix) }] as const
+  const ALL_KEYS = writeGrantFor('')
+  const ONLY_DECLARED_KEY = writeGrantFor(DECLARED_KEY)
+  type Grants = typeof ALL_KEYS
+
+  /** The `sender` is the client that has sent the program, which runs on behalf of the `user`. */
+  function replyWithGrants({ sender, user }: { sender?: Grants; user: Grants }): string {
+    const script = RespRequestArguments.of(['EVAL', "return redis.call('GET', '{own}x')", '1', DECLARED_KEY])
+    const state = { ...EMPTY_STORE, undeclared: { isOnlyChain: true, use: () => {}, useAll: () => {} } }
     const call = encodeProgram([script], {
       keys: [DECLARED_KEY],
       protocol: 2,
       watched: new Map(),
-      grants: over(user),
+      grants: user,
     })
-    const received = sender === null ? call : { senderGrants: over(sender), ...call }
+    const received = sender === undefined ? call : { senderGrants: sender, ...call }
+    // The first byte is the type of the answer.
     return Buffer.from(runProgram(received, state).reply.subarray(1)).toString()
   }
-  expect(replyTo('', '')).toBe('$-1\r\n')
-  expect(replyTo(DECLARED_KEY, '')).toContain("can't access")
-  expect(replyTo('', DECLARED_KEY)).toContain("can't access")
-  expect(replyTo(null, '')).toContain('not among its KEYS')
+
+  test('runs if both the sender and the user have a grant for that key', () => {
+    expect(replyWithGrants({ sender: ALL_KEYS, user: ALL_KEYS })).toBe('$-1\r\n')
+  })
+
+  test('fails if the sender or the user lacks that grant', () => {
+    expect(replyWithGrants({ sender: ONLY_DECLARED_KEY, user: ALL_KEYS })).toContain("can't access")
+    expect(replyWithGrants({ sender: ALL_KEYS, user: ONLY_DECLARED_KEY })).toContain("can't access")
+  })
+
+  test('fails if the grants of the sender are unknown', () => {
+    expect(replyWithGrants({ user: ALL_KEYS })).toContain('not among its KEYS')
+  })
 })
 
-test('a program that is larger than any transaction is refused before it is decoded', () => {
-  const refusalOfAll = (requests: readonly RedisCommandArguments[]) => {
-    const call = encodeProgram(requests, { keys: [], protocol: 2, watched: new Map() })
-    return Buffer.from(runProgram(call, EMPTY_STORE).reply).toString()
-  }
-  expect(
-    refusalOfAll(Array(REDIS_LISTENER_LIMITS.queuedMax + 1).fill(RespRequestArguments.of(['PING']))),
-  ).toContain('more than 32768 requests')
-  const long = RespRequestArguments.of(['PING'])
-  while (long.count < 2 * REDIS_LISTENER_LIMITS.argumentsMax) long.add(4, 4) // an empty argument
-  expect(refusalOfAll([long])).toMatch(/more than \d+ items/)
+test('a program with more requests than any transaction is refused', () => {
+  const { queuedMax } = REDIS_LISTENER_LIMITS
+  const requests = Array(queuedMax + 1).fill(RespRequestArguments.of(['PING']))
+  expect(refusalOf(requests)).toContain(`more than ${queuedMax} requests`)
+})
+
+test('a program with more arguments than any transaction is refused', () => {
+  const request = RespRequestArguments.of(['PING'])
+  const end = 'PING'.length
+  while (request.count < 2 * REDIS_LISTENER_LIMITS.argumentsMax) request.add(end, end) // an empty argument
+  expect(refusalOf([request])).toMatch(/more than \d+ items/)
 })

@@ -4,7 +4,7 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { sha1 } from '../../../server/redis/programs/sha1.ts'
-import { MovingCluster } from '../../support/moving-cluster.ts'
+import { MovingCluster, wordsOf } from '../../support/moving-cluster.ts'
 
 let cluster: MovingCluster
 
@@ -17,9 +17,8 @@ afterAll(() => cluster.close())
 test.each(['EVAL', 'EVAL_RO'])('a script that came with %s can be called by its hash', async (name) => {
   const source = `return '${name}'`
   const wire = await cluster.connect('n3')
-  const first = await wire.ask(name, source, '1', 'k')
-  expect(first).toContain(name)
-  expect(await wire.ask('EVALSHA', sha1(source), '1', 'k')).toBe(first)
+  expect(wordsOf(await wire.ask(name, source, '1', 'k'))).toEqual([name])
+  expect(wordsOf(await wire.ask('EVALSHA', sha1(source), '1', 'k'))).toEqual([name])
 })
 
 test.each([

@@ -1,13 +1,12 @@
 /**
- * An authenticated user must not be able to use up a server's CPU or memory with patterns, subscriptions or
- * scans.
+ * An authenticated user must not be able to use up a server's CPU or memory with patterns or subscriptions.
  */
 
 import { afterEach, describe, expect, test, vi } from 'vitest'
 import type { Principal } from '../../../protocol/access.ts'
 import type { RedisSession } from '../../../server/redis/connection/session.ts'
 import { matchesGlob } from '../../../server/redis/keys/glob.ts'
-import { encodePubSubMessageForServers } from '../../../server/redis/pubsub/channels.ts'
+import { encodePubSubMessageForServers, type PubSubChannels } from '../../../server/redis/pubsub/channels.ts'
 import { loneBroker } from '../../support/lone-broker.ts'
 
 afterEach(() => {
@@ -22,63 +21,77 @@ const sessionOf = (name: string) =>
     subscriptions: { channels: new Set(), patterns: new Set(), shardChannels: new Set() },
   }) as unknown as RedisSession
 
-test('matching a pattern against a key does not take quadratic time', () => {
-  const charCodeAt = vi.spyOn(String.prototype, 'charCodeAt')
-  expect(matchesGlob(`*${'a'.repeat(1000)}b`, 'a'.repeat(4000))).toBe(false)
-  expect(matchesGlob(`*${'?'.repeat(1000)}b`, 'a'.repeat(4000))).toBe(false)
-  const steps = charCodeAt.mock.calls.length
-  charCodeAt.mockRestore()
-  expect(steps).toBeLessThan(100_000)
-})
+/** The patterns of all users may take 4 MiB. Each counts as its length plus an overhead of 100 bytes. */
+const PATTERN_BYTES = 1000
+const PATTERNS_OF_ALL_USERS = (4 * 1024 * 1024) / (PATTERN_BYTES + 100)
 
-test('patterns that need many steps match what they should', () => {
-  const many = 'a'.repeat(200)
-  const cases: [string, string, boolean][] = [
-    [`*${many}b`, `${many.repeat(5)}b`, true],
-    [`*${many}[^b-c]*\\*?d`, `${many.repeat(5)}axx*yd`, true],
-    [`*${many}[^b-c]*\\*?d`, `${many.repeat(5)}axx*yyd`, false],
-    [`*${many}b*`, `${many.repeat(5)}bcd`, true],
-    [`*${many}b`, `${many.repeat(5)}bc`, false],
-  ]
-  for (const [pattern, text, matches] of cases) expect(matchesGlob(pattern, text), pattern).toBe(matches)
+/** Subscribes a session to long patterns until it is refused. @returns how many were accepted. */
+function subscribeUntilRefused(channels: PubSubChannels, session: RedisSession): number {
+  expect(() => {
+    for (let i = 0; i < PATTERNS_OF_ALL_USERS; i++)
+      channels.subscribe(session, 'patterns', `${i}*`.padEnd(PATTERN_BYTES, 'x'))
+  }).toThrow('too many subscriptions of this user')
+  return session.subscriptions.patterns.size
+}
+
+describe('a pattern that needs much backtracking', () => {
+  test.each(['a', '?'])('is not matched in quadratic time: 1,000 times %s', (element) => {
+    const [pattern, text] = [`*${element.repeat(1000)}b`, 'a'.repeat(4000)]
+    const charCodeAt = vi.spyOn(String.prototype, 'charCodeAt')
+    const matches = matchesGlob(pattern, text)
+    const charactersRead = charCodeAt.mock.calls.length
+    charCodeAt.mockRestore()
+
+    expect(matches).toBe(false)
+    expect(charactersRead).toBeGreaterThanOrEqual(text.length)
+    // Backtracking alone would read millions of characters.
+    expect(charactersRead).toBeLessThan(10 * text.length)
+  })
+
+  test.each([
+    { patternEnd: 'b', textEnd: 'b', matches: true },
+    { patternEnd: 'b', textEnd: 'bc', matches: false },
+    { patternEnd: 'b*', textEnd: 'bcd', matches: true },
+    { patternEnd: '[^b-c]*\\*?d', textEnd: 'axx*yd', matches: true },
+    { patternEnd: '[^b-c]*\\*?d', textEnd: 'axx*yyd', matches: false },
+  ])(
+    'and ends in $patternEnd matches a text that ends in $textEnd: $matches',
+    ({ patternEnd, textEnd, matches }) => {
+      expect(matchesGlob(`*${'a'.repeat(200)}${patternEnd}`, 'a'.repeat(1000) + textEnd)).toBe(matches)
+    },
+  )
 })
 
 describe('subscriptions', () => {
-  test('of one user leave room for those of others', () => {
+  test('a user gets half of the room for patterns that the other users have left', () => {
     const channels = loneBroker()
-    const fill = (name: string): number => {
-      for (let count = 0; count < 10_000; count++)
-        try {
-          channels.subscribe(sessionOf(name), 'patterns', `${name}${count}*`.padEnd(1000, 'x'))
-        } catch {
-          return count
-        }
-      return Number.POSITIVE_INFINITY
-    }
-    const mallory = fill('mallory')
-    expect(mallory).toBeLessThan(2000)
-    expect(fill('ann')).toBeGreaterThan(mallory / 3)
+    expect(subscribeUntilRefused(channels, sessionOf('mallory'))).toBe(Math.floor(PATTERNS_OF_ALL_USERS / 2))
+    expect(subscribeUntilRefused(channels, sessionOf('ann'))).toBe(Math.floor(PATTERNS_OF_ALL_USERS / 4))
   })
 
-  test('are given back when the connection ends', () => {
+  test('a user gets the whole quota back when the connection ends, also after a repeated subscription', () => {
     const channels = loneBroker()
-    for (let i = 0; i < 3000; i++) {
-      const session = sessionOf('ann')
-      channels.subscribe(session, 'patterns', 'x'.repeat(1000))
-      channels.subscribe(session, 'patterns', 'x'.repeat(1000))
-      channels.forget(session)
-    }
+    const first = sessionOf('ann')
+    for (let i = 0; i < 2; i++) channels.subscribe(first, 'patterns', 'x'.repeat(PATTERN_BYTES))
+    const quota = subscribeUntilRefused(channels, first)
+
+    channels.forget(first)
+
     expect(channels.subscribersOf('patterns').size).toBe(0)
+    expect(subscribeUntilRefused(channels, sessionOf('ann'))).toBe(quota)
   })
 
-  test('can be added without a pass over all existing ones', () => {
+  test('a new subscription does not compare all existing names with the prefix of keyspace events', () => {
+    const count = 1000
     const channels = loneBroker()
     const session = sessionOf('ann')
     const startsWith = vi.spyOn(String.prototype, 'startsWith')
-    for (let i = 0; i < 1000; i++) channels.subscribe(session, 'channels', `news-${i}`)
-    const looks = startsWith.mock.calls.length
+    for (let i = 0; i < count; i++) channels.subscribe(session, 'channels', `news-${i}`)
+    const comparisons = startsWith.mock.calls.length
     startsWith.mockRestore()
-    expect(looks).toBeLessThanOrEqual(2000)
+
+    expect(comparisons).toBeGreaterThanOrEqual(count)
+    expect(comparisons).toBeLessThanOrEqual(2 * count)
   })
 
   test('keyspace events are wanted for as long as somebody listens to them', () => {
@@ -94,7 +107,9 @@ describe('subscriptions', () => {
   test('names that are longer than any key are refused', () => {
     const channels = loneBroker()
     const name = 'x'.repeat(5000)
-    expect(() => channels.subscribe(sessionOf('ann'), 'channels', name)).toThrow('more than')
-    expect(() => encodePubSubMessageForServers('channels', name, new Uint8Array(0))).toThrow('more than')
+    expect(() => channels.subscribe(sessionOf('ann'), 'channels', name)).toThrow('the channel has more than')
+    expect(() => encodePubSubMessageForServers('channels', name, new Uint8Array(0))).toThrow(
+      'the channel has more than',
+    )
   })
 })

@@ -1,5 +1,8 @@
+/** Large hashes and other collections, and the commands that are refused, at one server. */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
+import { wordsOf } from '../../support/moving-cluster.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
@@ -11,9 +14,11 @@ beforeAll(async () => {
   wire = await RedisWire.open(solo.listener.port)
 })
 
+const hasStoredFields = () => solo.server.hosted(asChainId('c0'))?.store.hasParts
+
 /** Waits until the fields of deleted collections have been removed in the background. */
 async function untilNoFieldIsStored(): Promise<void> {
-  await vi.waitFor(() => expect(solo.server.hosted(asChainId('c0'))?.store.hasParts).toBe(false), 60_000)
+  await vi.waitFor(() => expect(hasStoredFields()).toBe(false), 60_000)
 }
 
 beforeEach(async () => {
@@ -28,6 +33,7 @@ afterAll(async () => {
 })
 
 const FIELDS = 12_000
+const RESERVED = /^-ERR .*reserved/
 
 async function createLargeHash(key: string): Promise<void> {
   for (let from = 0; from < FIELDS; from += 3000) {
@@ -37,21 +43,26 @@ async function createLargeHash(key: string): Promise<void> {
 }
 
 test.each([
-  ['DEL', ['DEL', 'h'], ':1\r\n'],
-  ['SET', ['SET', 'h', 'plain'], '+OK\r\n'],
-  ['a time that has passed', ['PEXPIREAT', 'h', '1'], ':1\r\n'],
-  ['RENAME of another key to it', ['RENAME', '{h}x', 'h'], '+OK\r\n'],
-])('%s ends a hash at once, and its fields are deleted later', async (_, request, reply) => {
+  { cause: 'DEL', request: ['DEL', 'h'], reply: ':1', typeAfter: 'none' },
+  { cause: 'SET', request: ['SET', 'h', 'plain'], reply: '+OK', typeAfter: 'string' },
+  { cause: 'an expiry in the past', request: ['PEXPIREAT', 'h', '1'], reply: ':1', typeAfter: 'none' },
+  { cause: 'RENAME onto it', request: ['RENAME', '{h}x', 'h'], reply: '+OK', typeAfter: 'string' },
+])('$cause ends a hash at once, and its fields are deleted later', async ({ request, reply, typeAfter }) => {
   await createLargeHash('h')
   await wire.ask('SET', '{h}x', '1')
   expect(await wire.ask('DBSIZE')).toBe(':2\r\n')
-  expect(await wire.ask(...request)).toBe(reply)
+  expect(hasStoredFields()).toBe(true)
+
+  expect(await wire.ask(...request)).toBe(`${reply}\r\n`)
+  expect(await wire.ask('TYPE', 'h')).toBe(`+${typeAfter}\r\n`)
+
+  // A new hash of the same name has none of the old fields.
   await wire.ask('DEL', 'h')
   expect(await wire.ask('HSET', 'h', 'new', '1')).toBe(':1\r\n')
   expect(await wire.ask('HLEN', 'h')).toBe(':1\r\n')
   expect(await wire.ask('HGET', 'h', 'f7')).toBe('$-1\r\n')
-  await wire.ask('DEL', 'h')
-  await wire.ask('DEL', '{h}x')
+
+  await wire.ask('DEL', 'h', '{h}x')
   await untilNoFieldIsStored()
 })
 
@@ -60,9 +71,7 @@ test('HSCAN shows every field once, while others come and go', async () => {
   const seen = new Map<string, number>()
   let cursor = '0'
   do {
-    const reply = await wire.ask('HSCAN', 'h', cursor, 'COUNT', '500')
-    const bulks = Array.from(reply.matchAll(/\$\d+\r\n([^\r]*)/g), ([, text = '']) => text)
-    const [next = '0', ...fields] = bulks
+    const [next = '0', ...fields] = wordsOf(await wire.ask('HSCAN', 'h', cursor, 'COUNT', '500'))
     cursor = next
     for (const field of fields.filter((each) => /^f\d+$/.test(each)))
       seen.set(field, (seen.get(field) ?? 0) + 1)
@@ -73,21 +82,25 @@ test('HSCAN shows every field once, while others come and go', async () => {
   expect(new Set(seen.values())).toEqual(new Set([1]))
 })
 
-test('a command that fails halfway changes nothing', async () => {
-  const long = 'x'.repeat(5000)
-  await wire.ask('HSET', 'h', 'old', '1')
-  expect(await wire.ask('HSET', 'h', 'new', '1', long, '2')).toMatch(/^-ERR the name of a member/)
-  expect(await wire.ask('HGET', 'h', 'new')).toBe('$-1\r\n')
+const TOO_LONG_FIELD = 'x'.repeat(5000)
 
-  const failingWrite = "redis.call('HSET', KEYS[1], 'a', 1) redis.pcall('HSET', KEYS[1], 'b', 1, ARGV[1], 2)"
-  const readFields = `return redis.call('HMGET', KEYS[1], 'old', 'a', 'b')`
-  expect(await wire.ask('EVAL', `${failingWrite} ${readFields}`, '1', 'h', long)).toBe(
-    '*3\r\n$1\r\n1\r\n$1\r\n1\r\n$-1\r\n',
-  )
+test('a command that fails halfway changes nothing', async () => {
+  await wire.ask('HSET', 'h', 'old', '1')
+  expect(await wire.ask('HSET', 'h', 'new', '1', TOO_LONG_FIELD, '2')).toMatch(/^-ERR the name of a member/)
+  expect(await wire.ask('HGET', 'h', 'new')).toBe('$-1\r\n')
+})
+
+test('a command that fails halfway in a script changes nothing, and keeps the earlier writes', async () => {
+  await wire.ask('HSET', 'h', 'old', '1')
+  const source = `redis.call('HSET', KEYS[1], 'a', 1)
+    redis.pcall('HSET', KEYS[1], 'b', 1, ARGV[1], 2)
+    return redis.call('HMGET', KEYS[1], 'old', 'a', 'b')`
+  expect(await wire.ask('EVAL', source, '1', 'h', TOO_LONG_FIELD)).toBe('*3\r\n$1\r\n1\r\n$1\r\n1\r\n$-1\r\n')
   expect(await wire.ask('HLEN', 'h')).toBe(':2\r\n')
 })
 
-test('one command can delete all members, however many', async () => {
+test('one command can delete all members of a large sorted set', async () => {
+  // The set gets 20,000 members: four with each of the scores 0 to 4999.
   for (let from = 0; from < 20_000; from += 5000)
     await wire.ask('ZADD', 'z', ...Array.from({ length: 5000 }, (_, i) => [String(i), `m${from + i}`]).flat())
   expect(await wire.ask('ZREMRANGEBYSCORE', 'z', '4999', '+inf')).toBe(':4\r\n')
@@ -111,34 +124,45 @@ test.each([
   expect(await wire.ask(...words)).toMatch(/^-ERR FUNCTION and FCALL are not supported: .* EVAL/)
 })
 
-test('nobody can make a value or a key that looks like a part of a hash', async () => {
+test('no command can store a string that looks like the root of a hash', async () => {
   await wire.ask('HSET', 'h', 'f', 'secret')
-  const root = solo.server.hosted(asChainId('c0'))?.store.get(asKey('h'))?.value
-  const bytes = Buffer.from(root ?? []).toString('latin1')
-  expect(bytes.length).toBeGreaterThan(8)
+  const stored = solo.server.hosted(asChainId('c0'))?.store.get(asKey('h'))?.value
+  const root = Buffer.from(stored ?? expect.unreachable('the hash is not stored')).toString('latin1')
 
-  expect(await wire.ask('SET', 'forged', bytes)).toMatch(/^-ERR .*reserved/)
-  await wire.ask('SET', 'forged', bytes.slice(0, 5))
-  expect(await wire.ask('APPEND', 'forged', bytes.slice(5))).toMatch(/^-/)
-  expect(await wire.ask('SETRANGE', 'forged', '5', bytes.slice(5))).toMatch(/^-ERR .*reserved/)
-  expect(await wire.ask('GET', 'forged')).toBe(`$5\r\n${bytes.slice(0, 5)}\r\n`)
-  expect(await wire.ask('EVAL', "return redis.call('SET', KEYS[1], ARGV[1])", '1', 'forged', bytes)).toMatch(
-    /^-ERR/,
+  expect(await wire.ask('SET', 'forged', root)).toMatch(RESERVED)
+  expect(await wire.ask('EVAL', "return redis.call('SET', KEYS[1], ARGV[1])", '1', 'forged', root)).toMatch(
+    RESERVED,
   )
 
-  expect(await wire.ask('GET', '\0catenary\0p')).toMatch(/^-ERR .*reserved/)
-  expect(await wire.ask('SET', '\0catenary\0p', '1')).toMatch(/^-ERR .*reserved/)
-  expect(await wire.ask('KEYS', '*')).toBe('*2\r\n$6\r\nforged\r\n$1\r\nh\r\n')
+  // The first bytes alone are an ordinary string, but they cannot be completed.
+  const [start, rest] = [root.slice(0, 5), root.slice(5)]
+  expect(await wire.ask('SET', 'forged', start)).toBe('+OK\r\n')
+  expect(await wire.ask('APPEND', 'forged', rest)).toMatch(RESERVED)
+  expect(await wire.ask('SETRANGE', 'forged', `${start.length}`, rest)).toMatch(RESERVED)
+  expect(await wire.ask('GET', 'forged')).toBe(`$${start.length}\r\n${start}\r\n`)
 })
 
-test('a script that has changed a collection of large members still sees all of them', async () => {
-  const large = 'v'.repeat(4 * 1024 * 1024)
-  for (const item of ['first', large, large, 'fourth']) await wire.ask('RPUSH', 'l', item)
-  const pushed = "redis.call('RPUSH', KEYS[1], 'last') return redis.call('LPOS', KEYS[1], 'last')"
-  expect(await wire.ask('EVAL', pushed, '1', 'l')).toBe(':4\r\n')
+test('the keys under which fields are stored cannot be read, written or listed', async () => {
+  await createLargeHash('h')
+  expect(hasStoredFields()).toBe(true)
+  expect(await wire.ask('GET', `${RESERVED_KEYS_START}p`)).toMatch(RESERVED)
+  expect(await wire.ask('SET', `${RESERVED_KEYS_START}p`, '1')).toMatch(RESERVED)
+  expect(await wire.ask('KEYS', '*')).toBe('*1\r\n$1\r\nh\r\n')
+})
 
-  for (const field of ['a', 'b']) await wire.ask('HSET', 'h', field, large)
-  const [, , first = ''] = (await wire.ask('HKEYS', 'h')).split('\r\n')
-  const deleted = "redis.call('HDEL', KEYS[1], ARGV[1]) return #redis.call('HSCAN', KEYS[1], 0)[2]"
-  expect(await wire.ask('EVAL', deleted, '1', 'h', first)).toBe(':2\r\n')
+const LARGE_VALUE = 'v'.repeat(4 * 1024 * 1024)
+
+test('a script finds the item that it has pushed behind large items', async () => {
+  const items = ['first', LARGE_VALUE, LARGE_VALUE, 'fourth']
+  for (const item of items) await wire.ask('RPUSH', 'l', item)
+  const pushAndFind = "redis.call('RPUSH', KEYS[1], 'last') return redis.call('LPOS', KEYS[1], 'last')"
+  expect(await wire.ask('EVAL', pushAndFind, '1', 'l')).toBe(`:${items.length}\r\n`)
+})
+
+test('a script that has deleted the first of two large fields still finds the second', async () => {
+  for (const field of ['a', 'b']) await wire.ask('HSET', 'h', field, LARGE_VALUE)
+  const [firstField = ''] = wordsOf(await wire.ask('HKEYS', 'h'))
+  const deleteAndScan = "redis.call('HDEL', KEYS[1], ARGV[1]) return #redis.call('HSCAN', KEYS[1], 0)[2]"
+  // The page has two elements: the name and the value of the remaining field.
+  expect(await wire.ask('EVAL', deleteAndScan, '1', 'h', firstField)).toBe(':2\r\n')
 })

@@ -53,6 +53,7 @@ async function openTrackingClient(id: string, mode = '', protocol = 3): Promise<
   vi.spyOn(tracking, 'onTick').mockReturnValue()
   const wire = await cluster.connect(id)
   await send(wire, `HELLO ${protocol}; CLIENT TRACKING ON ${mode}`)
+  // Wait until the server follows the feeds of both chains.
   await vi.waitUntil(() => !['a', 'b'].some((key) => changes.hasPassed(asKey(key), Infinity)), WAIT_OPTIONS)
   await send(wire, mode === 'OPTIN' ? 'CLIENT CACHING YES; MGET a b' : 'MGET a b')
   return wire
@@ -149,11 +150,14 @@ test.each([
   ['BCAST', ':2; invalidate b'],
   ['NOLOOP', ':2'],
   ['BCAST NOLOOP', ':2'],
-])('an own change is recognised although the feed is faster than the result: %s', async (mode, expected) => {
-  const untilChanges = countChanges('n2')
-  interceptResults('n2', (done) => (result) => void untilChanges(1).then(() => done(result)))
-  expect(await send(await openTrackingClient('n2', mode), 'INCR b')).toBe(expected)
-})
+])(
+  'a change by the client itself is recognised although the feed reports it before the result: %s',
+  async (mode, expected) => {
+    const untilChanges = countChanges('n2')
+    interceptResults('n2', (done) => (result) => void untilChanges(1).then(() => done(result)))
+    expect(await send(await openTrackingClient('n2', mode), 'INCR b')).toBe(expected)
+  },
+)
 
 test.each(['n1', 'n2', 'n3'])('NOLOOP hides all writes of a pipeline at %s, and no others', async (id) => {
   const wire = await openTrackingClient(id, 'NOLOOP')
@@ -165,27 +169,37 @@ test.each(['n1', 'n2', 'n3'])('NOLOOP hides all writes of a pipeline at %s, and 
   expect(textOf(await wire.reply())).toBe('invalidate b')
 })
 
-test.each(['ends', 'stalls'])(
-  "another client's change is reported if an own write of the key %s",
-  async (end) => {
-    const answers: (() => void)[] = []
-    interceptResults('n2', (done) => (result) => void answers.push(() => done(result)))
-    const wire = await openTrackingClient('n2', 'NOLOOP')
-    const untilChanges = countChanges('n2')
-    const first = wire.ask('SETNX', 'b', '5')
-    await vi.waitUntil(() => answers.length > 0, WAIT_OPTIONS)
-    await send(other, 'INCR b')
-    await untilChanges(1)
-    if (end === 'ends') answers[0]?.()
-    else {
-      const { changes, tracking } = proxyOf('n2')
-      vi.spyOn(changes, 'unconfirmedMs').mockReturnValue(0)
-      vi.mocked(tracking.onTick).mockRestore()
-      cluster.skip(1000)
-    }
-    expect(textOf(await first)).toBe('invalidate b')
-  },
-)
+/**
+ * A client with NOLOOP writes `b`, and another client changes `b` while the result of that write is held
+ * back.
+ */
+async function changeKeyDuringWrite() {
+  const heldResults: (() => void)[] = []
+  interceptResults('n2', (done) => (result) => void heldResults.push(() => done(result)))
+  const wire = await openTrackingClient('n2', 'NOLOOP')
+  const untilChanges = countChanges('n2')
+  const nextMessage = wire.ask('SETNX', 'b', '5').then(textOf)
+  const releaseResult = await vi.waitUntil(() => heldResults[0], WAIT_OPTIONS)
+  await send(other, 'INCR b')
+  await untilChanges(1)
+  return { nextMessage, releaseResult }
+}
+
+test("another client's change of a key is reported when the client's own write of that key ends", async () => {
+  const { nextMessage, releaseResult } = await changeKeyDuringWrite()
+  releaseResult()
+  expect(await nextMessage).toBe('invalidate b')
+})
+
+test("another client's change of a key is reported after a second if the client's own write stalls", async () => {
+  const { nextMessage } = await changeKeyDuringWrite()
+  const { changes, tracking } = proxyOf('n2')
+  // The feed must not count as silent, because that would invalidate all keys.
+  vi.spyOn(changes, 'unconfirmedMs').mockReturnValue(0)
+  vi.mocked(tracking.onTick).mockRestore()
+  cluster.skip(1000)
+  expect(await nextMessage).toBe('invalidate b')
+})
 
 test('a key that changes between the parts of an MGET is invalidated after the whole reply', async () => {
   const wire = await openTrackingClient('n2')
@@ -211,8 +225,11 @@ test('a redirected invalidation leaves before the reply, and again after one wit
   stopFeed('n1')
   const written = recordSocketWrites()
   const message = 'message __redis__:invalidate b'
+
   await wire.ask('INCR', 'b')
   expect(written.slice(0, 3)).toEqual(['INCR b', message, ':2'])
+
+  // The reply to this transaction, `2 :3`, has the value from before its own write.
   await send(wire, 'MULTI; GET b; INCR b; EXEC')
   await expect
     .poll(() => written.join('; '), WAIT_OPTIONS)
@@ -220,23 +237,27 @@ test('a redirected invalidation leaves before the reply, and again after one wit
 })
 
 test('node-redis loses no increment with its cache, alone or under WATCH', async () => {
-  const open = (id: string) =>
-    createClient({ url: `redis://127.0.0.1:${proxyOf(id).port}`, RESP: 3, clientSideCache: {} }).connect()
-  const clients = await Promise.all(['n1', 'n2', 'n3'].map(open))
-  let confirmed = 0
-  const count = async (client: (typeof clients)[number], index: number) => {
-    const next = async (key: string) => Number(await client.get(key)) + 1
-    for (let i = 0; i < 30; i++) await client.set(`own${index}`, await next(`own${index}`))
-    for (let i = 0; i < 30; i++) {
+  const rounds = 30
+  let committedCount = 0
+  const incrementAt = async (id: string) => {
+    const url = `redis://127.0.0.1:${proxyOf(id).port}`
+    const client = await createClient({ url, RESP: 3, clientSideCache: {} }).connect()
+    const readPlusOne = async (key: string) => Number(await client.get(key)) + 1
+    // Only this client writes its own key, but all three compete for the key `c`.
+    for (let i = 0; i < rounds; i++) await client.set(`own-${id}`, await readPlusOne(`own-${id}`))
+    for (let i = 0; i < rounds; i++) {
       await client.watch('c')
-      const transaction = client.multi().set('c', await next('c'))
+      const transaction = client.multi().set('c', await readPlusOne('c'))
       await transaction.exec().then(
-        () => confirmed++,
+        () => committedCount++,
         (error: unknown) => expect(error).toBeInstanceOf(WatchError),
       )
     }
     client.destroy()
   }
-  await Promise.all(clients.map(count))
-  expect(await send(other, 'MGET own0 own1 own2 c')).toBe(`30 30 30 ${confirmed}`)
+
+  await Promise.all(['n1', 'n2', 'n3'].map(incrementAt))
+
+  expect(await send(other, 'MGET own-n1 own-n2 own-n3')).toBe(`${rounds} ${rounds} ${rounds}`)
+  expect(await send(other, 'GET c')).toBe(`${committedCount}`)
 })

@@ -203,20 +203,29 @@ const shownFrom = ({ entries }: RedisHead, from: number) =>
 test('watchers are shown only the pushed item when a list moves into chunks', () => {
   const head = new RedisHead()
   head.send(['RPUSH', 'a', 'x'.repeat(3000), 'y'])
-  expect(
-    head.entries.flatMap(({ writes }) => writes.filter(({ key }) => decodeCollectionPartKey(key) !== null)),
-  ).toEqual([])
+  head.commit()
+  expect(head.keysIn(RESERVED_KEYS_START), 'the list fits into its root').toEqual([])
+  const from = head.entries.length
+
   head.send(['LPUSH', 'a', 'z'.repeat(3000)])
-  expect(shownFrom(head, 1)).toEqual(['z'.repeat(3000)])
+  head.commit()
+
+  expect(head.keysIn(RESERVED_KEYS_START), 'the list has chunks').not.toEqual([])
+  expect(shownFrom(head, from)).toEqual(['z'.repeat(3000)])
 })
 
 test('a trim of 40,000 items writes little at once, and watchers are shown each item once', () => {
   const head = new RedisHead()
+  // The list has 40,004 items, and the trim keeps the four in the middle.
   for (let i = 0; i < 4; i++) head.send(['RPUSH', 'a', ...numbers(10_001)])
   const from = head.entries.length
+
   expect(head.send(['LTRIM', 'a', '20000', '20003'], ['LLEN', 'a'])).toEqual(['OK', 4])
+  // Deleting all chunks of 64 items at once would take over 600 writes.
   expect(head.entries[from]?.writes.length).toBeLessThan(300)
+
   head.finishBackgroundWork()
   expect(shownFrom(head, from)).toEqual(Array(40_000).fill(null))
+  // The remaining items lie in one chunk, or across two.
   expect(head.keysIn(RESERVED_KEYS_START).length).toBeLessThanOrEqual(2)
 })

@@ -1,3 +1,5 @@
+/** A connection has a limited time to log in. That time may end while its password is being checked. */
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { Principal } from '../../../protocol/access.ts'
 import type { LoginResult } from '../../../runtime/security/logins.ts'
@@ -8,21 +10,33 @@ import { startSoloServer } from '../../support/solo-server.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 
-/** Sends AUTH to a server at which the time for the login ends while the password is being checked. */
+/**
+ * Sends AUTH to a server whose login timer fires during the check of the password, which ends with `result`.
+ */
 async function logInSlowly(result: LoginResult): Promise<RedisWire> {
-  const login = async (): Promise<LoginResult> => {
-    await new Promise((resolve) => setImmediate(resolve))
-    const timer = after.mock.calls.find(([ms]) => ms === REDIS_LISTENER_LIMITS.loginTimeoutMs)
-    const [, onTimeout] = timer ?? expect.unreachable('the connection has no login timer')
-    onTimeout()
-    return result
-  }
+  const login = vi.fn<() => Promise<LoginResult>>()
   const solo = await startSoloServer({ access: { ...UNRESTRICTED_AUTHENTICATOR, initial: null, login } })
-  const after = vi.spyOn(solo.listener.environment.timers, 'after')
+  const { timers } = solo.listener.environment
+  const realAfter = timers.after.bind(timers)
+  const setTimer = vi.spyOn(timers, 'after')
   onTestFinished(async () => {
-    after.mockRestore()
+    setTimer.mockRestore()
     await solo.close()
   })
+
+  // The login timer is only recorded, so that the real clock cannot close the connection.
+  let fireLoginTimer: () => void = () => expect.unreachable('the connection has no login timer')
+  setTimer.mockImplementation((ms, onTimeout) => {
+    if (ms !== REDIS_LISTENER_LIMITS.loginTimeoutMs) return realAfter(ms, onTimeout)
+    fireLoginTimer = onTimeout
+    return realAfter(ms, () => {})
+  })
+  login.mockImplementation(async () => {
+    await nextIteration()
+    fireLoginTimer()
+    return result
+  })
+
   const wire = await RedisWire.open(solo.listener.port)
   wire.send(encodeRequest(['AUTH', 'ann', 'password']))
   return wire
@@ -36,5 +50,5 @@ test('the correct password that came in time is accepted, however long its check
 
 test('a wrong password does not keep the connection open beyond its check', async () => {
   const wire = await logInSlowly('refused')
-  await wire.untilClosed()
+  await expect.poll(() => wire.closed).toBe(true)
 })

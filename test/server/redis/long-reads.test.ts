@@ -1,6 +1,10 @@
 /** A long read runs in pieces, so that other clients are served in between. It answers as of its start. */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
+import { TOMBSTONE_KEY_PREFIX } from '../../../protocol/collections.ts'
+import { asChainId } from '../../../protocol/ids.ts'
 import { ChainOutboxHost } from '../../../server/data/chain-host/outbox-host.ts'
+import { sha1 } from '../../../server/redis/programs/sha1.ts'
+import { WAIT_OPTIONS, wordsOf } from '../../support/moving-cluster.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
@@ -51,6 +55,12 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
+/** Whether the members of some deleted collection are still stored. */
+function hasDeletedCollections(): boolean {
+  const { store } = solo.server.hosted(asChainId('c0')) ?? expect.unreachable('the chain is not hosted')
+  return store.scan({ prefix: TOMBSTONE_KEY_PREFIX, after: null, limit: 1 }).length > 0
+}
+
 function cutIntoPieces(): void {
   solo.listener.programServices.readSliceUnits = 500
 }
@@ -71,7 +81,9 @@ async function changeAll(piece: number): Promise<void> {
   await other.ask('LPUSH', '{k}list', ...fresh)
 }
 
-// The tests compare replies with `===`, so that a failure does not print thousands of members.
+/** Stands for a reply in a comparison, so that a failure does not print thousands of members. */
+const digest = (reply: string) => `${reply.length} bytes with the SHA-1 ${sha1(reply)}`
+
 const READS = [
   ['HGETALL', '{k}hash'],
   ['HKEYS', '{k}hash'],
@@ -83,24 +95,27 @@ test.each(READS)('%s answers as of its start, although its collection changes', 
   const whole = await wire.ask(...request)
   cutIntoPieces()
   afterPiece = changeAll
-  expect((await wire.ask(...request)) === whole).toBe(true)
+  expect(digest(await wire.ask(...request))).toBe(digest(whole))
   expect(pieces).toBeGreaterThan(2)
   afterPiece = () => {}
-  expect((await wire.ask(...request)) === whole).toBe(false)
+  expect(digest(await wire.ask(...request))).not.toBe(digest(whole))
 })
 
 test('a read answers as of its start, although its collection is deleted and made again', async () => {
   const whole = await wire.ask('SMEMBERS', '{k}set')
   cutIntoPieces()
-  afterPiece = async () => {
+  afterPiece = async (piece) => {
+    if (piece > 1) return
     await other.ask('DEL', '{k}set')
     await other.ask('SADD', '{k}set', 'new')
-    await new Promise((resolve) => setTimeout(resolve, 30)) // The members are deleted in the background.
+    // The old members are deleted in the background.
+    await vi.waitUntil(() => !hasDeletedCollections(), WAIT_OPTIONS)
   }
-  expect((await wire.ask('SMEMBERS', '{k}set')) === whole).toBe(true)
+  expect(digest(await wire.ask('SMEMBERS', '{k}set'))).toBe(digest(whole))
+  expect(wordsOf(await wire.ask('SMEMBERS', '{k}set'))).toEqual(['new'])
 })
 
-test('a request does not join a read that began before it', async () => {
+test('a read sees a write that an equal read, which began earlier and still runs, does not see', async () => {
   cutIntoPieces()
   let later = ''
   afterPiece = async (piece) => {
@@ -114,13 +129,15 @@ test('a request does not join a read that began before it', async () => {
 })
 
 test('a read gets TRYAGAIN if its old values need too much memory, and the next one works', async () => {
-  await wire.ask('HSET', '{k}hash', ...pairs(numbers(300), 'v'.repeat(4000)))
+  // These values have 1.2 MB together, which is more than `longReadBytesMax`.
+  const largeFields = numbers(300)
+  await wire.ask('HSET', '{k}hash', ...pairs(largeFields, 'v'.repeat(4000)))
   cutIntoPieces()
   afterPiece = async (piece) => {
-    if (piece === 1) await other.ask('HDEL', '{k}hash', ...numbers(300))
+    if (piece === 1) await other.ask('HDEL', '{k}hash', ...largeFields)
   }
   expect(await wire.ask('HGETALL', '{k}hash')).toMatch(/^-TRYAGAIN .*changed during this long read/)
-  expect(await wire.ask('HKEYS', '{k}hash')).toMatch(/^\*3700\r/)
+  expect(wordsOf(await wire.ask('HKEYS', '{k}hash'))).toHaveLength(MEMBERS - largeFields.length)
 })
 
 test('pipelines of two clients get their answers in order', async () => {
@@ -130,13 +147,14 @@ test('pipelines of two clients get their answers in order', async () => {
   cutIntoPieces()
   for (const each of [wire, other]) each.send(Buffer.concat(requests.map(encodeRequest)))
   for (const each of [wire, other])
-    for (const reply of replies) expect((await each.reply()) === reply).toBe(true)
+    for (const reply of replies) expect(digest(await each.reply())).toBe(digest(reply))
+  expect(pieces).toBeGreaterThan(0)
 })
 
 test('a read in a transaction runs in one piece', async () => {
   cutIntoPieces()
   await wire.ask('MULTI')
   await wire.ask('SMEMBERS', '{k}set')
-  expect((await wire.ask('EXEC')).slice(0, 9)).toBe('*1\r\n*4000')
+  expect(wordsOf(await wire.ask('EXEC'))).toHaveLength(MEMBERS)
   expect(pieces).toBe(0)
 })

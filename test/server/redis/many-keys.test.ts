@@ -1,5 +1,7 @@
 /** Commands and transactions are bounded by the bytes of their keys, not by their number. */
-import { afterAll, beforeAll, expect, test } from 'vitest'
+import { afterAll, beforeAll, beforeEach, expect, test } from 'vitest'
+import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
+import { REDIS_LISTENER_LIMITS } from '../../../server/redis/listener/settings.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
@@ -10,6 +12,8 @@ beforeAll(async () => {
   solo = await startSoloServer({ proxies: true })
   wire = await RedisWire.open(solo.listener.port)
 })
+
+beforeEach(() => wire.ask('FLUSHALL'))
 
 afterAll(async () => {
   await solo?.close()
@@ -40,20 +44,25 @@ test('a transaction can use and watch 1,500 keys', async () => {
 })
 
 test('keys of more than 4 MiB are refused together, and nothing changes', async () => {
-  const long = keysOf(1025, 4096)
+  const bytesMax = 4 * 1024 * 1024
+  const tooMany = keysOf(bytesMax / KEY_BYTES_MAX + 1, KEY_BYTES_MAX)
   await wire.ask('SET', 'stays', '1')
-  expect(await wire.ask('DEL', 'stays', ...long)).toContain('the limit is 4194304')
-  expect(await wire.ask('WATCH', ...long)).toContain('at most 4194304 bytes')
-  expect(await wire.ask('EXISTS', 'stays', ...long.slice(2))).toBe(':1\r\n')
+  expect(await wire.ask('DEL', 'stays', ...tooMany)).toContain(`the limit is ${bytesMax}`)
+  expect(await wire.ask('WATCH', ...tooMany)).toContain(`at most ${bytesMax} bytes`)
+  // Without two of the long keys, the command is below the limit.
+  expect(await wire.ask('EXISTS', 'stays', ...tooMany.slice(2))).toBe(':1\r\n')
 })
 
-test('a command or transaction that is too large is refused before its keys are looked at', async () => {
-  const value = 'v'.repeat(6 * 1024 * 1024)
-  expect(await wire.ask('SMISMEMBER', 'set', value, value, value)).toContain('a command has at most')
-  const members = Array<string>(70_000).fill('m')
-  const request = encodeRequest(['SADD', 'set', ...members])
+test('a command with too many bytes is refused', async () => {
+  const member = 'v'.repeat(Math.ceil(REDIS_LISTENER_LIMITS.commandBytesMax / 3) + 1)
+  expect(await wire.ask('SMISMEMBER', 'set', member, member, member)).toContain('a command has at most')
+})
+
+test('a transaction is aborted if its commands have too many arguments together', async () => {
+  const { argumentsMax } = REDIS_LISTENER_LIMITS
+  const request = encodeRequest(['SADD', 'set', ...Array<string>(argumentsMax / 2).fill('m')])
   wire.send(Buffer.concat([encodeRequest(['MULTI']), request, request]))
   expect([await wire.reply(), await wire.reply()]).toEqual(['+OK\r\n', '+QUEUED\r\n'])
-  expect(await wire.reply()).toContain('131072 arguments together')
+  expect(await wire.reply()).toContain(`${argumentsMax} arguments together`)
   expect(await wire.ask('EXEC')).toContain('EXECABORT')
 })

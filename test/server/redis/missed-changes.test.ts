@@ -41,9 +41,14 @@ async function trackingClient(id: string, kind: 'proxy' | 'cluster', ...mode: st
   return wire
 }
 
-const nextKey = async (wire: RedisWire) => wordsOf(await wire.reply()).at(-1)
+/**
+ * Returns the last word of the next message: the key of an event or an invalidation, or the value of a reply.
+ */
+const nextWord = async (wire: RedisWire) => wordsOf(await wire.reply()).at(-1)
 
-/** Advances the listeners' clocks until `happens` resolves. */
+/**
+ * Advances the listeners' clocks by a second at a time until `happens` resolves. Each step calls `meanwhile`.
+ */
 async function advanceTimeUntil(happens: Promise<unknown>, meanwhile = () => {}): Promise<void> {
   let hasHappened = false
   void happens.then(() => {
@@ -62,26 +67,26 @@ describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
   test('reports every change in order while slots move, and chains come and go', async () => {
     const writer = await startTwoChains()
     const [events, cache] = [await subscriber(id), await trackingClient(id, 'proxy')]
-    const change = async (key: string) => {
+    const expectChangeReported = async (key: string) => {
       await cache.ask('GET', key)
       expect(await writer.ask('SET', key, 'v')).toBe('+OK\r\n')
-      expect(await nextKey(events)).toEqual(key)
-      expect(await nextKey(cache)).toEqual(key)
+      expect(await nextWord(events)).toEqual(key)
+      expect(await nextWord(cache)).toEqual(key)
     }
-    for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await change(key)
+    for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await expectChangeReported(key)
 
     await cluster.move('c0', 'c1', [[0, 4000]])
-    for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await change(key)
+    for (const key of [LOW_SLOT_KEY, HIGH_SLOT_KEY]) await expectChangeReported(key)
 
     cluster.addChain('c2', ['n1'])
     await cluster.move('c1', 'c2', [
       [0, 4000],
       [8192, 16_383],
     ])
-    for (const key of [HIGH_SLOT_KEY, LOW_SLOT_KEY]) await change(key)
+    for (const key of [HIGH_SLOT_KEY, LOW_SLOT_KEY]) await expectChangeReported(key)
 
     cluster.removeChain('c1')
-    await change(HIGH_SLOT_KEY)
+    await expectChangeReported(HIGH_SLOT_KEY)
   })
 })
 
@@ -92,7 +97,7 @@ test('the subscriber of a proxy hears everything while its server leaves the cha
   await writer.ask('SET', 'away', 'v')
   await cluster.addMember('c0', 'n2')
   await writer.ask('SET', 'back', 'v')
-  expect([await nextKey(events), await nextKey(events)]).toEqual(['away', 'back'])
+  expect([await nextWord(events), await nextWord(events)]).toEqual(['away', 'back'])
 })
 
 test('a server that leaves its chain disconnects subscribers and flushes caches, and reports again later', async () => {
@@ -110,7 +115,7 @@ test('a server that leaves its chain disconnects subscribers and flushes caches,
   await early.untilClosed()
   const newSubscriber = await subscriber('n2', 'cluster')
   await writer.ask('SET', 'back', 'v')
-  expect(await nextKey(newSubscriber)).toBe('back')
+  expect(await nextWord(newSubscriber)).toBe('back')
 })
 
 test('a master whose slots leave disconnects subscribers of events and flushes caches', async () => {
@@ -122,6 +127,7 @@ test('a master whose slots leave disconnects subscribers of events and flushes c
   await cluster.move('c0', 'c1', [[0, 4000]])
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
+  // A subscriber of an ordinary channel has missed nothing, and stays connected.
   expect(await plain.ask('PING')).toContain('pong')
 })
 
@@ -129,10 +135,10 @@ test.each(['proxy', 'cluster'] as const)(
   'a server that is cut off flushes caches of all modes, and then disconnects subscribers: %s',
   async (kind) => {
     await startOneChain()
-    const listener = await cluster.connect('n2', kind)
+    const redirectTarget = await cluster.connect('n2', kind)
     // Strip the `:` and the line end from the integer reply.
-    const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
-    await listener.ask('SUBSCRIBE', '__redis__:invalidate')
+    const id = (await redirectTarget.ask('CLIENT', 'ID')).slice(1, -2)
+    await redirectTarget.ask('SUBSCRIBE', '__redis__:invalidate')
     await (await cluster.connect('n2', kind)).ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
     const caches: RedisWire[] = []
     for (const mode of [[], ['BCAST'], ['OPTIN'], ['OPTOUT']])
@@ -140,7 +146,7 @@ test.each(['proxy', 'cluster'] as const)(
     const events = await subscriber('n2', kind)
 
     cluster.cutOff('n2')
-    const invalidated = Promise.all([listener, ...caches].map((wire) => wire.reply()))
+    const invalidated = Promise.all([redirectTarget, ...caches].map((wire) => wire.reply()))
     await advanceTimeUntil(invalidated)
     expect(await invalidated).toEqual([
       expect.stringMatching(/invalidate\r\n\$-1\r\n$/),
@@ -159,7 +165,7 @@ test.each(['proxy', 'cluster'] as const)(
   },
 )
 
-test('a feed that is far behind counts as silent, although reads succeed', async () => {
+test('a proxy whose feed of changes stalls flushes caches, although its server is connected', async () => {
   const writer = await startOneChain()
   const cache = await trackingClient('n3', 'proxy')
   await cache.ask('GET', 'lagging')
@@ -183,7 +189,7 @@ test('a lost position flushes caches and disconnects subscribers, and the feed b
   expect(await cache.reply()).toBe(FLUSH)
   const newSubscriber = await subscriber('n3')
   await writer.ask('SET', HIGH_SLOT_KEY, 'v')
-  expect(await nextKey(newSubscriber)).toBe(HIGH_SLOT_KEY)
+  expect(await nextWord(newSubscriber)).toBe(HIGH_SLOT_KEY)
 })
 
 test('a broadcast that overtakes the reply of a read is repeated after that reply', async () => {
@@ -200,9 +206,9 @@ test('a broadcast that overtakes the reply of a read is repeated after that repl
   cache.send(Buffer.from(`GET ${LOW_SLOT_KEY}\r\n`))
   const releaseReply = await held
   await writer.ask('SET', LOW_SLOT_KEY, 'new')
-  expect(await nextKey(cache)).toBe(LOW_SLOT_KEY)
+  expect(await nextWord(cache)).toBe(LOW_SLOT_KEY)
   releaseReply()
-  expect([await nextKey(cache), await nextKey(cache)]).toEqual(['old', LOW_SLOT_KEY])
+  expect([await nextWord(cache), await nextWord(cache)]).toEqual(['old', LOW_SLOT_KEY])
 })
 
 test('a cluster client is told the full name of a key that a proxy takes for one of database 1', async () => {
@@ -210,7 +216,7 @@ test('a cluster client is told the full name of a key that a proxy takes for one
   const cache = await trackingClient('n1', 'cluster')
   await cache.ask('GET', 'redis-db-1/k')
   await writer.ask('SET', 'redis-db-1/k', 'v')
-  expect(await nextKey(cache)).toBe('redis-db-1/k')
+  expect(await nextWord(cache)).toBe('redis-db-1/k')
 })
 
 test('PUBSUB counts a subscriber only at the port to which it is connected', async () => {

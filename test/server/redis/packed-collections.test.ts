@@ -7,6 +7,8 @@ import {
   PACKED_COLLECTION_MEMBERS_MAX,
   RESERVED_KEYS_START,
 } from '../../../protocol/collections.ts'
+import { fnv1a } from '../../../protocol/fnv1a.ts'
+import { asKey } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../../protocol/limits.ts'
 import { PackedCollectionMembers } from '../../../protocol/packed-members.ts'
 import { RedisHead } from '../../support/redis-head.ts'
@@ -66,7 +68,7 @@ test('the deletion of a packed collection is one write', () => {
   expect(head.entries.at(-1)?.writes).toHaveLength(1)
 })
 
-test('a scan goes on where it was when its set is unpacked', () => {
+test('a set has the same pages and cursors before and after it is unpacked', () => {
   const head = new RedisHead()
   const members = ['', ...names(PACKED_COLLECTION_MEMBERS_MAX - 1)]
   const page = (cursor: string) => head.send(['SSCAN', 's', cursor, 'COUNT', '1'])[0] as [string, string[]]
@@ -82,9 +84,12 @@ test('a scan goes on where it was when its set is unpacked', () => {
   }
 
   head.send(['SADD', 's', ...members])
+  head.commit()
+  expect(head.keysIn(RESERVED_KEYS_START)).toEqual([])
   const packed = pages()
   expect(packed.flatMap(({ found }) => found).sort()).toEqual(members.sort())
 
+  // One member too many unpacks the set. It stays unpacked without that member.
   head.send(['SADD', 's', 'one more'], ['SREM', 's', 'one more'])
   head.commit()
   expect(head.keysIn(RESERVED_KEYS_START)).toHaveLength(PACKED_COLLECTION_MEMBERS_MAX)
@@ -93,13 +98,11 @@ test('a scan goes on where it was when its set is unpacked', () => {
 
 test('names with the same hash are different members', () => {
   const head = new RedisHead()
-  // These two names have the same FNV-1a hash.
-  const replies = head.send(
-    ...['HSET h liquid 1 costarring 2', 'HMGET h liquid costarring', 'HDEL h costarring', 'HGETALL h'].map(
-      words,
-    ),
-  )
-  expect(replies).toEqual([2, ['1', '2'], 1, ['liquid', '1']])
+  expect(fnv1a(asKey('liquid'))).toBe(fnv1a(asKey('costarring')))
+  expect(head.send(words('HSET h liquid 1 costarring 2'))).toEqual([2])
+  expect(head.send(words('HMGET h liquid costarring'))).toEqual([['1', '2']])
+  expect(head.send(words('HDEL h costarring'))).toEqual([1])
+  expect(head.send(words('HGETALL h'))).toEqual([['liquid', '1']])
 })
 
 test('a member that is drawn many times is decoded once', () => {
@@ -141,11 +144,13 @@ test.each(['HSET k NAME 1', 'SADD k NAME', 'RPUSH k NAME', 'ZADD k 1 NAME'])(
   'MEMORY USAGE grows with the members of %s',
   (form) => {
     const head = new RedisHead()
-    const usages = [10, 100, 1000].map((count) => {
-      head.send(['DEL', 'k'], ...names(count).map((name) => words(form.replace('NAME', name.padEnd(9, '.')))))
+    const usageWith = (memberCount: number) => {
+      const adds = names(memberCount).map((name) => words(form.replace('NAME', name.padEnd(9, '.'))))
+      head.send(['DEL', 'k'], ...adds)
       return head.send(words('MEMORY USAGE k'))[0] as number
-    })
-    expect(usages[1]).toBeGreaterThan(3 * (usages[0] ?? 0))
-    expect(usages[2]).toBeGreaterThan(5 * (usages[1] ?? 0))
+    }
+    // Ten times the members take less than ten times the memory, because each key has a fixed overhead.
+    expect(usageWith(100)).toBeGreaterThan(3 * usageWith(10))
+    expect(usageWith(1000)).toBeGreaterThan(5 * usageWith(100))
   },
 )

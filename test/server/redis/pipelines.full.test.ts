@@ -1,9 +1,10 @@
 /**
  * Tests pipelined requests: their order, errors and cost. A real Redis gives many of the expected replies.
  */
-import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { afterAll, afterEach, beforeAll, describe, expect, test, vi } from 'vitest'
 import type { Failure } from '../../../protocol/commands.ts'
 import { RedisListenerCore } from '../../../server/redis/listener/listener.ts'
+import { REDIS_LISTENER_LIMITS } from '../../../server/redis/listener/settings.ts'
 import { ReplyError } from '../../../server/redis/resp/reply-error.ts'
 import { LocalRedisStore } from '../../../server/redis/routing/local-store.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
@@ -18,58 +19,60 @@ beforeAll(async () => {
   solo = await startSoloServer({ proxies: true })
 })
 
+afterEach(() => void vi.restoreAllMocks())
+
 afterAll(async () => {
   await real?.stop()
   await solo?.close()
   expect(solo.bugs).toEqual([])
 })
 
+const MIB = 1024 * 1024
 const KEYS = ['a', 'b', 'c', '{t}d', '\xff\x00']
 const VALUES = ['1', '-7', '9007199254740990', 'text', '', '0.5', 'x'.repeat(300)]
 
 function randomRequest(rng: Rng): string[] {
-  const pick = (from: readonly string[]) => from[rng.below(from.length)] ?? ''
-  const key = pick(KEYS)
+  const key = rng.pick(KEYS)
   const requests: string[][] = [
     ['GET', key],
     ['GET', key],
     ['GET', key],
     ['STRLEN', key],
-    ['EXISTS', key, pick(KEYS)],
-    ['MGET', key, pick(KEYS), pick(KEYS)],
-    ['SET', key, pick(VALUES)],
-    ['SET', key, pick(VALUES), 'NX'],
-    ['SET', key, pick(VALUES), 'XX', 'GET'],
+    ['EXISTS', key, rng.pick(KEYS)],
+    ['MGET', key, rng.pick(KEYS), rng.pick(KEYS)],
+    ['SET', key, rng.pick(VALUES)],
+    ['SET', key, rng.pick(VALUES), 'NX'],
+    ['SET', key, rng.pick(VALUES), 'XX', 'GET'],
     ['DEL', key],
-    ['DEL', key, pick(KEYS)],
+    ['DEL', key, rng.pick(KEYS)],
     ['INCR', key],
-    ['INCRBY', key, pick(VALUES)],
+    ['INCRBY', key, rng.pick(VALUES)],
     ['DECR', key],
-    ['APPEND', key, pick(VALUES)],
-    ['GETSET', key, pick(VALUES)],
+    ['APPEND', key, rng.pick(VALUES)],
+    ['GETSET', key, rng.pick(VALUES)],
     ['GETDEL', key],
     ['SETRANGE', key, '3', 'zz'],
-    ['RENAME', key, pick(KEYS)],
+    ['RENAME', key, rng.pick(KEYS)],
     ['INCRBYFLOAT', key, '0.25'],
     ['MULTI'],
     ['EXEC'],
     ['EXEC'],
     ['DISCARD'],
     ['WATCH', 'w'],
-    ['SET', 'w', pick(VALUES)],
+    ['SET', 'w', rng.pick(VALUES)],
     ['PING'],
     ['ECHO', key],
     ['NOSUCH', key],
-    ['MSET', key, '1', pick(KEYS), '2'],
-    ['MSETNX', key, '1', pick(KEYS), '2'],
+    ['MSET', key, '1', rng.pick(KEYS), '2'],
+    ['MSETNX', key, '1', rng.pick(KEYS), '2'],
     ['GET'],
     ['TYPE', key],
     ['EXPIRE', key, '1000'],
     ['TTL', key],
     ['PERSIST', key],
-    ['COPY', key, pick(KEYS)],
+    ['COPY', key, rng.pick(KEYS)],
   ]
-  return requests[rng.below(requests.length)] ?? ['PING']
+  return rng.pick(requests)
 }
 
 /** Sends all requests without waiting, split into random chunks, and then reads all replies. */
@@ -103,8 +106,8 @@ describe('pipelines', () => {
     for (let seed = 1; seed <= 6; seed++) {
       const rng = new Rng(seed)
       const requests = Array.from({ length: 500 }, () => randomRequest(rng))
-      const ours = await sendInRandomChunks(solo.listener.port, [...requests], rng)
-      expect(ours, `seed ${seed}`).toEqual(await sendInRandomChunks(real.port, [...requests], rng))
+      const ours = await sendInRandomChunks(solo.listener.port, requests, rng)
+      expect(ours, `seed ${seed}`).toEqual(await sendInRandomChunks(real.port, requests, rng))
     }
   })
 
@@ -112,14 +115,13 @@ describe('pipelines', () => {
     const wire = await RedisWire.open(solo.listener.port)
     await wire.ask('MSET', 'a', '1', 'b', '2')
     const failure = { type: 'failure', code: 'CROSS_CHAIN', message: 'moved' } as const
-    const fastPath = vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
+    vi.spyOn(solo.server.local, 'readAtOnce').mockReturnValue(undefined)
     const storeSpy = vi.spyOn(LocalRedisStore.prototype, 'read')
     storeSpy.mockImplementationOnce((_chain, _command, done) => done(failure))
     wire.send(Buffer.concat([encodeRequest(['GET', 'a']), encodeRequest(['GET', 'b'])]))
     expect([await wire.reply(), await wire.reply()]).toEqual(['$1\r\n1\r\n', '$1\r\n2\r\n'])
+    // The shared read has failed, and each of the two keys was then read alone.
     expect(storeSpy).toHaveBeenCalledTimes(3)
-    storeSpy.mockRestore()
-    fastPath.mockRestore()
     wire.close()
   })
 
@@ -168,7 +170,7 @@ describe('pipelines', () => {
       return routeFor.call(this, connection, command, keys)
     })
     const requests = [set('1'), ['SET', 'gone', '1'], ['GET', 'gone'], set('2'), GET]
-    expect(await tracePipeline(requests).finally(() => routeSpy.mockRestore())).toEqual({
+    expect(await tracePipeline(requests)).toEqual({
       inFlightCount: 3,
       replies: ['+OK', '-MOVED 1 h:1', '-MOVED 1 h:1', '+OK', '2'],
     })
@@ -181,31 +183,20 @@ describe('pipelines', () => {
       done({ type: 'failure', code: 'OVERLOADED', message: 'busy' })
       return false
     })
-    const requests = [set('1'), ['SET', 'b', '1'], GET, ['PING'], ['MULTI'], set('2'), ['EXEC']]
     const tryAgain = '-TRYAGAIN busy'
-    try {
-      expect(await sendPipeline(wire, requests)).toEqual([
-        tryAgain,
-        tryAgain,
-        tryAgain,
-        '+PONG',
-        '+OK',
-        '+QUEUED',
-        tryAgain,
-      ])
-      expect(await sendPipeline(wire, requests)).toEqual([
-        '+OK',
-        '+OK',
-        '1',
-        '+PONG',
-        '+OK',
-        '+QUEUED',
-        '+OK',
-      ])
-    } finally {
-      storeSpy.mockRestore()
-      wire.close()
-    }
+    const pipeline = [
+      { request: set('1'), firstReply: tryAgain, retryReply: '+OK' },
+      { request: ['SET', 'b', '1'], firstReply: tryAgain, retryReply: '+OK' },
+      { request: GET, firstReply: tryAgain, retryReply: '1' },
+      { request: ['PING'], firstReply: '+PONG', retryReply: '+PONG' },
+      { request: ['MULTI'], firstReply: '+OK', retryReply: '+OK' },
+      { request: set('2'), firstReply: '+QUEUED', retryReply: '+QUEUED' },
+      { request: ['EXEC'], firstReply: tryAgain, retryReply: '+OK' },
+    ]
+    const requests = pipeline.map(({ request }) => request)
+    expect(await sendPipeline(wire, requests)).toEqual(pipeline.map(({ firstReply }) => firstReply))
+    expect(await sendPipeline(wire, requests)).toEqual(pipeline.map(({ retryReply }) => retryReply))
+    wire.close()
   })
 
   test('WriteOrder: after MOVED, later requests for that slot get MOVED too, even if it has arrived', async () => {
@@ -213,9 +204,7 @@ describe('pipelines', () => {
     routeSpy.mockImplementationOnce(() => {
       throw new ReplyError('MOVED 1 h:1')
     })
-    const { replies } = await tracePipeline([set('1'), ['SET', 'b', '1'], set('2'), GET]).finally(() =>
-      routeSpy.mockRestore(),
-    )
+    const { replies } = await tracePipeline([set('1'), ['SET', 'b', '1'], set('2'), GET])
     expect(replies).toEqual(['-MOVED 1 h:1', '+OK', '-MOVED 1 h:1', '-MOVED 1 h:1'])
   })
 
@@ -227,17 +216,20 @@ describe('pipelines', () => {
       setImmediate(() => write.call(this, chain, command, done))
       return false
     })
-    wire.send(Buffer.concat([set('1'), set('2'), GET].map((request) => encodeRequest(request))))
-    const replies = [await wire.reply(), await wire.reply(), await wire.reply()]
-    storeSpy.mockRestore()
+    expect(await sendPipeline(wire, [set('1'), set('2'), GET])).toEqual(['+OK', '+OK', '2'])
+    expect(storeSpy).toHaveBeenCalled()
     wire.close()
-    expect(replies).toEqual(['+OK\r\n', '+OK\r\n', '$1\r\n2\r\n'])
   })
 
-  test('reads of large values, and long runs of reads, wait for the write before them', async () => {
-    expect((await tracePipeline([set('x'.repeat(20_000)), GET])).inFlightCount).toBe(1)
-    // Only the write and the first 64 reads are sent together.
-    expect((await tracePipeline([set('1'), ...Array(100).fill(GET)])).inFlightCount).toBe(65)
+  test('a read of a large value waits for the write before it', async () => {
+    const large = 'x'.repeat(REDIS_LISTENER_LIMITS.bytesBehindWriteMax + 1)
+    expect(await tracePipeline([set(large), GET])).toEqual({ inFlightCount: 1, replies: ['+OK', large] })
+  })
+
+  test('only the first reads of a long run are sent together with the write before them', async () => {
+    const { readsBehindWriteMax } = REDIS_LISTENER_LIMITS
+    const { inFlightCount } = await tracePipeline([set('1'), ...Array(2 * readsBehindWriteMax).fill(GET)])
+    expect(inFlightCount).toBe(1 + readsBehindWriteMax)
   })
 
   test('if the head steps down, a write is uncertain, and the read after it may be repeated', async () => {
@@ -249,6 +241,7 @@ describe('pipelines', () => {
     expect(replies.map((reply) => reply.split(' ')[0])).toEqual(['-UNCERTAIN', '-TRYAGAIN'])
   })
 
+  /** Each text ends its connection: by a protocol error, or by QUIT if Redis tolerates the rest. */
   const MALFORMED_REQUESTS = [
     '*1\r\n$4\r\nPING\r\n*1\r\nPING\r\n',
     '*abc\r\n',
@@ -269,7 +262,7 @@ describe('pipelines', () => {
     'x'.repeat(70_000),
   ]
 
-  test('a malformed request gets the error of Redis, and its connection is closed', async () => {
+  test('a malformed or unusual request gets the reply of Redis, and its connection is closed', async () => {
     for (const text of MALFORMED_REQUESTS) {
       const replies = await Promise.all(
         [solo.listener.port, real.port].map((port) => firstReplyAfterClose(port, text)),
@@ -286,32 +279,34 @@ describe('pipelines', () => {
   }
 
   test('a client that asks for much and reads nothing costs little, and delays no other', async () => {
-    const [greedy, other] = await Promise.all([
-      RedisWire.open(solo.listener.port),
-      RedisWire.open(solo.listener.port),
-    ])
-    await other.ask('SET', 'big', 'x'.repeat(1024 * 1024))
+    const greedy = await RedisWire.open(solo.listener.port)
+    const other = await RedisWire.open(solo.listener.port)
+    await other.ask('SET', 'big', 'x'.repeat(MIB))
+    const unsentBytes = () => [...solo.listener.sessions].reduce((sum, { heldBytes }) => sum + heldBytes, 0)
+
+    // The client asks for 500 MiB. The server's buffer fills when that of the kernel is full.
     greedy.pause()
     for (let i = 0; i < 500; i++) greedy.send(encodeRequest(['GET', 'big']))
-    for (let i = 0; i < 50; i++) expect(await other.ask('STRLEN', 'big')).toBe(':1048576\r\n')
-    const [first] = solo.listener.sessions
-    expect(first?.heldBytes).toBeLessThan(20 * 1024 * 1024)
+    await expect.poll(unsentBytes).toBeGreaterThan(0)
+
+    for (let i = 0; i < 50; i++) expect(await other.ask('STRLEN', 'big')).toBe(`:${MIB}\r\n`)
+    expect(unsentBytes()).toBeLessThan(20 * MIB)
     greedy.close()
     other.close()
   })
 
   test('a value of 8 MiB may arrive in small chunks', async () => {
     const wire = await RedisWire.open(solo.listener.port)
-    const request = encodeRequest(['SET', 'long', 'y'.repeat(8 * 1024 * 1024)])
+    const request = encodeRequest(['SET', 'long', 'y'.repeat(8 * MIB)])
     for (let at = 0; at < request.length; at += 10_007) wire.send(request.subarray(at, at + 10_007))
     expect(await wire.reply()).toBe('+OK\r\n')
-    expect(await wire.ask('STRLEN', 'long')).toBe(':8388608\r\n')
+    expect(await wire.ask('STRLEN', 'long')).toBe(`:${8 * MIB}\r\n`)
     expect(await wire.ask('DEL', 'long')).toBe(':1\r\n')
     wire.close()
   })
 })
 
-test('CLIENT REPLY suppresses replies', async () => {
+test('CLIENT REPLY suppresses the same replies as in Redis, in a pipeline and one by one', async () => {
   const lines = [
     'SET a 1',
     'CLIENT REPLY SKIP',
@@ -356,6 +351,7 @@ test('CLIENT REPLY suppresses replies', async () => {
   const sendOneByOne = async (wire: RedisWire) => {
     for (const line of lines) {
       wire.send(Buffer.from(`${line}\r\n`))
+      // There may be no reply to wait for. The pause only makes it likely that each request arrives alone.
       await new Promise((resolve) => setTimeout(resolve, 5))
     }
   }
@@ -374,6 +370,8 @@ test('CLIENT REPLY suppresses replies', async () => {
 
 test('a time to live is counted by the head, whatever the clock of the listener says', async () => {
   const slow = await startSoloServer({ proxies: true })
+  const startMs = Date.now()
+  // By this clock, a time to live of 60 s would have ended a minute ago.
   slow.listener.wallMs = () => Date.now() - 120_000
   const wire = await RedisWire.open(slow.listener.port)
   const requests = [
@@ -392,12 +390,17 @@ test('a time to live is counted by the head, whatever the clock of the listener 
   ]
   for (const request of requests) expect(await wire.ask(...request)).not.toMatch(/^-/)
   slow.listener.wallMs = Date.now
-  for (const key of ['a', 'b', 'c', 'd', 'e', 'f'])
-    expect(await wire.ask('TTL', key), key).toMatch(/^:(60|59|58)\r\n$/)
+  for (const key of ['a', 'b', 'c', 'd', 'e', 'f']) {
+    const leftMs = Number((await wire.ask('PTTL', key)).slice(1))
+    // A clock of the server may be up to a second old.
+    expect(leftMs, key).toBeGreaterThan(59_000 - (Date.now() - startMs))
+    expect(leftMs, key).toBeLessThanOrEqual(60_000)
+  }
   wire.close()
   await slow.close()
 })
 
+// Each text leaves the key `hc` with the value 3. The first text ends in an incomplete request.
 test.each([
   ['replies', 'SET hc 1\r\nKEYS hc\r\nINCR hc\r\nMULTI\r\nINCR hc\r\nEXEC\r\nGET hc\r\nINCR h'],
   ['no replies', 'CLIENT REPLY OFF\r\nSET hc 1\r\nKEYS hc\r\nINCR hc\r\nKEYS hc\r\nINCR hc\r\n'],

@@ -16,6 +16,7 @@ import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const MEMBERS = 3000
+/** A part of the error for a request that exceeds its limit of work. */
 const TOO_MUCH = 'too much at once'
 
 let solo: SoloServer
@@ -50,7 +51,7 @@ afterAll(async () => {
 })
 
 test('an intersection counts its lookups in all sets', async () => {
-  const sets = (count: number) => Array<string>(count).fill('{k}set')
+  const sets = (count: number) => repeatWords(count, '{k}set')
   expect(await wire.ask('SINTERCARD', '3', ...sets(3))).toBe(`:${MEMBERS}\r\n`)
   expect(await wire.ask('SINTERCARD', '1000', ...sets(1000))).toContain(TOO_MUCH)
 })
@@ -74,8 +75,9 @@ test('a script cannot go on after it has read too much, and leaves no trace', as
 })
 
 test('a reply within a script has a bound', async () => {
-  const nine = Array<string>(9).fill('KEYS[1]').join()
-  expect(await wire.ask('EVAL', `return #redis.pcall('MGET', ${nine})`, '1', '{k}value')).toContain(
+  // The reply would have nine values of 4 MiB.
+  const keys = repeatWords(9, 'KEYS[1]').join()
+  expect(await wire.ask('EVAL', `return #redis.pcall('MGET', ${keys})`, '1', '{k}value')).toContain(
     'the replies have more than',
   )
 })
@@ -121,13 +123,23 @@ test('BITOP counts the longest value for each of its keys', async () => {
 })
 
 test.each([
-  ['a number', ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member']],
-  ['an error', ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0']],
-])('a long text in the place of %s does not take quadratic time', async (_, request) => {
+  {
+    what: 'a number',
+    request: ['ZADD', '{k}zset', `${'1'.repeat(100_000)}x`, 'member'],
+    reply: /^-ERR value is not a valid float/,
+  },
+  {
+    what: 'an error',
+    request: ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0'],
+    reply: /^:\d+/,
+  },
+])('a long text in the place of $what does not take quadratic time', async ({ request, reply }) => {
+  // The steps of a regular expression cannot be counted, so this test measures CPU time, which other
+  // processes do not add to. A linear scan takes milliseconds, and a quadratic one takes billions of steps.
+  const cpuMicrosecondsMax = 2_000_000
   const before = process.cpuUsage()
-  await wire.ask(...request)
-  // The CPU time is in microseconds.
-  expect(process.cpuUsage(before).user).toBeLessThan(2_000_000)
+  expect(await wire.ask(...request)).toMatch(reply)
+  expect(process.cpuUsage(before).user).toBeLessThan(cpuMicrosecondsMax)
 })
 
 test('a transaction cannot load scripts without end', async () => {
@@ -142,7 +154,7 @@ test('a transaction cannot load scripts without end', async () => {
   expect(await wire.ask('SCRIPT', 'LOAD', 'return 2')).toMatch(/^\$40/)
 })
 
-test('short calls of a long script cannot fill the memory', async () => {
+test('many calls of a long script are refused in a transaction, but run in a pipeline', async () => {
   const [, hash = ''] = (await wire.ask('SCRIPT', 'LOAD', `return 1 --${'x'.repeat(1024 * 1024)}`)).split(
     '\r\n',
   )

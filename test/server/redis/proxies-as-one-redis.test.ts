@@ -100,27 +100,27 @@ describe('subscribers', () => {
     expect(await sentinel.ask('PING')).toContain('pong')
   })
 
-  test('a message follows the writes before it, and a transaction counts its receivers', async () => {
+  test('a message is published only after the write before it is acknowledged', async () => {
     await atN3.ask('SUBSCRIBE', 'news')
-    const pipeline = [
-      'SET k new',
-      'PUBLISH news k',
-      'MULTI',
-      'PUBLISH +sdown x',
-      'INCR n',
-      'PUBLISH none x',
-      'EXEC',
-    ]
-
     const release = cluster.holdAcks('n1')
-    atN1.send(Buffer.concat(pipeline.map((request) => encodeRequest(request.split(' ')))))
+    atN1.send(Buffer.concat([encodeRequest(['SET', 'k', 'new']), encodeRequest(['PUBLISH', 'news', 'held'])]))
     await expect.poll(() => atN2.ask('GET', 'k'), WAIT_OPTIONS).toContain('new')
-    await atN2.ask('PUBLISH', 'news', 'earlier')
+
+    await atN2.ask('PUBLISH', 'news', 'overtaking')
     release()
 
-    for (const text of ['earlier', 'k']) expect(wordsOf(await atN3.reply()).at(-1)).toBe(text)
-    for (const _ of pipeline.slice(1)) await atN1.reply()
-    expect(await atN1.reply()).toMatch(/^\*3\r\n-ERR only the server.*\r\n:1\r\n:0\r\n$/)
+    for (const text of ['overtaking', 'held'])
+      expect(wordsOf(await atN3.reply())).toEqual(['message', 'news', text])
+  })
+
+  test('each PUBLISH of a transaction gets its own reply, which is an error for a channel of Sentinel', async () => {
+    for (const request of ['MULTI', 'PUBLISH +sdown x', 'INCR n', 'PUBLISH none x'])
+      await atN1.ask(...request.split(' '))
+    expect(await askForWords(atN1, 'EXEC')).toEqual([
+      expect.stringMatching(/^-ERR only the server/),
+      ':1',
+      ':0',
+    ])
   })
 
   test('PUBSUB fails if a server is silent, and goes on without one that has left', async () => {
@@ -165,9 +165,14 @@ describe('clients', () => {
     const { peerRequests } = proxyOf('n2')
     const onRequest = vi.spyOn(peerRequests, 'onRequest')
     await atN1.ask('CLIENT', 'KILL', 'TYPE', 'normal')
+    await atN2.untilClosed()
+    const killRequest = onRequest.mock.lastCall ?? expect.unreachable('n2 has got no request')
     const later = await cluster.connect('n2')
     await later.ask('PING')
-    for (const call of [...onRequest.mock.calls]) peerRequests.onRequest(...call)
+
+    peerRequests.onRequest(...killRequest)
+
+    // A second run of the request would have killed this connection.
     expect(await later.ask('GET', 'k')).toBe('$-1\r\n')
     expect(await later.ask('PING')).toBe('+PONG\r\n')
   })
@@ -203,14 +208,13 @@ describe('scripts', () => {
         cursor, scanned = page[1], scanned + #page[2]
       until cursor == '0'
       return {redis.call('keys', 'limit:*'), redis.call('dbsize'), scanned}`
-    expect(await askForWords(atN2, 'EVAL', source, '0')).toEqual([
-      'limit:2',
-      'limit:3',
-      'limit:4',
-      ':4',
-      ':4',
-    ])
+    const matching = ['limit:2', 'limit:3', 'limit:4']
+    // DBSIZE and the scan also count the key `other`, but not the fields of the large hash.
+    const keyCount = `:${matching.length + 1}`
+    expect(await askForWords(atN2, 'EVAL', source, '0')).toEqual([...matching, keyCount, keyCount])
+  })
 
+  test('a script cannot list all keys once there is a second chain', async () => {
     cluster.addChain('c1', IDS)
     await cluster.move('c0', 'c1', [[0, 100]])
     await expect
@@ -222,7 +226,9 @@ describe('scripts', () => {
 describe('sentinels', () => {
   const masterAt = async (wire: RedisWire) => {
     const [, port] = await askForWords(wire, 'SENTINEL', 'GET-MASTER-ADDR-BY-NAME', 'mymaster')
-    return IDS.find((id) => `${proxyOf(id).port}` === port) ?? ''
+    return (
+      IDS.find((id) => `${proxyOf(id).port}` === port) ?? expect.unreachable(`no proxy has the port ${port}`)
+    )
   }
 
   const advanceSeconds = (seconds: number) => {
@@ -232,20 +238,33 @@ describe('sentinels', () => {
     }
   }
 
-  test('they agree on the master of a client, and spread the clients over the servers', async () => {
-    expect(new Set(await Promise.all([atN1, atN2, atN3].map(masterAt))).size).toBe(1)
-    const { sentinel } = proxyOf('n1')
-    const masterOf = (remote: string) => sentinel.masterOf({ remote })?.server
-    const masters = () => Array.from({ length: 300 }, (_, i) => masterOf(`10.0.${i >> 8}.${i & 255}:5000`))
-    const before = masters()
-    // An even share would be 100 of the 300 addresses.
-    for (const id of IDS) expect(before.filter((master) => master === id).length).toBeGreaterThan(70)
-    expect(masterOf('[::ffff:10.0.0.7]:6000')).toBe(before[7])
+  /** Returns the masters that n1 names for the client addresses 10.0.0.0, 10.0.0.1 and so on. */
+  const mastersOfAddresses = (count: number) =>
+    Array.from({ length: count }, (_, i) => masterOfAddress(`10.0.${Math.floor(i / 256)}.${i % 256}:5000`))
+  const masterOfAddress = (remote: string) => proxyOf('n1').sentinel.masterOf({ remote })?.server
 
-    // Only the clients of a silent server get another master.
+  test('they agree on the master of a client', async () => {
+    const master = await masterAt(atN1)
+    expect([await masterAt(atN2), await masterAt(atN3)]).toEqual([master, master])
+  })
+
+  test('they spread the clients over the servers', () => {
+    const masters = mastersOfAddresses(300)
+    // An even share would be 100 of the 300 addresses.
+    for (const id of IDS) expect(masters.filter((master) => master === id).length).toBeGreaterThan(70)
+  })
+
+  test('a client has the same master from another port, and under the IPv6 form of its address', () => {
+    expect(masterOfAddress('[::ffff:10.0.0.7]:6000')).toBe(masterOfAddress('10.0.0.7:5000'))
+  })
+
+  test('only the clients of a silent server get another master', () => {
+    const before = mastersOfAddresses(300)
+    expect(before).toContain('n2')
     fakePresence('n2', 'silent')
-    expect(masters().map((master, i) => master !== before[i])).toEqual(
-      before.map((master) => master === 'n2'),
+    const anotherServer = expect.stringMatching(/^n[13]$/)
+    expect(mastersOfAddresses(300)).toEqual(
+      before.map((master) => (master === 'n2' ? anotherServer : master)),
     )
   })
 
@@ -255,12 +274,16 @@ describe('sentinels', () => {
     expect(['[-+]sdown', '[+-]sdown', '*'].filter(isSentinelPattern)).toEqual(['[-+]sdown'])
   })
 
-  test('they list each other, and every ready server at a port that says it is a replica', async () => {
-    expect(
-      (await askForWords(atN1, 'SENTINEL', 'SENTINELS', 'mymaster')).filter((word) => IDS.includes(word)),
-    ).toEqual(['n2', 'n3'])
-    expect(await atN1.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
+  test('a sentinel lists the other sentinels', async () => {
+    const words = await askForWords(atN1, 'SENTINEL', 'SENTINELS', 'mymaster')
+    expect(words.filter((word) => IDS.includes(word))).toEqual(['n2', 'n3'])
+  })
 
+  test('the error for an unknown master names the known one', async () => {
+    expect(await atN1.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
+  })
+
+  test('they list every ready server as a replica, at a port that says it is one', async () => {
     fakePresence('n3', 'silent')
     const fields = await askForWords(atN1, 'SENTINEL', 'REPLICAS', 'mymaster')
     const ports = fields.filter((_, i) => fields[i - 1] === 'port').map(Number)
@@ -283,6 +306,7 @@ describe('sentinels', () => {
     const masters = () => Promise.all(sentinels.map(masterAt))
     const subscriber = await cluster.connect(first)
     await subscriber.ask('SUBSCRIBE', '+switch-master')
+    // A script cannot forge an event. A script without keys does not count as a use of data.
     expect(await atN1.ask('EVAL', "return redis.call('publish', '+sdown', 'forged')", '0')).toMatch(
       /^-ERR only the server/,
     )
@@ -308,8 +332,9 @@ describe('sentinels', () => {
     await expect.poll(() => masterAt(sentinelAtFirst), WAIT_OPTIONS).toBe(third)
     expect(await subscriber.reply()).toMatch(new RegExp(`\nmymaster 127.0.0.1 ${old} 127.0.0.1 ${next}\r`))
 
+    // The old master returns and still has its connection from this address, but does not become the master
+    // again.
     fakePresence(second, 'ready')
-    // The server that was frozen still has the old connection. The others were not paused.
     for (let seconds = 0; seconds < 15; seconds++) {
       advanceSeconds(1)
       expect(await masterAt(sentinelAtFirst)).toBe(third)
@@ -318,17 +343,14 @@ describe('sentinels', () => {
   })
 
   test('a server that has returned becomes the master of new clients only after 10 s', async () => {
-    const { sentinel } = proxyOf('n1')
-    const masters = () =>
-      Array.from({ length: 30 }, (_, i) => sentinel.masterOf({ remote: `10.0.0.${i}:5000` })?.server)
-
+    // All servers have been ready for more than 10 s when n2 fails.
     advanceSeconds(11)
     fakePresence('n2', 'gone')
     advanceSeconds(1)
     fakePresence('n2', 'ready')
     advanceSeconds(1)
-    expect(masters()).not.toContain('n2')
+    expect(mastersOfAddresses(30)).not.toContain('n2')
     advanceSeconds(10)
-    expect(masters()).toContain('n2')
+    expect(mastersOfAddresses(30)).toContain('n2')
   })
 })

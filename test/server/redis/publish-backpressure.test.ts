@@ -1,13 +1,18 @@
 /** Published messages use the same links as replication, and must not break them. */
 import { type AddressInfo, createServer, type Socket } from 'node:net'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { afterAll, beforeAll, expect, test, vi } from 'vitest'
 import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
-const MESSAGES = 20
+const MESSAGE_BYTES = 8 * 1024 * 1024
+/** So many messages would fill the queue of a link twice. A full queue breaks the link. */
+const MESSAGE_COUNT = (2 * TRANSPORT_LIMITS.queueBytesMax) / MESSAGE_BYTES
+
 let solo: SoloServer
 const sockets: Socket[] = []
-/** A server that reads nothing from its connections for a while. */
+/** A server that accepts connections, and reads nothing from them. */
 const busy = createServer((socket) => void sockets.push(socket.pause()))
 
 beforeAll(async () => {
@@ -35,8 +40,15 @@ afterAll(async () => {
 
 test('a client that publishes faster than another server reads does not break the link to that server', async () => {
   const onDown = vi.spyOn(solo.server, 'onDown')
-  const message = new Uint8Array(8 * 1024 * 1024)
-  for (let i = 0; i < MESSAGES; i++) solo.server.peers.tell(message)
-  await new Promise((resolve) => setTimeout(resolve, 100))
+  const { sender } = solo.server.outgoing
+  const message = new Uint8Array(MESSAGE_BYTES)
+
+  for (let i = 0; i < MESSAGE_COUNT; i++) solo.server.peers.tell(message)
+
+  // The first messages are queued, and the others were dropped.
+  expect(sender.waitingBytes?.('n2')).toBeGreaterThan(MESSAGE_BYTES)
+  expect(sender.waitingBytes?.('n2')).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
+  // The transport would report a broken link before this iteration of the event loop ends.
+  await nextIteration()
   expect(onDown).not.toHaveBeenCalled()
 })

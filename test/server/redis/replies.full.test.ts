@@ -1,3 +1,4 @@
+/** Sends the requests of commands.txt to our server and to redis-server, and compares their replies. */
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'

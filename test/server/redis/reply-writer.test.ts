@@ -6,6 +6,7 @@ test('bulk strings of every short length are written whole, also while the buffe
   const source = Buffer.from(Array.from({ length: 1200 }, (_, i) => i % 251))
   for (let length = 0; length <= 1100; length++) {
     const reply = new ReplyWriter(8)
+    // Write the same bytes in three ways. `bulkOf` takes a range of a view that has an offset of its own.
     const part = source.subarray(3, 3 + length)
     reply.bulk(part)
     reply.bulkOf(source.subarray(1), 2, 2 + length)

@@ -3,28 +3,32 @@
  * writes.
  */
 import { afterEach, expect, test } from 'vitest'
+import { wordsOf } from '../../support/moving-cluster.ts'
 import { RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `application:production:user:${i}`)
-const open: SoloServer[] = []
+const PAGE_KEYS = 7
+const servers: SoloServer[] = []
 
 afterEach(async () => {
-  for (const solo of open.splice(0)) await solo.close()
+  for (const solo of servers.splice(0)) await solo.close()
 })
 
-async function replica(chains = 1): Promise<RedisWire> {
+/** Starts a server with all `KEYS`, and connects to it. */
+async function startReplica(chains = 1): Promise<RedisWire> {
   const solo = await startSoloServer({ proxies: true, chains })
-  open.push(solo)
+  servers.push(solo)
   const wire = await RedisWire.open(solo.listener.port)
   for (const key of KEYS) await wire.ask('SET', key, 'v')
   return wire
 }
 
-async function page(wire: RedisWire, cursor: string): Promise<{ next: string; keys: string[] }> {
-  const reply = await wire.ask('SCAN', cursor, 'COUNT', '7')
-  const [next = 'none', ...keys] = reply.split('\r\n').filter((line) => line !== '' && !/^[$*]/.test(line))
+async function scanPage(wire: RedisWire, cursor: string): Promise<{ next: string; keys: string[] }> {
+  const reply = await wire.ask('SCAN', cursor, 'COUNT', `${PAGE_KEYS}`)
+  const [next = 'none', ...keys] = wordsOf(reply)
   expect(next, reply).toMatch(/^\d+$/)
+  // Some client libraries store the cursor as a JavaScript number.
   expect(Number(next)).toBeLessThanOrEqual(Number.MAX_SAFE_INTEGER)
   return { next, keys }
 }
@@ -32,45 +36,48 @@ async function page(wire: RedisWire, cursor: string): Promise<{ next: string; ke
 test.each([1, 3])(
   'a scan returns each key once when its cursor moves between replicas: %i chains',
   async (chains) => {
-    const replicas = [await replica(chains), await replica(chains), await replica(chains)]
+    const replicas = [await startReplica(chains), await startReplica(chains), await startReplica(chains)]
     const seen: string[] = []
-    let [cursor, count] = ['0', 0]
+    let cursor = '0'
+    let pageCount = 0
     do {
-      // The third server takes over in the middle of the scan.
-      const wire = replicas[count < 20 ? count % 2 : 2] as RedisWire
-      const { next, keys } = await page(wire, cursor)
+      // Two servers alternate, until the third takes over in the middle of the scan.
+      const wire = replicas[pageCount < 20 ? pageCount % 2 : 2] as RedisWire
+      const { next, keys } = await scanPage(wire, cursor)
       seen.push(...keys)
       cursor = next
-      count++
+      pageCount++
       // Other scans in between must not disturb this one.
-      for (let others = 0; others < 3; others++) await page(wire, '0')
+      for (let others = 0; others < 3; others++) await scanPage(wire, '0')
     } while (cursor !== '0')
     expect(seen.sort()).toEqual([...KEYS].sort())
-    expect(count).toBeLessThan(50)
+    // Nearly all pages are full.
+    expect(pageCount).toBeLessThan(1.15 * (KEYS.length / PAGE_KEYS))
   },
 )
 
 test('keys that are deleted while they are scanned hide no others', async () => {
-  const replicas = [await replica(), await replica()]
+  const replicas = [await startReplica(), await startReplica()]
   const everywhere = async (...words: string[]) => {
     for (const wire of replicas) await wire.ask(...words)
   }
   const order = [...KEYS].sort()
-  const seen = new Set<string>()
-  let [cursor, count] = ['0', 0]
+  const seenOrDeleted = new Set<string>()
+  let cursor = '0'
+  let pageCount = 0
   do {
-    const { next, keys } = await page(replicas[count % 2] as RedisWire, cursor)
-    for (const key of keys) seen.add(key)
+    const { next, keys } = await scanPage(replicas[pageCount % 2] as RedisWire, cursor)
+    for (const key of keys) seenOrDeleted.add(key)
     // Delete the returned keys, and sometimes also the key that would come next.
     if (keys.length > 0) await everywhere('DEL', ...keys)
     const following = order[order.indexOf(keys.at(-1) ?? '') + 1]
-    if (count % 5 === 0 && following !== undefined) {
+    if (pageCount % 5 === 0 && following !== undefined) {
       await everywhere('DEL', following)
-      seen.add(following)
+      seenOrDeleted.add(following)
     }
     cursor = next
-    count++
-  } while (cursor !== '0' && count < 1000)
+    pageCount++
+  } while (cursor !== '0' && pageCount < 1000)
   expect(cursor).toBe('0')
-  expect([...seen].sort()).toEqual(order)
+  expect([...seenOrDeleted].sort()).toEqual(order)
 })

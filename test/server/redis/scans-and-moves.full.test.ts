@@ -42,18 +42,18 @@ async function scan(wire: RedisWire, between: (page: number) => unknown = () => 
     const [next = '', ...keys] = wordsOf(await wire.ask('SCAN', cursor, 'COUNT', '30'))
     if (next.startsWith('-')) throw new Error(next)
     shown.push(...keys)
-    if (next === '0') break
+    if (next === '0') return shown
     cursor = next
     await between(page)
   }
-  return shown
+  return expect.unreachable(`the scan has not ended after ${PAGES_MAX} pages`)
 }
 
 async function expectAllKeys(wire: RedisWire): Promise<void> {
-  expect(await wire.ask('DBSIZE')).toBe(':200\r\n')
+  expect(await wire.ask('DBSIZE')).toBe(`:${KEYS.length}\r\n`)
   for (const section of [[], ['keyspace']]) {
     // A plain INFO leaves the keys out if a busy machine takes too long to count them.
-    await expect.poll(() => wire.ask('INFO', ...section)).toContain('db0:keys=200,')
+    await expect.poll(() => wire.ask('INFO', ...section)).toContain(`db0:keys=${KEYS.length},`)
   }
   expect(wordsOf(await wire.ask('KEYS', '*'))).toEqual(KEYS)
   expect(await scan(wire)).toEqual(KEYS)
@@ -85,11 +85,13 @@ test('a proxy does not count the old replica of a chain that it has left', async
 })
 
 test.each(SERVERS)('a cursor at the proxy of %s stays valid across moves in both directions', async (id) => {
-  const between = (page: number) => {
-    if (page === 1) return cluster.move('c0', 'c1', [[0, 4000]])
-    return page === 4 ? cluster.move('c1', 'c0', [[8192, 16_000]]) : null
+  const move = vi.spyOn(cluster, 'move')
+  const between = async (page: number) => {
+    if (page === 1) await cluster.move('c0', 'c1', [[0, 4000]])
+    if (page === 4) await cluster.move('c1', 'c0', [[8192, 16_000]])
   }
   expect(await scan(await cluster.connect(id), between)).toEqual(KEYS)
+  expect(move).toHaveBeenCalledTimes(2)
 })
 
 test('the cursor of one proxy works at another one after a move', async () => {
@@ -104,6 +106,7 @@ test('the cursor of one proxy works at another one after a move', async () => {
 
 test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs', async (command) => {
   await setKeys(namesOf(1200))
+  const move = vi.spyOn(cluster, 'move')
   const { store } = cluster.node('n2').listeners.proxy
   const write = store.write.bind(store)
   // Delay the command's first deletion until the slots of c1 have moved to c0.
@@ -113,6 +116,7 @@ test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs'
   }
   const wire = await cluster.connect('n2')
   expect(await wire.ask(command)).toBe('+OK\r\n')
+  expect(move).toHaveBeenCalledOnce()
   expect(await wire.ask('KEYS', '*')).toBe('*0\r\n')
 })
 
@@ -121,7 +125,7 @@ test('each master counts its own keys at once after a move', async () => {
   await cluster.move('c1', 'c0', [[8192, 12_000]])
   const left = KEYS.filter((key) => slotOfKey(asKey(key)) > 12_000).length
   expect(await second.ask('DBSIZE')).toEqual(`:${left}\r\n`)
-  expect(await first.ask('DBSIZE')).toEqual(`:${200 - left}\r\n`)
+  expect(await first.ask('DBSIZE')).toEqual(`:${KEYS.length - left}\r\n`)
   expect(await second.ask('INFO', 'keyspace')).toContain(`db0:keys=${left},`)
   const moved = KEYS.find((key) => slotOfKey(asKey(key)) >= 8192 && slotOfKey(asKey(key)) <= 12_000) ?? ''
   const slot = String(slotOfKey(asKey(moved)))
@@ -129,14 +133,16 @@ test('each master counts its own keys at once after a move', async () => {
   expect(await second.ask('CLUSTER', 'COUNTKEYSINSLOT', slot)).toBe(':0\r\n')
 })
 
-test('the scan of a master survives a move within its server, and fails if slots leave that server', async () => {
+test('the scan of a master survives a move within its server', async () => {
   const second = await cluster.connect('n2', 'cluster')
   const ofSecond = KEYS.filter((key) => slotOfKey(asKey(key)) >= 8192)
   const moveWithinN2 = async (page: number) => {
     if (page === 0) await cluster.move('c1', 'c0', [[8192, 12_000]])
   }
   expect(await scan(second, moveWithinN2)).toEqual(ofSecond)
+})
 
+test('the scan of a master fails if slots leave its server', async () => {
   const first = await cluster.connect('n1', 'cluster')
   const moveAwayFromN1 = async (page: number) => {
     if (page === 0) await cluster.move('c0', 'c1', [[0, 4000]])
@@ -174,11 +180,12 @@ test('INFO keyspace shows each database of a proxy', async () => {
   for (const key of ['redis-db-2/a', 'redis-db-11/a', 'redis-db-2/\xff\xff', 'redis-db-16/a', 'redis-db-:'])
     await wire.ask('SET', key, 'v')
   const counts = (await wire.ask('INFO', 'keyspace')).match(/db\d+:keys=\d+/g)
-  expect(counts).toEqual(['db0:keys=202', 'db2:keys=2', 'db11:keys=1'])
+  expect(counts).toEqual([`db0:keys=${KEYS.length + 2}`, 'db2:keys=2', 'db11:keys=1'])
   expect(wordsOf(await wire.ask('KEYS', 'r*'))).toEqual(['redis-db-16/a', 'redis-db-:'])
 })
 
 test('KEYS ends when its client no longer waits for the answer', async () => {
+  // With so many keys, a KEYS that ran to its end would need more than one read.
   await setKeys(namesOf(2200))
   const listener = cluster.node('n2').listeners.cluster
   const wire = await cluster.connect('n2', 'cluster')
@@ -195,7 +202,9 @@ test('KEYS ends when its client no longer waits for the answer', async () => {
 
 test('a page skips a bounded number of the keys that a move has copied, and the scan continues after them', async () => {
   const wire = await cluster.connect('n2')
-  const copied = Array.from({ length: 2500 }, (_, i) => [`{a}${i}`, 'v']) // in the slot 15495
+  // The keys with the tag `a` will be copied to c0, where they sort before its own key `{b}`.
+  const movingSlot = slotOfKey(asKey('{a}'))
+  const copied = Array.from({ length: 2500 }, (_, i) => [`{a}${i}`, 'v'])
   for (let i = 0; i < copied.length; i += 500) await wire.ask('MSET', ...copied.slice(i, i + 500).flat())
   await wire.ask('SET', '{b}', 'v')
   const { server } = cluster.node('n1')
@@ -207,7 +216,7 @@ test('a page skips a bounded number of the keys that a move has copied, and the 
         resolve,
       ),
     )
-  await cluster.move('c1', 'c0', [[15_495, 15_495]], async () => {
+  const whenCopied = async () => {
     expect(await pageAfter('{')).toMatchObject({
       keys: [],
       more: true,
@@ -217,5 +226,6 @@ test('a page skips a bounded number of the keys that a move has copied, and the 
       await (await cluster.connect('n1', 'cluster')).ask('SCAN', '0', 'COUNT', '200'),
     )
     expect(shown.at(-1)).toBe('{b}')
-  })
+  }
+  await cluster.move('c1', 'c0', [[movingSlot, movingSlot]], whenCopied)
 })

@@ -46,14 +46,20 @@ test.each(['2', '3'])('reads and deletions are split, and keep their order over 
   await wire.ask('HELLO', protocol)
   await wire.ask('SELECT', '1')
   const none = protocol === '2' ? '$-1\r\n' : '_\r\n'
-  const requests =
-    'SET a 1; SET b \r\n; MGET a c b a d; EXISTS a b a c; TOUCH a b; DEL a a d b; UNLINK a b; GET b'
-  const pipeline = requests.split('; ').map((request) => request.split(' '))
-  wire.send(Buffer.concat(pipeline.map(encodeRequest)))
-  const replies = []
-  for (const _ of pipeline) replies.push(await wire.reply())
-  const values = `*5\r\n$1\r\n1\r\n${none}$2\r\n\r\n\r\n$1\r\n1\r\n${none}`
-  expect(replies.slice(2)).toEqual([values, ':3\r\n', ':2\r\n', ':2\r\n', ':0\r\n', none])
+  // The value of `b` is a line end, which must survive the merging of the replies.
+  const [valueOfA, valueOfB] = ['$1\r\n1\r\n', '$2\r\n\r\n\r\n']
+  const pipeline = [
+    { request: 'SET a 1', reply: '+OK\r\n' },
+    { request: 'SET b \r\n', reply: '+OK\r\n' },
+    { request: 'MGET a c b a d', reply: `*5\r\n${valueOfA}${none}${valueOfB}${valueOfA}${none}` },
+    { request: 'EXISTS a b a c', reply: ':3\r\n' },
+    { request: 'TOUCH a b', reply: ':2\r\n' },
+    { request: 'DEL a a d b', reply: ':2\r\n' },
+    { request: 'UNLINK a b', reply: ':0\r\n' },
+    { request: 'GET b', reply: none },
+  ]
+  wire.send(Buffer.concat(pipeline.map(({ request }) => encodeRequest(request.split(' ')))))
+  for (const { request, reply } of pipeline) expect(await wire.reply(), request).toBe(reply)
 })
 
 test('MSET is split only if a setting allows it, and MSETNX and transactions never', async () => {
@@ -110,43 +116,59 @@ test('split requests get no error while slots move', async () => {
   configure({ splitMset: true })
   const keys = Array.from({ length: 40 }, (_, i) => `key${i}`)
   let isMoving = true
-  const moves = (async () => {
-    for (const [from, to] of [
-      ['c0', 'c1'],
-      ['c1', 'c0'],
-      ['c0', 'c1'],
-    ] as const)
-      await cluster.move(from, to, [[0, 4000]])
+  const moveBackAndForth = async () => {
+    await cluster.move('c0', 'c1', [[0, 4000]])
+    await cluster.move('c1', 'c0', [[0, 4000]])
+    await cluster.move('c0', 'c1', [[0, 4000]])
+  }
+  const moves = moveBackAndForth().finally(() => {
     isMoving = false
-  })()
-  for (let round = 0; isMoving && round < 100_000; round++) {
+  })
+  for (let round = 0; isMoving; round++) {
     expect(await wire.ask('MSET', ...keys.flatMap((key) => [key, `v${round}`]))).toBe('+OK\r\n')
     expect(wordsOf(await wire.ask('MGET', ...keys))).toEqual(keys.map(() => `v${round}`))
-    expect(await wire.ask('DEL', ...keys)).toBe(':40\r\n')
+    expect(await wire.ask('DEL', ...keys)).toBe(`:${keys.length}\r\n`)
   }
   await moves
 })
 
-test('a script scans a prefix with a tag in the chain of that tag, and uses no other chain', async () => {
+/** Runs `DELETE_MATCHING_SCRIPT` with these KEYS. @returns the number of deleted keys, or an error. */
+const deleteMatching = (pattern: string, keys: readonly string[] = []) =>
+  wire.ask('EVAL', DELETE_MATCHING_SCRIPT, `${keys.length}`, ...keys, pattern)
+
+test('a script scans a prefix with a tag in the chain of that tag, also if the tag is escaped', async () => {
   for (const prefix of ['{a}', '{b}']) await fill(prefix, 30)
-  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '1', 'b', '{a}*')).toMatch(/^-CROSSSLOT/)
-  const both = "redis.call('KEYS', '{b}*') return redis.call('SET', 'a', 1)"
-  expect(await wire.ask('EVAL', both, '0')).toMatch(/^-CROSSSLOT/)
-  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{a*')).toContain('begins with a {tag}')
-  for (const pattern of ['{a}*', '[{]b\\}**'])
-    expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', pattern)).toBe(':30\r\n')
+  for (const pattern of ['{a}*', '[{]b\\}**']) expect(await deleteMatching(pattern)).toBe(':30\r\n')
   expect(await wire.ask('DBSIZE')).toBe(':0\r\n')
 })
 
-test('a script that scans a prefix deletes 15,000 keys, a refusal is counted, and a setting allows more', async () => {
-  await fill('{b}wp:1:posts:', 15_000)
-  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{b}wp:1:posts:**')).toBe(':15000\r\n')
-  await fill('{b}wp:1:posts:', 30_000)
-  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{b}wp:1:posts:**')).toContain('--script-work')
+test('a script cannot scan one chain and use a key of another', async () => {
+  for (const prefix of ['{a}', '{b}']) await fill(prefix, 30)
+  expect(await deleteMatching('{a}*', ['b'])).toMatch(/^-CROSSSLOT/)
+  const listAndSet = "redis.call('KEYS', '{b}*') return redis.call('SET', 'a', 1)"
+  expect(await wire.ask('EVAL', listAndSet, '0')).toMatch(/^-CROSSSLOT/)
+  expect(await wire.ask('DBSIZE')).toBe(':60\r\n')
+})
+
+test('a script cannot scan a prefix without a complete tag', async () => {
+  expect(await deleteMatching('{a*')).toContain('begins with a {tag}')
+})
+
+const CACHE_PREFIX = '{b}wp:1:posts:'
+
+test('a script that scans a prefix can delete 15,000 keys', async () => {
+  await fill(CACHE_PREFIX, 15_000)
+  expect(await deleteMatching(`${CACHE_PREFIX}**`)).toBe(':15000\r\n')
+})
+
+test('a script that deletes 30,000 keys is refused and counted, until a setting allows more work', async () => {
+  await fill(CACHE_PREFIX, 30_000)
+  expect(await deleteMatching(`${CACHE_PREFIX}**`)).toContain('--script-work')
   const { refusedWork } = cluster.node('n1').listeners.proxy
   expect(refusedWork.byUser).toEqual([{ user: 'default', count: 1, isRecent: true }])
+
   configure({ scriptWork: 2 * SCRIPT_WORK_UNITS })
-  expect(await wire.ask('EVAL', DELETE_MATCHING_SCRIPT, '0', '{b}wp:1:posts:**')).toBe(':30000\r\n')
+  expect(await deleteMatching(`${CACHE_PREFIX}**`)).toBe(':30000\r\n')
 })
 
 test('INFO ALL counts large numbered databases, and a plain INFO then repeats that', async () => {

@@ -22,6 +22,7 @@ import { programServices, runProgram } from '../../support/program-host.ts'
 
 const ROUNDS = Number(process.env['ROUNDS'] ?? 1)
 const FAR_FUTURE_MS = 9e12
+const NULL_REPLY = '$-1'
 const CLIENT_CONTEXT = {
   protocol: 2,
   principal: null,
@@ -150,7 +151,7 @@ function expectReadsToMatch(head: Head, model: Model, rng: Rng, label: string): 
   const all = sortedMembers(model).flatMap(({ name, score }) => [name, score])
   expect(head.transact(['ZRANGE', 'z', 0, -1, 'WITHSCORES']).join(), label).toBe(all.join())
   expect(head.transact(['ZMSCORE', 'z', ...names])).toEqual(
-    names.map((name) => `${model.get(name) ?? '$-1'}`),
+    names.map((name) => `${model.get(name) ?? NULL_REPLY}`),
   )
   expect(scanAllNames(head).join()).toBe([...model.keys()].sort().join())
 }
@@ -183,22 +184,25 @@ test('a large trim is a small entry, and keeps the members that are added again'
     head.transact(['ZADD', 'z', ...scoredMembers(5000, first)])
   head.takeChanges()
 
+  // The trim keeps five members at each end.
   expect(head.transact(['ZREMRANGEBYSCORE', 'z', 5, '(19995'])).toEqual([':19990'])
   expect(head.entries[0]?.writes.length).toBeLessThan(100)
 
-  // The trimmed members count as absent, although their rows still exist. Add two of them again.
-  expect(
-    head.transact(['ZADD', 'z', 'XX', 1, 'm9000'], ['ZREM', 'z', 'm9000'], ['ZRANK', 'z', 'm9000']),
-  ).toEqual([':0', ':0', '$-1'])
-  expect(head.transact(['ZADD', 'z', 10_000, 'm10000'], ['ZINCRBY', 'z', 1, 'm15000'])).toEqual([':1', '1'])
+  // The trimmed members count as absent, although their rows still exist.
+  expect(head.transact(['ZADD', 'z', 'XX', 1, 'm9000'])).toEqual([':0'])
+  expect(head.transact(['ZREM', 'z', 'm9000'])).toEqual([':0'])
+  expect(head.transact(['ZRANK', 'z', 'm9000'])).toEqual([NULL_REPLY])
+
+  // Add two of them again. The increment starts from zero, and not from the old score.
+  expect(head.transact(['ZADD', 'z', 10_000, 'm10000'])).toEqual([':1'])
+  expect(head.transact(['ZINCRBY', 'z', 1, 'm15000'])).toEqual(['1'])
 
   // A copy has only the 10 untrimmed members and those two.
   head.transact(['PEXPIREAT', 'z', FAR_FUTURE_MS], ['COPY', 'z', 'copy'])
-  expect(head.transact(['ZCARD', 'copy'], ['PEXPIRETIME', 'copy'], ['DEL', 'copy'])).toEqual([
-    ':12',
-    `:${FAR_FUTURE_MS}`,
-    ':1',
-  ])
+  expect(head.transact(['ZCARD', 'copy'])).toEqual([':12'])
+  expect(head.transact(['PEXPIRETIME', 'copy'])).toEqual([`:${FAR_FUTURE_MS}`])
+  expect(head.transact(['DEL', 'copy'])).toEqual([':1'])
+  expect(head.parts, 'the background work is not done yet').toBeGreaterThan(10_000)
 
   head.settle()
   head.takeChanges()
@@ -210,7 +214,8 @@ test('a large trim is a small entry, and keeps the members that are added again'
 
 test('watchers are shown each changed member in order, and nothing for a split', () => {
   const head = new Head()
-  // These 128 members are still packed into the root. The 129th, `c`, splits the set into parts.
+  // These 128 members (a, b, and m10 to m135) are still packed into the root. The 129th, `c`, splits the set
+  // into parts.
   head.transact(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...scoredMembers(126, 10)])
   expect(head.takeChanges().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
   expect(head.parts).toBe(0)
@@ -224,15 +229,16 @@ test('watchers are shown each changed member in order, and nothing for a split',
 test('a scan returns each member once, while the set grows out of its root or shrinks into it', () => {
   const head = new Head()
   const permanentNames = Array.from({ length: 120 }, (_, i) => `m${i}`).sort()
-  const changes: Request[] = [
-    ['ZADD', 'z', ...scoredMembers(2000, 120)],
-    ['ZREMRANGEBYRANK', 'z', 120, -1],
-  ]
+  const permanentNamesFoundDuring = (change: Request) =>
+    scanAllNames(head, () => void head.transact(change)).filter((name) => permanentNames.includes(name))
   head.transact(['ZADD', 'z', ...scoredMembers(120)])
-  for (const change of changes) {
-    const found = scanAllNames(head, () => void head.transact(change))
-    expect(found.filter((name) => permanentNames.includes(name))).toEqual(permanentNames)
-  }
+  expect(head.parts).toBe(0)
+
+  expect(permanentNamesFoundDuring(['ZADD', 'z', ...scoredMembers(2000, 120)])).toEqual(permanentNames)
+  expect(head.parts).toBeGreaterThan(2000)
+
+  expect(permanentNamesFoundDuring(['ZREMRANGEBYRANK', 'z', 120, -1])).toEqual(permanentNames)
+  expect(head.transact(['ZCARD', 'z'])).toEqual([':120'])
 })
 
 test('names of the greatest length may have equal scores and differ only at their ends', () => {
@@ -240,48 +246,60 @@ test('names of the greatest length may have equal scores and differ only at thei
   // A name fills the 4,096 bytes of a key, except for the prefix and 5 more bytes that a part's key needs.
   const nameOf = (i: number) =>
     String(i).padStart(4096 - collectionPartKeyPrefix(asKey('z'), head.replica.log.last).length - 5, '0')
+  // The stride of 7 adds the names 0 to 499 out of order.
   expect(head.transact(['ZADD', 'z', ...pairs(500, (i) => [0, nameOf((i * 7) % 500)])])).toEqual([':500'])
-  expect(head.transact(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`], ['ZCARD', 'z'])).toEqual([
+  expect(head.transact(['ZADD', 'z', 0, 'a', 0, `${nameOf(0)}x`])).toEqual([
     expect.stringContaining('too long'),
-    ':500',
   ])
-  expect(head.transact(['ZRANK', 'z', nameOf(321)], ['ZLEXCOUNT', 'z', `(${nameOf(9)}`, '+'])).toEqual([
-    ':321',
-    ':490',
-  ])
+  expect(head.transact(['ZCARD', 'z'])).toEqual([':500'])
+
+  expect(head.transact(['ZRANK', 'z', nameOf(321)])).toEqual([':321'])
+  expect(head.transact(['ZLEXCOUNT', 'z', `(${nameOf(9)}`, '+'])).toEqual([':490'])
   expect(head.transact(['ZPOPMAX', 'z'])).toEqual([nameOf(499), '0'])
   expect(head.transact(['ZREMRANGEBYLEX', 'z', '-', `[${nameOf(400)}`])).toEqual([':401'])
   head.expectNoLeak()
 })
 
-test('a transaction writes each node once, and a command that fails in it loses no earlier change', () => {
+test('a transaction of 5,500 scattered additions succeeds, and writes each row once', () => {
   const head = new Head()
   head.transact(['ZADD', 'z', ...scoredMembers(2000)])
   const adds = Array.from({ length: 5500 }, (_, i) => ['ZADD', 'z', (i * 7) % 2000, `n${i}`])
-  expect(new Set(head.transact(...adds))).toEqual(new Set([':1']))
 
-  const [payload = ''] = head.transact(['ZADD', 'y', 1, 'a'], ['DUMP', 'y']).slice(1)
-  const replies = head.transact(
-    ['ZADD', 'z', 1000, 'a'],
-    ['ZADD', 'z', 500, 'b', 0, 'x'.repeat(5000)],
-    ['PEXPIREAT', 'z', FAR_FUTURE_MS],
-    ['RESTORE', 'z', 2n ** 63n - 1n, payload, 'REPLACE'].map(String),
-    ['ZREM', 'z', 'm1500'],
-  )
-  const integer = expect.stringMatching(/^:/)
-  const error = expect.stringMatching(/^-/)
-  expect(replies).toEqual([integer, error, integer, error, integer])
-  expect(replies[3]).toContain('expire time')
-  expect(head.transact(['ZMSCORE', 'z', 'a', 'b', 'm1500'], ['ZCOUNT', 'z', 0, 2000])).toEqual([
-    '1000',
-    '$-1',
-    '$-1',
-    ':7500',
-  ])
+  expect(head.transact(...adds)).toEqual(adds.map(() => ':1'))
+
+  const writtenKeys = head.entries.at(-1)?.writes.map(({ key }) => key) ?? []
+  expect(writtenKeys.length).toBeGreaterThan(adds.length)
+  expect(new Set(writtenKeys).size).toBe(writtenKeys.length)
+  expect(head.transact(['ZCOUNT', 'z', 0, 2000])).toEqual([`:${2000 + adds.length}`])
   head.expectNoLeak()
 })
 
-test('a copy keeps the encoding that Redis would have', () => {
+test('a command that fails in a transaction changes nothing, and loses no earlier change', () => {
+  const head = new Head()
+  head.transact(['ZADD', 'z', ...scoredMembers(2000)])
+  head.transact(['ZADD', 'y', 1, 'a'])
+  const [payload = ''] = head.transact(['DUMP', 'y'])
+  const overflowingTtl = String(2n ** 63n - 1n)
+  const steps = [
+    { request: ['ZADD', 'z', 1000, 'a'], reply: ':1' },
+    { request: ['ZADD', 'z', 500, 'b', 0, 'x'.repeat(5000)], reply: expect.stringMatching(/^-.*too long/) },
+    { request: ['PEXPIREAT', 'z', FAR_FUTURE_MS], reply: ':1' },
+    {
+      request: ['RESTORE', 'z', overflowingTtl, payload, 'REPLACE'],
+      reply: expect.stringMatching(/^-.*expire time/),
+    },
+    { request: ['ZREM', 'z', 'm1500'], reply: ':1' },
+  ]
+
+  expect(head.transact(...steps.map(({ request }) => request))).toEqual(steps.map(({ reply }) => reply))
+
+  expect(head.transact(['ZMSCORE', 'z', 'a', 'b', 'm1500'])).toEqual(['1000', NULL_REPLY, NULL_REPLY])
+  // One member was added, and one was removed.
+  expect(head.transact(['ZCOUNT', 'z', 0, 2000])).toEqual([':2000'])
+  head.expectNoLeak()
+})
+
+test('a renamed set keeps the encoding that Redis would have', () => {
   const head = new Head()
   // Redis changes to a skiplist above 128 members, and does not change back when the set shrinks.
   head.transact(['ZADD', 'y', ...scoredMembers(129)], ['ZPOPMIN', 'y', 100], ['RENAME', 'y', 'z'])

@@ -1,9 +1,9 @@
+/** Tests client-side caching (CLIENT TRACKING), with node-redis and in comparison with redis-server. */
 import { createClient } from 'redis'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
+import { WAIT_OPTIONS } from '../../support/moving-cluster.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
-
-const WAIT_OPTIONS = { timeout: 60_000, interval: 1 }
 
 let solo: SoloServer
 let real: RealRedis
@@ -77,7 +77,7 @@ async function invalidationsWith(port: number, protocol: string, ...options: str
 
   await writer.ask('SET', 'user:1', 'a')
   for (const key of ['user:1', 'user:2', LAST_KEY]) {
-    if (options.includes('OPTIN') && key !== 'user:2') await reader.ask('CLIENT', 'CACHING', 'YES')
+    if (options.includes('OPTIN') && key !== 'user:2') await reader.ask(...CACHING)
     await reader.ask('GET', key)
   }
   for (const key of ['user:1', 'user:2', 'other', 'user:1', LAST_KEY]) await writer.ask('SET', key, 'b')
@@ -91,14 +91,14 @@ async function invalidationsWith(port: number, protocol: string, ...options: str
 
 describe('the same messages as from Redis 7', () => {
   test.each([
-    ['3'],
-    ['2'],
-    ['3', 'BCAST', 'PREFIX', 'user:'],
-    ['2', 'BCAST', 'PREFIX', 'user:'],
-    ['3', 'OPTIN'],
-    ['3', 'OPTOUT'],
-    ['2', 'NOLOOP'],
-  ] as const)('RESP%s %s %s %s', async (protocol, ...options) => {
+    { protocol: '3', options: [] },
+    { protocol: '2', options: [] },
+    { protocol: '3', options: ['BCAST', 'PREFIX', 'user:'] },
+    { protocol: '2', options: ['BCAST', 'PREFIX', 'user:'] },
+    { protocol: '3', options: ['OPTIN'] },
+    { protocol: '3', options: ['OPTOUT'] },
+    { protocol: '2', options: ['NOLOOP'] },
+  ])('over RESP $protocol, with the options $options', async ({ protocol, options }) => {
     expect(await invalidationsWith(solo.listener.port, protocol, ...options)).toEqual(
       await invalidationsWith(real.port, protocol, ...options),
     )
@@ -139,22 +139,28 @@ const READ_FIRST = 'return(redis.call("GET",KEYS[1]))'
 
 describe('every way to read is tracked, as by Redis 7', () => {
   test.each([
-    // The columns are title, tracking mode, requests, and keys changed later. Only `a` must be invalidated.
-    ['as rueidis reads', 'OPTIN', 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b', ['a', 'b']],
-    [
-      'CLIENT CACHING inside the transaction',
-      'OPTIN',
-      'MULTI, CLIENT CACHING YES, GET a, EXEC, GET b',
-      ['a', 'b'],
-    ],
-    ['CLIENT CACHING NO', 'OPTOUT', 'CLIENT CACHING NO, MULTI, PING, GET b, EXEC, GET a', ['a', 'b']],
-    ['CLIENT CACHING NO before an error', 'OPTOUT', 'CLIENT CACHING NO, NONSENSE, GET a', ['a', 'b']],
-    ['a transaction that writes', 'OPTOUT', 'MULTI, SET b 3, STRLEN a, EXEC', ['a', 'b']],
-    ['a transaction that changes what it has read', 'OPTOUT', 'MULTI, GET a, SET a 3, EXEC', []],
-    ['a script', 'OPTOUT', `EVAL ${READ_FIRST} 1 a`, ['a', 'b']],
-    ['a script that only reads', 'OPTOUT', `EVAL_RO ${READ_FIRST} 1 a`, ['a', 'b']],
-    ['a read after a write', 'OPTOUT', 'SET b 3, GET a', ['a', 'b']],
-  ])('%s', async (_, mode, requests, changed) => {
+    {
+      title: 'as rueidis reads',
+      mode: 'OPTIN',
+      requests: 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b',
+    },
+    {
+      title: 'CLIENT CACHING inside the transaction',
+      mode: 'OPTIN',
+      requests: 'MULTI, CLIENT CACHING YES, GET a, EXEC, GET b',
+    },
+    { title: 'CLIENT CACHING NO', requests: 'CLIENT CACHING NO, MULTI, PING, GET b, EXEC, GET a' },
+    { title: 'CLIENT CACHING NO before an error', requests: 'CLIENT CACHING NO, NONSENSE, GET a' },
+    { title: 'a transaction that writes', requests: 'MULTI, SET b 3, STRLEN a, EXEC' },
+    {
+      title: 'a transaction that changes what it has read',
+      requests: 'MULTI, GET a, SET a 3, EXEC',
+      changed: [],
+    },
+    { title: 'a script', requests: `EVAL ${READ_FIRST} 1 a` },
+    { title: 'a script that only reads', requests: `EVAL_RO ${READ_FIRST} 1 a` },
+    { title: 'a read after a write', requests: 'SET b 3, GET a' },
+  ])('$title: only the key a is invalidated', async ({ mode = 'OPTOUT', requests, changed = ['a', 'b'] }) => {
     for (const port of [real.port, solo.listener.port])
       expect(await keysInvalidatedAfter(port, mode, parseRequests(requests), changed)).toEqual(['a'])
   })
@@ -172,7 +178,7 @@ test('a key that a script reads without declaring it is tracked, and so are its 
   expect(await invalidations('1', 'b')).toEqual(['a', 'b'])
 })
 
-test('what clients have read takes a bounded memory', async () => {
+test('the oldest tracked key is invalidated when the tracked keys take too much memory', async () => {
   const [reader, subscriber] = [
     await RedisWire.open(solo.listener.port),
     await RedisWire.open(solo.listener.port),
@@ -182,11 +188,12 @@ test('what clients have read takes a bounded memory', async () => {
   await subscriber.ask('SUBSCRIBE', '__redis__:invalidate')
   await reader.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
   await reader.ask('GET', 'oldest')
+  // These keys have 8 MB together, and the server tracks at most 1 MiB.
   const long = 'x'.repeat(4000)
   for (let i = 0; i < 2000; i += 100)
     await reader.ask('MGET', ...Array.from({ length: 100 }, (_, j) => `${i + j}${long}`))
   // The oldest key is invalidated without any write, because too many keys are tracked.
-  await vi.waitFor(async () => expect(await subscriber.ask('PING')).toContain('oldest'), WAIT_OPTIONS)
+  expect(await subscriber.reply()).toContain('oldest')
   reader.close()
   subscriber.close()
 })
@@ -199,6 +206,7 @@ test('the prefixes of a connection and of a user are limited', async () => {
   const trackPrefixes = (wire: RedisWire, count: number) =>
     wire.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes(count))
   expect(await trackPrefixes(first, 1001)).toContain('at most 1000 prefixes')
+  // The quota of a user has room for 900 such prefixes once, but not twice.
   expect(await trackPrefixes(first, 900)).toBe('+OK\r\n')
   expect(await trackPrefixes(second, 900)).toContain('too many prefixes of this user')
   // After RESET, a connection's prefixes no longer count towards the user's limit.

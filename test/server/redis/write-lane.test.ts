@@ -19,7 +19,8 @@ const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as cons
 class LaneFixture {
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })
   /** Whether the local head appends an entry for the next writes. */
-  logs = true
+  isLogging = true
+  /** Whether the proxy's client, which forwards the writes, can take many more. */
   hasRoom = true
   readonly local = new Map<string, WriteCallback>()
   readonly forwarded = new Map<string, WriteCallback>()
@@ -27,7 +28,7 @@ class LaneFixture {
     local: new LocalWriteLane({
       write: (_, command, done) => {
         this.local.set(keyOf(command), done)
-        return this.logs
+        return this.isLogging
       },
     }),
     configOf: (chain) => (chain === C0 ? this.config : null),
@@ -49,7 +50,7 @@ describe('WriteOrder: the lane of a Redis connection', () => {
     fixture.write('a')
     expect(fixture.lane.mayFollow(C0)).toBe(true)
     expect(fixture.lane.mayFollow(asChainId('c1'))).toBe(false)
-    fixture.logs = false
+    fixture.isLogging = false
     fixture.write('b')
     expect(fixture.lane.mayFollow(C0)).toBe(false)
   })
@@ -83,8 +84,9 @@ describe('WriteOrder: the lane of a Redis connection', () => {
   test('while the client of the proxy is nearly full, a connection has one write on its way', () => {
     const fixture = new LaneFixture()
     fixture.config = fakeChain({ chain: 'c0', servers: ['n2'] })
-    fixture.hasRoom = false
     fixture.write('a')
+    expect(fixture.lane.mayFollow(C0)).toBe(true)
+    fixture.hasRoom = false
     expect(fixture.lane.mayFollow(C0)).toBe(false)
   })
 })

@@ -126,8 +126,8 @@ export function firstRequests(rng: Rng): string[][] {
   ]
 }
 
-/** @param isNested - whether the request is for a transaction or a script. */
-export function randomRequest(rng: Rng, isNested: boolean): string[] {
+/** Draws a request. `isNested` says that it is for a transaction or a script. */
+export function randomRequest(rng: Rng, { isNested }: { isNested: boolean }): string[] {
   const { type, tokens } = rng.pick(isNested ? NESTED : ALL)
   return wordsOf(rng, type, tokens)
 }

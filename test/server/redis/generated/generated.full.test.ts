@@ -55,18 +55,19 @@ interface Step {
   readonly commands: readonly (readonly string[])[]
 }
 
+/** Returns the step that sends one request outside a transaction. */
 const plain = (request: readonly string[]): Step => ({ sent: [request], commands: [request] })
 
 function randomStep(rng: Rng): Step {
   // Of 10 steps, 5 are commands, 3 are scripts, 1 is a command inside a script, and 1 is a transaction.
   const kind = rng.below(10)
-  if (kind < 5) return plain(randomRequest(rng, false))
+  if (kind < 5) return plain(randomRequest(rng, { isNested: false }))
   if (kind < 8) return plain(randomScript(rng))
   if (kind < 9) {
-    const command = randomRequest(rng, true)
+    const command = randomRequest(rng, { isNested: true })
     return { sent: [asScript(rng, command)], commands: [command] }
   }
-  const commands = Array.from({ length: rng.between(2, 5) }, () => randomRequest(rng, true))
+  const commands = Array.from({ length: rng.between(2, 5) }, () => randomRequest(rng, { isNested: true }))
   return { sent: [['UNWATCH'], ['MULTI'], ...commands, ['EXEC']], commands }
 }
 
@@ -104,6 +105,7 @@ function elementsOf(reply: string): string[] {
 const UNORDERED = /^(KEYS|HGETALL|HKEYS|HVALS|.?SCAN|SMEMBERS|SPOP|.RAND.*|SINTER|SUNION|SDIFF)$/
 /** These commands return times, which depend on when each server got the request. */
 const TIMED = /^P?(TTL|EXPIRETIME)$/
+/** Two such times count as equal if they differ by at most this much. */
 const SLACK_MS = 100_000
 
 function areSame({ request: [name = ''], ours, theirs }: Answered): boolean {
@@ -141,7 +143,10 @@ test(`${ROUNDS} rounds of generated requests get the same replies as from Redis`
   const unknown: string[] = []
   let known = 0
   for (const seed of seeds(ROUNDS)) {
-    if (wires.some(({ closed }) => closed)) break
+    if (wires.some(({ closed }) => closed)) {
+      unknown.push(`a server has closed its connection before seed ${seed}`)
+      break
+    }
     const found = await firstDifference(wires, seed)
     if (found === null) continue
     // Show a script from its last return statement on.
@@ -183,14 +188,16 @@ function runObserved(servers: readonly ObservedServer[], steps: readonly Step[],
   )
 }
 
-async function findSideEffectDifferences(
-  servers: readonly ObservedServer[],
-  seed: number,
-): Promise<string[]> {
+/**
+ * Runs the writes of one seed at both servers. @returns the side effects that differ, and how many were
+ * compared.
+ */
+async function compareSideEffects(servers: readonly ObservedServer[], seed: number) {
   const rng = new Rng(seed)
   await runObserved(servers, [['DEL', ...KEYS], ...firstRequests(rng)].map(plain), [])
 
   const differences: string[] = []
+  let comparedCount = 0
   for (let i = 0; i < STEPS_PER_WRITE_ROUND; i++) {
     const step = randomStep(rng)
     if (!step.commands.some(isWrite)) continue
@@ -204,10 +211,11 @@ async function findSideEffectDifferences(
     // The test above checks the replies. The data of the servers may differ from here on.
     if (!answered.every(areSame)) break
     if (answered.some(isFailedOverflow)) continue
+    comparedCount++
     if (ours?.effects !== theirs?.effects)
       differences.push(`seed ${seed}: ${abbreviate(step.sent)}\n  ${ours?.effects}\n  ${theirs?.effects}`)
   }
-  return differences
+  return { differences, comparedCount }
 }
 
 test('generated requests cause the same events, aborts and invalidations', {
@@ -220,14 +228,15 @@ test('generated requests cause the same events, aborts and invalidations', {
     })),
   )
 
-  const differences: string[] = []
-  for (const seed of seeds(ROUNDS / 10)) differences.push(...(await findSideEffectDifferences(servers, seed)))
+  const rounds = []
+  for (const seed of seeds(ROUNDS / 10)) rounds.push(await compareSideEffects(servers, seed))
 
   for (const { wire, observer } of servers) {
     wire.close()
     observer.close()
   }
-  expect(differences.join('\n')).toBe('')
+  expect(rounds.flatMap(({ differences }) => differences).join('\n')).toBe('')
+  expect(rounds.some(({ comparedCount }) => comparedCount > 0)).toBe(true)
 })
 
 /** Runs the writes of one seed at both servers. @returns our misplaced invalidations, and how many Redis sent. */

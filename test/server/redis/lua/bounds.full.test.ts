@@ -147,7 +147,9 @@ test.each(STATE_CHANGING_SCRIPTS)('a script leaves nothing behind: %s', (source)
   try {
     fresh.run({ source, keys: [], args: [] }, () => Buffer.from(''), new ReplyWriter(), luaMeter())
   } catch (error) {
+    // The attempt may fail, but it must have compiled and run.
     expect(error).toBeInstanceOf(ReplyError)
+    expect(String(error)).not.toContain('Error compiling')
   }
   expect(dumpSharedState()).toBe(before)
 })

@@ -35,6 +35,7 @@ test.each([
   ['a format of struct', 'return struct.size(ARGV[1])', 'b'.repeat(5000)],
   ['a number', 'return tonumber(ARGV[1], 16) > 0', '1'.repeat(20_000)],
 ])('work is counted inside %s, although it takes at most one Lua instruction', (_, source, argument) => {
+  // The meter has enough left to pass the argument, but not for the work. A fresh meter has enough for both.
   expect(() => run('return #ARGV[1]', nearlySpent(), [argument])).not.toThrow()
   expect(() => run(source, nearlySpent(), [argument])).toThrow(tooMuchLua(WORK_UNITS_MAX))
   expect(() => run(source, luaMeter(), [argument])).not.toThrow()
@@ -46,8 +47,8 @@ test('SCRIPT LOAD is stopped if compiling takes too much work', () => {
   )
 })
 
-/** Creates a meter at a server on which each report of progress takes this long. */
-function meterAt(msPerReport: number): WorkMeter {
+/** Creates a meter whose clock advances by `msPerReport` each time that a script reports its progress. */
+function slowMeter({ msPerReport }: { msPerReport: number }): WorkMeter {
   let nowMs = 0
   const onWork = () => {
     nowMs += msPerReport
@@ -57,8 +58,8 @@ function meterAt(msPerReport: number): WorkMeter {
 
 test('a script finishes on a slow machine, and gets TRYAGAIN only on an extremely slow one', () => {
   const source = 'for i = 1, 1e7 do end return 1'
-  expect(run(source, meterAt(100))).toBe(':1\r\n')
-  expect(() => run(source, meterAt(10_000))).toThrow(/^TRYAGAIN .* delayed the request/)
+  expect(run(source, slowMeter({ msPerReport: 100 }))).toBe(':1\r\n')
+  expect(() => run(source, slowMeter({ msPerReport: 10_000 }))).toThrow(/^TRYAGAIN .* delayed the request/)
 })
 
 test.each([
@@ -67,6 +68,6 @@ test.each([
   "local s = ('x'):rep(4 * 2^20) return #cmsgpack.pack({s, s, s})",
   "local s = ('x'):rep(4 * 2^20) return #struct.pack('c0c0c0', s, s, s)",
   "local s = ('x'):rep(4 * 2^20) return redis.call('del', s, s, s)",
-])('a size is checked before the memory is taken: %s', (source) => {
+])('a script is stopped if a library function would build too long a string: %s', (source) => {
   expect(() => run(source)).toThrow('needs a string of more than')
 })
