@@ -6,6 +6,8 @@ import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { BatchMemoryQuota } from '../../storage/lmdb/batch-memory-quota.ts'
 
 const WRITE_SIZE = 1 / 1024
+/** A store counts as busy for 5 s after its last batch, so it is idle after this time. */
+const IDLE_MS = 6000
 
 beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }))
 afterEach(() => void vi.useRealTimers())
@@ -17,13 +19,13 @@ function createQuotas(count: number): BatchMemoryQuota[] {
 
 /** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
 function writeBatches(busy: readonly BatchMemoryQuota[], count: number): number[] {
-  const stores = busy.map((share) => ({ share, size: 0 }))
+  const stores = busy.map((quota) => ({ quota, size: 0 }))
   const batches: number[] = []
   while (batches.length < count)
     for (const store of stores) {
       store.size += WRITE_SIZE
-      if (store.share.mayGrow(store.size)) continue
-      store.share.onSealed()
+      if (store.quota.mayGrow(store.size)) continue
+      store.quota.onSealed()
       batches.push(store.size)
       store.size = 0
     }
@@ -35,31 +37,35 @@ test.each([1, 8, 256])('one busy store of %i has full batches', (count) => {
 })
 
 test.each([
-  [2, 2, 1 / 5],
-  [2, 8, 1 / 5],
-  [8, 8, 1 / 29],
-  [64, 64, 1 / 48],
-])('%i busy stores of %i have batches of %f', (busy, count, size) => {
-  for (const batch of writeBatches(createQuotas(count).slice(0, busy), 3 * busy)) {
+  { busyCount: 2, count: 2, size: 1 / 5 },
+  { busyCount: 2, count: 8, size: 1 / 5 },
+  { busyCount: 8, count: 8, size: 1 / 29 },
+  { busyCount: 64, count: 64, size: 1 / 48 },
+])('$busyCount busy stores of $count have batches of $size', ({ busyCount, count, size }) => {
+  for (const batch of writeBatches(createQuotas(count).slice(0, busyCount), 3 * busyCount)) {
     expect(batch).toBeGreaterThanOrEqual(size)
     expect(batch).toBeLessThan(size + 1 / 48) // a store looks at the others in steps of this size
   }
 })
 
-test('a store gets the memory back when the others are idle or are closed', () => {
-  const shares = createQuotas(8)
-  writeBatches(shares, 8)
-  // A store counts as busy for 5 s after its last batch.
-  vi.advanceTimersByTime(6000)
-  expect(writeBatches(shares.slice(0, 1), 1)[0]).toBeGreaterThan(0.9)
-  for (const share of shares.slice(0, -1)) share.close()
-  expect(writeBatches(shares.slice(-1), 1)).toEqual([1])
+test('a store gets nearly a full batch again when the others have become idle', () => {
+  const quotas = createQuotas(8)
+  writeBatches(quotas, 8)
+  vi.advanceTimersByTime(IDLE_MS)
+  expect(writeBatches(quotas.slice(0, 1), 1)[0]).toBeGreaterThan(0.9)
+})
+
+test('a store gets a full batch at once when the others are closed', () => {
+  const quotas = createQuotas(8)
+  writeBatches(quotas, 8)
+  for (const quota of quotas.slice(1)) quota.close()
+  expect(writeBatches(quotas.slice(0, 1), 1)).toEqual([1])
 })
 
 test('stores that are busy one after another do not all get the page buffers of a full batch', () => {
-  const largest = createQuotas(8).flatMap((share) => {
-    vi.advanceTimersByTime(6000)
-    return writeBatches([share], 1)
+  const largest = createQuotas(8).flatMap((quota) => {
+    vi.advanceTimersByTime(IDLE_MS)
+    return writeBatches([quota], 1)
   })
   expect(largest.slice(0, 2)).toEqual([1, 1])
   // Each of the 8 stores has its even share of 1 / 29. Together they may exceed that by 2 full batches.

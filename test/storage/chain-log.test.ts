@@ -1,5 +1,6 @@
 /**
- * Tests when the log that all chains share may drop its records. Positions in the log count from 1.
+ * Tests when the log that all chains share may drop its records. Positions in the log count from 1. The last
+ * record is always kept.
  */
 import { expect, test } from 'vitest'
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
@@ -74,7 +75,7 @@ test('the record of a replica’s membership stays in the log until its own stor
   expect(wal.firstKept).toBeLessThanOrEqual(2)
 
   reportFlush(log, B, { seq: 0, memberEpoch: 4 })
-  expect(wal.firstKept).toBe(3)
+  expect(wal.firstKept).toBe(wal.lastPosition)
 })
 
 test('a restart remembers which records a store may lack', () => {
@@ -87,7 +88,10 @@ test('a restart remembers which records a store may lack', () => {
     { chain: A, record: entry(2), walPosition: 7 },
   ])
   reportFlush(log, A, { seq: 2, memberEpoch: 1 })
-  expect(wal.firstKept).toBeLessThanOrEqual(6)
+  expect(wal.firstKept, 'the store of b lacks the record at 6').toBeLessThanOrEqual(6)
+
+  reportFlush(log, B, { seq: 0, memberEpoch: 2 })
+  expect(wal.firstKept).toBe(wal.lastPosition)
 })
 
 test('a snapshot cancels the record that a replica was a member, because its store will never have it', () => {
@@ -95,7 +99,7 @@ test('a snapshot cancels the record that a replica was a member, because its sto
   const { wal, log } = logWith([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
   reportFlush(log, B, { seq: 5, memberEpoch: 0 })
   reportFlush(log, A, { seq: 1, memberEpoch: 1 })
-  expect(wal.firstKept).toBe(3)
+  expect(wal.firstKept).toBe(wal.lastPosition)
 })
 
 test('records of a removed chain that were held back do not stay in the log', () => {
@@ -132,10 +136,13 @@ test('the records of a stuck chain are dropped only when their copy is synced', 
   const { wal, log } = logWithCopiedRecords()
   reportFlush(log, A, { seq: 50, memberEpoch: 1 })
   expect(wal.firstKept, 'the first record of entry 2').toBe(2)
+
+  // The next ordinary record syncs the copy too.
   log.append(A, entry(51))
   log.write()
   reportFlush(log, A, { seq: 51, memberEpoch: 1 })
   expect(wal.records[wal.firstKept - 1]).toMatchObject({ chain: B, record: entry(2) })
+  // The copy is not reported to b as newly durable.
   expect(log.takeDurable(() => true).map(([chain]) => chain)).toEqual([A])
 })
 
@@ -153,10 +160,14 @@ test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy
   const { wal, log, found } = restart(records.slice(0, records.length - lost))
   expect(found).toEqual(kept)
 
-  const next = wal.lastPosition
+  // A later entry is found by the next restart.
+  const lastBeforeAppend = wal.lastPosition
   log.append(B, entry(4))
   log.write()
   expect(restart(wal.records).found).toEqual([...kept, entry(4)])
-  // The log may later be trimmed in the middle of the copy. No gap may appear.
-  expect(restart(wal.records.slice(next - 2)).found).toEqual(lost === 0 ? [entry(3), entry(4)] : [entry(4)])
+
+  // The log may later be trimmed in the middle of the copy, here before the last two records that survived.
+  // Those of a complete copy are entry 3 and the end marker. No gap may appear.
+  const trimmed = wal.records.slice(lastBeforeAppend - 2)
+  expect(restart(trimmed).found).toEqual(lost === 0 ? [entry(3), entry(4)] : [entry(4)])
 })

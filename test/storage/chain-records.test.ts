@@ -6,24 +6,29 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, describe, expect, test } from 'vitest'
+import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
 import type { Entry } from '../../protocol/entry.ts'
-import { asChainId, asEpoch, asKey, asMillis, asSeq } from '../../protocol/ids.ts'
+import { asChainId, asEpoch, asKey, asMillis, asSeq, type ChainId } from '../../protocol/ids.ts'
 import { ChainLog } from '../../storage/chain-log/chain-log.ts'
 import type { CopyMark } from '../../storage/chain-log/chain-records.ts'
 import { createChainRecordWriter, decodeWalRecord } from '../../storage/chain-log/chain-records.ts'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { openWal } from '../../storage/wal/wal.ts'
 
-const directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
+let directory: string
+beforeEach(() => {
+  directory = mkdtempSync(join(tmpdir(), 'catenary-chain-records-'))
+})
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
+
 const [c0, c1] = [asChainId('c0'), asChainId('c1')]
 
+/** Each chain packs its entries into a buffer of its own. */
 const packers = { c0: new EntryPacker(), c1: new EntryPacker() }
 
-function entry(seq: number, bytes = 10, packer = packers.c0): WriteAheadLogRecord {
+function entry(seq: number, { bytes = 10, packer = packers.c0 } = {}): WriteAheadLogRecord {
   const write = {
     key: asKey(`k${seq}`),
     value: new Uint8Array(bytes).fill(seq),
@@ -39,37 +44,38 @@ function open() {
   return { wal, records }
 }
 
+/** Lists the single entries of a record, so that a comparison ignores how they were combined. */
+const unpack = (chain: ChainId, record: WriteAheadLogRecord | CopyMark): unknown[] =>
+  record.type === 'entries' ? [...record.entries].map((entry) => ({ chain, entry })) : [{ chain, record }]
+
 describe('records', () => {
   test('entries of one chain in an iteration are one record; all of them come back, in order', async () => {
     const { wal } = open()
     const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
     const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
-    const appended: [typeof c0, WriteAheadLogRecord][] = [
+    const appended: [ChainId, WriteAheadLogRecord][] = [
       [c0, entry(1)],
       [c0, entry(2)],
       [c0, entry(3)],
-      [c1, entry(1, 10, packers.c1)],
+      [c1, entry(1, { packer: packers.c1 })],
       [c0, truncate],
-      [c0, entry(3, 200_000)],
-      [c0, entry(4, 200_000)],
-      [c0, entry(5, 200_000)],
+      [c0, entry(3, { bytes: 200_000 })],
+      [c0, entry(4, { bytes: 200_000 })],
+      [c0, entry(5, { bytes: 200_000 })],
+      [c0, commit],
     ]
-    // Eight appends make six records, because the first three entries share one. The commit is the seventh.
-    const positions = [1, 2, 3, 4, 5, 6]
     const log = new ChainLog(wal, createChainRecordWriter(wal))
     for (const [chain, record] of appended) log.append(chain, record)
-    log.append(c0, commit)
     log.write()
     await wal.close()
 
     const again = open()
     const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
-    const flatten = (chain: string, record: WriteAheadLogRecord | CopyMark): unknown[] =>
-      record.type === 'entries' ? [...record.entries].map((one) => [chain, one]) : [[chain, record]]
-    expect(stored.flatMap(({ chain, record }) => flatten(chain, record))).toEqual(
-      [...appended, [c0, commit] as const].flatMap(([chain, record]) => flatten(chain, record)),
+    expect(stored.flatMap(({ chain, record }) => unpack(chain, record))).toEqual(
+      appended.flatMap(([chain, record]) => unpack(chain, record)),
     )
-    expect(stored.map(({ walPosition }) => walPosition)).toEqual([...positions, 7])
+    // Nine appends make seven records. The first three entries share one, but the large entries do not.
+    expect(stored.map(({ walPosition }) => walPosition)).toEqual([1, 2, 3, 4, 5, 6, 7])
     await again.wal.close()
   })
 

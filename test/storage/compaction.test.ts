@@ -1,3 +1,7 @@
+/**
+ * A compaction copies the live rows of a store into a new file. A store in memory is the model for its
+ * content.
+ */
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -37,6 +41,7 @@ function start(name = 'store'): LmdbStore {
 /** Every seventh key is too long for LMDB, so that all databases of the file have rows. */
 const keyOf = (i: number) => asKey(`${i % 7 === 0 ? `${i % 3}`.repeat(2000) : 'k'}${i}`)
 
+/** Writes the key with this number to the store and the model, or deletes it if `valueBytes` is null. */
 function write(store: LmdbStore, i: number, valueBytes: number | null): void {
   const value = valueBytes === null ? null : new Uint8Array(valueBytes).fill(seq)
   const expiresAtWallMs = asMillis(value !== null && seq % 3 === 0 ? 1000 + seq : 0)
@@ -84,23 +89,32 @@ test('the file shrinks, and the store has the same content, also after a restart
   expect(contentOf(start())).toEqual(contentOf(model))
 })
 
-test.for(['writes', 'a clear'])('%s during the copy reach the new file', async (what) => {
+test.for([
+  { changes: 'writes', clearAtStep: null },
+  { changes: 'writes and a clear', clearAtStep: 4 },
+])('$changes during the copy reach the new file', async ({ clearAtStep }) => {
   const store = await storeWithDeletions()
   let steps = 0
   await store.file.compact(() => {
-    if (++steps === 4 && what === 'a clear') for (const one of [store, model]) one.clear()
+    steps++
+    if (steps === clearAtStep) {
+      store.clear()
+      model.clear()
+    }
     // The prime 7919 scatters the writes over the old keys and 200 new ones.
     for (let n = 0; n < 40; n++) write(store, (seq * 7919) % (KEY_COUNT + 200), n % 3 === 0 ? null : 100)
     void store.flush()
   }, STEP_BYTES)
-  expect(steps).toBeGreaterThan(3)
+  expect(steps).toBeGreaterThanOrEqual(4)
   await store.close()
   expect(contentOf(start())).toEqual(contentOf(model))
 })
 
 test('a snapshot keeps its state through two compactions', async () => {
   const store = await storeWithDeletions()
-  const [snapshot, expected] = [store.snapshot(), contentOf(model).items]
+  const snapshot = store.snapshot()
+  const expected = contentOf(model).items
+  // The keys 0 and 3 are among those that still exist.
   for (const i of [0, 3]) {
     write(store, i, null)
     await store.flush()
@@ -151,18 +165,29 @@ test('closing the store ends a compaction, and deletes the copy', async () => {
   expect(contentOf(start())).toEqual(contentOf(model))
 })
 
-test.for([
-  { failing: 'data.mdb', isWritable: true },
-  { failing: 'lock.mdb', isWritable: false },
-])('if $failing cannot be renamed, later writes work: $isWritable', async ({ failing, isWritable }) => {
+/** Returns a store whose compaction has failed because this file could not be replaced. */
+async function storeAfterFailedRename(file: string): Promise<LmdbStore> {
   const store = await storeWithDeletions()
   const { rename } = fs.promises
   vi.spyOn(fs.promises, 'rename').mockImplementation((from, to) =>
-    String(to).endsWith(failing) ? Promise.reject(new Error('EIO')) : rename(from, to),
+    String(to).endsWith(file) ? Promise.reject(new Error('EIO')) : rename(from, to),
   )
   await expect(store.file.compact(() => {})).rejects.toThrow('EIO')
+  return store
+}
+
+test('if the data file cannot be replaced, the store goes on with the old one', async () => {
+  const store = await storeAfterFailedRename('data.mdb')
   write(store, 0, 10)
-  await store.flush().catch(() => {})
-  expect(store.failure === null).toBe(isWritable)
+  await store.flush()
+  expect(store.failure).toBeNull()
+  expect(contentOf(store)).toEqual(contentOf(model))
+})
+
+test('if the lock file cannot be replaced, the store writes no more, but its reads stay right', async () => {
+  const store = await storeAfterFailedRename('lock.mdb')
+  write(store, 0, 10)
+  await expect(store.flush()).rejects.toThrow('cannot be written')
+  expect(store.failure).not.toBeNull()
   expect(contentOf(store)).toEqual(contentOf(model))
 })

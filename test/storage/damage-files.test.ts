@@ -22,7 +22,7 @@ const keysOf = (store: LmdbStore) =>
   store.scan({ prefix: asKey(''), after: null, limit: 10 }).map(({ key }) => key)
 
 async function keysIn(path: string | null): Promise<string[]> {
-  const store = openLmdbStore({ path: path ?? '' })
+  const store = openLmdbStore({ path: path ?? expect.unreachable('no store was set aside') })
   const keys = keysOf(store)
   await store.close()
   return keys
@@ -66,9 +66,13 @@ test('a store that is set aside reports the damage of its new file, and not that
   const deleteFile = () => fs.rmSync(join(storePath, 'data.mdb'))
   store.apply(entry(2, 'unflushed'))
   files.setAside(C0, 'damaged', [])
+
+  // The old file stays in place until the next flush.
   deleteFile()
   await store.flush()
   expect(onDamage).not.toHaveBeenCalled()
+
+  // That flush has created the new file.
   deleteFile()
   store.apply(entry(1, 'new'))
   await store.flush()

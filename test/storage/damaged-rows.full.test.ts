@@ -76,6 +76,7 @@ function copyOfOriginal(): string {
   return path
 }
 
+/** A table or a kind that is listed several times is drawn more often. */
 const damages = fc.record({
   table: fc.constantFrom('items', 'items', 'items', 'tails', 'expiries', 'sessions', 'state'),
   kind: fc.constantFrom('flip-value', 'flip-value', 'flip-key', 'cut', 'remove'),
@@ -111,15 +112,19 @@ function resultOrDamageError<Result>(read: () => Result): Result | DamagedRowErr
   }
 }
 
-test('100 random damaged rows are all found, and none is served or backed up', {
+test('each of 100 random damaged rows is refused or read correctly, and its store is repaired or needs a rebuild', {
   timeout: 120_000,
 }, async () => {
+  const outcomes = new Set<string>()
   for (const how of fc.sample(fc.noBias(damages), { seed: 47, numRuns: 100 })) {
     const path = copyOfOriginal()
     const name = JSON.stringify(how)
     await damage(path, how)
     const { store, reportedRows } = openAndCollectReports(path)
-    if (store instanceof DamagedRowError) continue
+    if (store instanceof DamagedRowError) {
+      outcomes.add('not opened')
+      continue
+    }
 
     // A single read cannot see that a row has left its place, as one does here if its key changes. The next
     // test flips keys where they are.
@@ -135,8 +140,10 @@ test('100 random damaged rows are all found, and none is served or backed up', {
       isRowMissing || resultOrDamageError(() => checkAllRows(store)) instanceof DamagedRowError
     if (needsRebuild) await expectWholeStoreDamaged(store, reportedRows, name)
     else await expectRepairedAlone(store, path, reportedRows, name)
+    outcomes.add(needsRebuild ? 'needs a rebuild' : 'repaired')
     await store.close()
   }
+  expect(outcomes).toEqual(new Set(['not opened', 'needs a rebuild', 'repaired']))
 })
 
 /** In `reportedRows`, null stands for damage that is not limited to one known row. */
@@ -185,6 +192,7 @@ async function expectRepairedAlone(store: LmdbStore, path: string, rows: Set<Row
 function flipText(path: string, text: string, offset = 0): void {
   const file = join(path, 'data.mdb')
   const [bytes, handle] = [fs.readFileSync(file), fs.openSync(file, 'r+')]
+  expect(bytes.includes(text), `the file has ${text}`).toBe(true)
   for (let at = bytes.indexOf(text); at !== -1; at = bytes.indexOf(text, at + 1))
     fs.writeSync(handle, Buffer.of(text.charCodeAt(offset) ^ 1), 0, 1, at + offset)
   fs.closeSync(handle)
@@ -220,6 +228,7 @@ test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open s
   const nowMs = asMillis(0)
   const member = { self: asServerId('n1'), store, limits: CHAIN_LIMITS, nowMs, wallMs: nowMs, scrub }
   const scrubSessions = () => {
+    // The scrub reads the sessions in two ranges: from the start, and after the last one.
     for (const after of [null, { number: 3, key: asKey('') }])
       readScrubRange(member, { type: 'rows', table: 'sessions', after, limit: 10 })
     return reports[0] ?? null
@@ -245,7 +254,7 @@ test('a damaged session stays damaged through its entries and a restart, until i
   const store = openLmdbStore({ path, onDamage: (_, where) => expect(where?.row).toBe(session) })
   expect(() => store.results(session)).toThrow(DamagedRowError)
   expect(store.sessionCount).toBe(3)
-  expect(store.meta.damagedRows).toEqual([2, 'key 1'])
+  expect(store.meta.damagedRows).toEqual([session, 'key 1'])
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(3)), sessions: { expired: [session] } })
   await store.flush()
   expect(store.sessionsAfter(asSessionId(0), 9)).toEqual([1, 3].map(sessionRecord))

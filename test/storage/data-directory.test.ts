@@ -1,3 +1,4 @@
+/** Tests the identity file, the lock and the permissions of a data directory, on real files. */
 import { once } from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
@@ -27,6 +28,10 @@ const identity = (): Record<string, unknown> => ({
   checksum: undefined,
 })
 
+/** Changes fields of the identity file by hand. */
+const editIdentity = (fields: Record<string, unknown>) =>
+  fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), ...fields }))
+
 describe('identity', () => {
   test('is created once and kept', () => {
     const first = openAsN1()
@@ -53,7 +58,7 @@ describe('identity', () => {
     first.close()
     const { version } = identity()
     expect(version).toBe(packageVersion())
-    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), version: '9.8.7' }))
+    editIdentity({ version: '9.8.7' })
     const later = openAsN1()
     const refuse = () => {
       throw new FormatError('log segment 00000001.wal', 99, 4)
@@ -84,22 +89,29 @@ describe('identity', () => {
     expect(one).toBeGreaterThanOrEqual(before)
     expect(first.nextIncarnation()).toBeGreaterThan(one)
     first.close()
-    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), incarnation: 9e15 }))
+
+    // An incarnation far in the future has the same effect as a clock that went back.
+    editIdentity({ incarnation: 9e15 })
     const second = openAsN1()
     expect(second.nextIncarnation()).toBe(9e15 + 1)
     expect(identity()['incarnation']).toBe(9e15 + 1)
     second.close()
   })
 
-  test('damage, another format, or files without an identity are refused', () => {
+  test('a directory with files but without an identity is refused', () => {
     fs.writeFileSync(join(path, 'data.mdb'), '')
     expect(() => openAsN1()).toThrow('is not empty (data.mdb)')
-    fs.rmSync(join(path, 'data.mdb'))
+  })
+
+  test('a truncated identity is refused', () => {
     openAsN1().close()
-    const validIdentity = identity()
     fs.writeFileSync(join(path, 'identity.json'), '{"format": 1, "ki')
     expect(() => openAsN1()).toThrow('is damaged')
-    fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...validIdentity, format: 99 }))
+  })
+
+  test('a newer format is refused', () => {
+    openAsN1().close()
+    editIdentity({ format: 99 })
     expect(() => openAsN1()).toThrow(/format 99 .* Start the newer version/)
   })
 
@@ -108,35 +120,38 @@ describe('identity', () => {
     const file = join(path, 'identity.json')
     fs.writeFileSync(file, fs.readFileSync(file, 'utf8').replace('"incarnation": 0', '"incarnation": 1'))
     expect(() => openAsN1()).toThrow(/checksum does not match. Keep the directory/)
-    fs.renameSync(file, join(path, 'wal-extent'))
+  })
+
+  test('a lost identity is recognised by the other files of a server, and the advice is to keep them', () => {
+    fs.writeFileSync(join(path, 'wal-extent'), '')
     expect(() => openAsN1()).toThrow(/that file is lost. Keep the directory/)
   })
 
   test('the format rises with the version of the cluster, also beside another write, and never falls', async () => {
-    const stored = () => JSON.parse(fs.readFileSync(join(path, 'identity.json'), 'utf8'))
     const data = openAsN1()
     // Release 0.4 has the protocol version 10 and the format 7. The next version needs the format 8.
     data.raiseFormatFor({ protocolVersion: 10 })
-    expect(stored().format).toBe(7)
+    expect(identity()['format']).toBe(7)
     const next = data.nextIncarnationAsync()
     data.raiseFormatFor({ protocolVersion: 11 })
     const incarnation = await next
     data.raiseFormatFor({})
     data.close()
-    expect(stored()).toMatchObject({ format: 8, incarnation })
+    expect(identity()).toMatchObject({ format: 8, incarnation })
     openAsN1().close()
   })
 
-  const openers = {
-    server: ['identity.json', openAsN1],
-    coordinator: ['identity.json', () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' })],
-    node: ['node.json', () => new NodeDirectory(path)],
-  } as const
-
-  test.each(['server', 'coordinator', 'node'] as const)(
-    'a %s refuses every older format by its number, and does not even replace a stale lock',
-    (kind) => {
-      const [name, open] = openers[kind]
+  test.each([
+    { kind: 'server', name: 'identity.json', open: openAsN1 },
+    {
+      kind: 'coordinator',
+      name: 'identity.json',
+      open: () => openDataDirectory({ path, kind: 'coordinator', id: 'n1' }),
+    },
+    { kind: 'node', name: 'node.json', open: () => new NodeDirectory(path) },
+  ])(
+    'a $kind refuses every older format by its number, and does not even replace a stale lock',
+    ({ name, open }) => {
       fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: 999_999_999, started: 'another-boot:1' }))
       fs.chmodSync(path, 0o755)
       const state = () => [
@@ -156,7 +171,7 @@ describe('identity', () => {
 })
 
 describe('lock', () => {
-  test('a second process is refused with the name of the holder, until the holder closes', () => {
+  test('a second opening is refused with the process id of the holder, until the holder closes', () => {
     const first = openAsN1()
     expect(() => openAsN1()).toThrow(`in use by process ${process.pid}`)
     first.close()
@@ -186,7 +201,7 @@ describe('lock', () => {
 
   test('a lock file alone does not lock the directory, even if it names a running process', () => {
     fs.writeFileSync(join(path, 'lock'), JSON.stringify({ pid: process.ppid, host: os.hostname() }))
-    openAsN1().close()
+    expect(() => openAsN1().close()).not.toThrow()
   })
 })
 
@@ -201,7 +216,8 @@ test('a directory that other accounts could read is closed to them, with all tha
   for (const name of ['wal/1.wal', 'identity.json', 'link']) fs.chmodSync(join(path, name), 0o644)
   const data = openAsN1()
   const modeOf = (name: string) => (fs.statSync(join(path, name)).mode & 0o777).toString(8)
-  expect(['', 'wal', 'wal/1.wal', 'identity.json'].map(modeOf)).toEqual(['700', '700', '600', '600'])
+  for (const folder of ['', 'wal']) expect(modeOf(folder), folder).toBe('700')
+  for (const file of ['wal/1.wal', 'identity.json']) expect(modeOf(file), file).toBe('600')
   expect(modeOf('link')).toBe('644') // not changed: an attacker may have created the link
   data.close()
   fs.rmSync(elsewhere)

@@ -1,3 +1,4 @@
+/** Tests the lock of a data directory between Linux namespaces. Creating them needs root. */
 import { type ChildProcess, spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import fs from 'node:fs'
@@ -7,6 +8,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { lockDirectory } from '../../storage/directory/directory-lock.ts'
 import { startLockHolder } from './lock-holder.ts'
 
+/** These options of `unshare` isolate a process as a container does. */
 const UNSHARE = ['--pid', '--net', '--mount', '--uts', '--ipc', '--fork', '--kill-child', '--mount-proc']
 const MAY_UNSHARE = spawnSync('unshare', [...UNSHARE, 'true']).status === 0
 
@@ -21,7 +23,7 @@ test.skipIf(!MAY_UNSHARE)(
     })
     const volume = fs.mkdtempSync(join(root, 'volume-'))
     /** Each holder is process 1 of its container, and sees the volume under a path of its own. */
-    const container = async () => {
+    const startContainer = async () => {
       const path = fs.mkdtempSync(join(root, 'mounted-'))
       const mount = ['sh', '-c', `mount --bind ${volume} ${path} && exec "$@"`, 'sh']
       const child = await startLockHolder(path, ['unshare', ...UNSHARE, ...mount])
@@ -29,16 +31,20 @@ test.skipIf(!MAY_UNSHARE)(
       return child
     }
 
-    const first = await container()
-    const holder = Number(fs.readFileSync(`/proc/${first.pid}/task/${first.pid}/children`, 'utf8'))
-    await expect(container()).rejects.toThrow('is in use by process 1 of')
-    process.kill(holder, 'SIGSTOP')
-    await expect(container()).rejects.toThrow('is in use')
-    expect(() => lockDirectory(volume)).toThrow('is in use')
-    process.kill(holder, 'SIGKILL')
-    await once(first, 'exit')
+    const first = await startContainer()
+    // The holder is the only child of `unshare`. This is its id outside the container.
+    const holderPid = Number(fs.readFileSync(`/proc/${first.pid}/task/${first.pid}/children`, 'utf8'))
+    await expect(startContainer()).rejects.toThrow('is in use by process 1 of')
 
-    const attempts = await Promise.allSettled([container(), container(), container()])
+    // A frozen holder keeps the lock, against another container and against the host.
+    process.kill(holderPid, 'SIGSTOP')
+    await expect(startContainer()).rejects.toThrow('is in use')
+    expect(() => lockDirectory(volume)).toThrow('is in use')
+
+    // After its death, exactly one of three competing containers gets the lock.
+    process.kill(holderPid, 'SIGKILL')
+    await once(first, 'exit')
+    const attempts = await Promise.allSettled([startContainer(), startContainer(), startContainer()])
     expect(attempts.filter(({ status }) => status === 'fulfilled')).toHaveLength(1)
   },
 )

@@ -1,3 +1,6 @@
+/**
+ * The doorkeeper is a Bloom filter of recently read keys. The item cache admits only keys that it recognises.
+ */
 import { expect, test } from 'vitest'
 import { asKey } from '../../protocol/ids.ts'
 import { DOORKEEPER_KEYS_MAX, Doorkeeper } from '../../storage/lmdb/doorkeeper.ts'
@@ -15,6 +18,6 @@ test('the doorkeeper recognises every key of a set that fits into the cache', ()
   expect(recognisedShare(doorkeeper, DOORKEEPER_KEYS_MAX)).toBe(1)
 })
 
-test('the doorkeeper takes few new keys for known ones, however many it has seen', () => {
+test('the doorkeeper mistakes under 5% of new keys for known ones, even after many more keys than it can hold', () => {
   expect(recognisedShare(new Doorkeeper(), 4 * DOORKEEPER_KEYS_MAX)).toBeLessThan(0.05)
 })

@@ -33,7 +33,7 @@ const entry = (seq: number): Entry => ({
   sessions: null,
 })
 
-test('a full disk is reported once; reads stay right; what was flushed comes back as one state', async (context) => {
+test('a full disk is reported once, reads stay right, and a restart finds a prefix of the writes', async (context) => {
   const options = { path: join(mountSmallDisk('2m', context), 'store'), batchKeys: 10 }
   const quiet = vi.spyOn(console, 'error').mockImplementation(() => {}) // hides errors of the library
   context.onTestFinished(() => quiet.mockRestore())
@@ -45,6 +45,7 @@ test('a full disk is reported once; reads stay right; what was flushed comes bac
     onFlushed: ({ seq }) => flushed.push(seq),
   })
 
+  // Write values of 5,000 bytes until the disk of 2 MiB is full. A failed flush also calls `onFailure`.
   let seq = 0
   while (failures.length === 0 && seq < 2000) {
     seq++
@@ -60,6 +61,7 @@ test('a full disk is reported once; reads stay right; what was flushed comes bac
   await store.close()
   expect(failures.length).toBe(1)
 
+  // The file has all entries up to one that is at least as new as the last flush, and no later ones.
   const reopened = openLmdbStore(options)
   const applied = reopened.meta.applied.seq
   expect(applied).toBeGreaterThanOrEqual(flushed.at(-1) ?? 1)
@@ -75,6 +77,8 @@ test('a short write is blamed on the full disk, even if room is made before the 
   context.onTestFinished(() => store.close())
   store.apply(entry(1))
   await store.flush()
+
+  // The filler leaves too little room for the next batch, and is deleted as soon as that write has failed.
   writeFileSync(join(disk, 'filler'), Buffer.alloc(1_500_000))
   const file = store.file as StoreFile
   const write = file.write.bind(file)
@@ -94,11 +98,12 @@ test('a store is not created on a disk that is full: LMDB would end the process 
 })
 
 test.for([0, 1, 2, 3])(
-  'the first batch finds %i free pages; with room, the store opens',
+  'a store whose first batch has failed with %i free pages opens again when the disk has room',
   async (pages, context) => {
     const disk = mountSmallDisk('1m', context)
     const [path, filler, gap] = [join(disk, 'c0'), join(disk, 'filler'), join(disk, 'gap')]
     const store = openLmdbStore({ path })
+    // Fill the disk around a file of `pages` pages, and then delete that file.
     writeFileSync(gap, Buffer.alloc(pages * 4096))
     expect(() => writeFileSync(filler, Buffer.alloc(2 * 1024 * 1024))).toThrow('ENOSPC')
     rmSync(gap)
@@ -134,7 +139,8 @@ test('without free inodes, a process neither starts nor says that the disk has r
     onFatal: (error) => lines.push(String(error)),
   })
   const expectStartOnlyWithInodes = async ({ earlierStarts }: { earlierStarts: number }) => {
-    await sleep(1500) // gives it time to check the disk again
+    // Nothing may happen, so there is no event to wait for. The pause covers another check of the disk.
+    await sleep(1500)
     expect(failureHandlers).toHaveLength(earlierStarts)
     expect(lines).toEqual([expect.stringContaining('inodes')])
     for (const file of fillers) rmSync(file, { force: true })
@@ -162,6 +168,7 @@ test('a snapshot ends before the disk is full, gives its space back, and the sto
   }
   await writeAll(1)
   const snapshot = store.snapshot()
+  // Overwriting all 2,000 keys makes the snapshot keep 10 MB of old values.
   await writeAll(2001)
   expect(() => [...snapshot.items()]).toThrow('the disk has no room for the old values')
   expect(store.failure).toBeNull()

@@ -1,3 +1,4 @@
+/** Tests what is special about the store on LMDB: its caches and buffers, and how writes reach its file. */
 import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
@@ -47,24 +48,23 @@ test('a value that was read from the file shares no buffer with the values of re
   store.apply(entry(1, 'k', Uint8Array.of(1)))
   await store.flush()
   const bufferOfRequestValue = () => new FieldReader(Uint8Array.of(1, 7)).bytes().buffer
-  const [before, cached, after] = [
-    bufferOfRequestValue(),
-    store.get(asKey('k'))?.value.buffer,
-    bufferOfRequestValue(),
-  ]
+  const before = bufferOfRequestValue()
+  const bufferOfStoredValue = store.get(asKey('k'))?.value.buffer
+  const after = bufferOfRequestValue()
   // Small values are allocated from pooled buffers of 8 KiB.
-  expect(cached?.byteLength).toBe(8192)
-  expect(cached).not.toBe(before)
-  expect(cached).not.toBe(after)
+  expect(bufferOfStoredValue?.byteLength).toBe(8192)
+  expect(bufferOfStoredValue).not.toBe(before)
+  expect(bufferOfStoredValue).not.toBe(after)
 })
 
-test('an item is cached at its second read, apart from uncached values, and until it is written', async () => {
+test('an item is cached from its second read until it is written, in another buffer than uncached values', async () => {
   const store = start()
   const key = asKey('read often')
   store.apply(entry(1, key, Uint8Array.of(1)))
   await store.flush()
   const fileReads = vi.spyOn(CheckedDatabase.prototype, 'get')
   const [first, , third, fourth] = Array.from({ length: 4 }, () => store.get(key))
+  // The third and the fourth read come from the cache.
   expect(fileReads).toHaveBeenCalledTimes(2)
   expect(third).toEqual(first)
   expect(fourth).toBe(third)
@@ -83,6 +83,7 @@ test('a present key costs one search in LMDB, and each of many absent keys costs
     searches.mockClear()
     return { byte: store.get(asKey(name))?.value[0], searches: searches.mock.calls.length }
   }
+  // After many absent keys, the store expects the next key to be absent too, and searches in another order.
   for (let i = 10; i < 30; i++) read(`row ${i}x`)
   expect(read('row 30x')).toEqual({ byte: undefined, searches: 2 })
   expect(read('row 31')).toEqual({ byte: 31, searches: 2 }) // it was expected to be absent
@@ -119,7 +120,7 @@ test('a value in the overlay does not keep its batch in memory while other keys 
   expect(store.get(asKey('cold'))?.value.buffer).toBe(batch)
   for (let seq = 2; seq <= 3000; seq++)
     store.applyBatch(encoder.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
-  expect(store.get(asKey('cold'))?.value.buffer === batch).toBe(false)
+  expect(store.get(asKey('cold'))?.value.buffer === batch, 'the value is still in its batch').toBe(false)
   const values = () => ['cold', 'hot'].map((key) => store.get(asKey(key))?.value)
   const expected = [Uint8Array.of(1, 2, 3), new Uint8Array(1000).fill(3000)]
   expect(values()).toEqual(expected)
@@ -138,24 +139,28 @@ describe('reaching the disk', () => {
     }
     expect(flushed).toEqual(flushed.toSorted((a, b) => a - b))
     expect(flushed.at(-1)).toBe(1000)
+    // Full batches were written between the five calls of `flush`.
     expect(flushed.length).toBeGreaterThan(10)
     expect(store.flushedPosition).toEqual({ epoch: 1, seq: 1000 })
     expect(store.overlayBytes).toBe(0)
   })
 
-  test('unflushed writes reach the disk after a time, or at a size', async () => {
-    const byTime = await new Promise<number>((resolve) => {
-      const store = start({ batchDelayMs: 5, onFlushed: ({ seq }) => resolve(seq) })
-      store.apply(entry(1, 'a', new Uint8Array(1)))
+  test('unflushed writes reach the disk after a time', async () => {
+    const store = start({ batchDelayMs: 5 })
+    store.apply(entry(1, 'a', new Uint8Array(1)))
+    await expect.poll(() => store.flushedPosition.seq).toBe(1)
+  })
+
+  test('unflushed writes reach the disk when they fill a batch', async () => {
+    const flushed: number[] = []
+    const store = start({
+      batchDelayMs: 3_600_000,
+      batchBytes: 10_000,
+      onFlushed: ({ seq }) => flushed.push(seq),
     })
-    expect(byTime).toBe(1)
-    const bySize = await new Promise<number>((resolve) => {
-      const options = { path: join(path, 'other'), batchDelayMs: 3_600_000, batchBytes: 10_000 }
-      const store = start({ ...options, onFlushed: ({ seq }) => resolve(seq) })
-      store.apply(entry(1, 'a', new Uint8Array(1)))
-      store.apply(entry(2, 'b', new Uint8Array(20_000)))
-    })
-    expect(bySize).toBe(2)
+    store.apply(entry(1, 'a', new Uint8Array(1)))
+    store.apply(entry(2, 'b', new Uint8Array(20_000)))
+    await expect.poll(() => flushed).toEqual([2])
   })
 
   test('flushes that overlap all resolve', async () => {

@@ -33,8 +33,11 @@ function write(store: LmdbStore, keys: readonly string[], value: Uint8Array | nu
   store.apply({ ...emptyEntry(asEpoch(1), asSeq(store.meta.applied.seq + 1)), writes })
 }
 
-/** Counts the rows that cursors read. It uses the library's list of open databases, which its types omit. */
-function rowsReadBy(read: () => readonly { key: string }[], expected: readonly string[]): number {
+/**
+ * Returns the keys that `read` finds, and the number of rows that cursors read meanwhile. It uses the
+ * library's list of open databases, which its types omit.
+ */
+function traceRead(read: () => readonly { key: string }[]) {
   let rows = 0
   const databases: Map<string, lmdb.Database> = Reflect.get(lmdb, 'allDbs')
   const spies = Array.from(databases.values(), (database) => {
@@ -48,8 +51,7 @@ function rowsReadBy(read: () => readonly { key: string }[], expected: readonly s
   })
   const keys = read().map(({ key }) => key)
   for (const spy of spies) spy.mockRestore()
-  expect(keys).toEqual(expected)
-  return rows
+  return { keys, rows }
 }
 
 const scan = (
@@ -62,25 +64,46 @@ describe.each([10, 2000, 4090])('1,000 keys that begin with the same %i bytes', 
   const keys = Array.from({ length: 1000 }, (_, i) => prefix + String(i).padStart(3, '0'))
   const middle = keys[500] as string
 
-  test('cost a scan few more rows than it returns, and leave no row behind', async () => {
+  /** Returns a store whose file has these keys, and the short keys `a` and `z`. */
+  async function startWithKeys(): Promise<LmdbStore> {
     const store = start()
     write(store, [...keys, 'a', 'z'], new Uint8Array(1))
     await store.flush()
-    // The bounds allow for up to three rows that a cursor reads besides those that it returns.
-    expect(
-      rowsReadBy(() => scan(store, { prefix, after: middle, limit: 2 }), keys.slice(501, 503)),
-    ).toBeLessThanOrEqual(5)
-    expect(rowsReadBy(() => scan(store, { prefix: 'b', limit: 10 }), [])).toBeLessThanOrEqual(3)
-    const from = { at: EXPIRES_AT, key: asKey(middle) }
-    expect(rowsReadBy(() => store.expired(EXPIRES_AT, 2, from), keys.slice(500, 502))).toBeLessThanOrEqual(4)
+    return store
+  }
 
-    // Delete all long keys. A scan with another prefix must still read only a few rows, and not walk through
-    // these deletions.
+  test('a scan from their middle reads at most three more rows than it returns', async () => {
+    const store = await startWithKeys()
+    const found = traceRead(() => scan(store, { prefix, after: middle, limit: 2 }))
+    expect(found.keys).toEqual(keys.slice(501, 503))
+    expect(found.rows).toBeLessThanOrEqual(found.keys.length + 3)
+  })
+
+  test('a search for expired keys from their middle reads at most two more rows than it returns', async () => {
+    const store = await startWithKeys()
+    const found = traceRead(() => store.expired(EXPIRES_AT, 2, { at: EXPIRES_AT, key: asKey(middle) }))
+    expect(found.keys).toEqual(keys.slice(500, 502))
+    expect(found.rows).toBeLessThanOrEqual(found.keys.length + 2)
+  })
+
+  test('a scan of another prefix reads at most three rows, also while their deletions are not flushed', async () => {
+    const store = await startWithKeys()
+    const expectCheapScan = () => {
+      const found = traceRead(() => scan(store, { prefix: 'b', limit: 10 }))
+      expect(found.keys).toEqual([])
+      expect(found.rows).toBeLessThanOrEqual(3)
+    }
+    expectCheapScan()
     write(store, keys, null)
-    expect(rowsReadBy(() => scan(store, { prefix: 'b', limit: 10 }), [])).toBeLessThanOrEqual(3)
+    expectCheapScan()
+  })
+
+  test('their deletion leaves no row behind', async () => {
+    const store = await startWithKeys()
+    write(store, keys, null)
     await store.flush()
-    expect(rowsReadBy(() => scan(store, { prefix: '', limit: 10 }), ['a', 'z'])).toBe(2)
-    expect(rowsReadBy(() => store.expired(EXPIRES_AT, 10), ['a', 'z'])).toBe(2)
+    expect(traceRead(() => scan(store, { prefix: '', limit: 10 }))).toEqual({ keys: ['a', 'z'], rows: 2 })
+    expect(traceRead(() => store.expired(EXPIRES_AT, 10))).toEqual({ keys: ['a', 'z'], rows: 2 })
   })
 })
 

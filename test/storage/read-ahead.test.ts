@@ -26,15 +26,18 @@ test('a file is read ahead in few calls, because each must wait for an event loo
   const counts = () => readv.mock.settledResults.map(({ value }) => value?.bytesRead)
   await vi.waitUntil(() => counts().at(-1) === 0, { timeout: 60_000 })
   expect(counts().reduce((sum, bytes) => sum + bytes, 0)).toBe(fileBytes)
-  expect(counts().length).toBeLessThan(5)
+  // Two calls of up to 64 MiB read the file, and a third finds its end. One short read is allowed.
+  expect(counts().length).toBeLessThanOrEqual(4)
 })
 
 test('a read-ahead that is closed in the middle has closed its file, so that the disk can be unmounted', async () => {
   const fileBytes = 2 * 1024 * 1024
   const { directory, readv } = await watchedFile(fileBytes)
+  // The read never reaches the end of the file.
   readv.mockImplementation(async (buffers) => ({ bytesRead: 1, buffers }))
   const readAhead = new FileReadAhead(directory, () => fileBytes)
   await vi.waitUntil(() => readv.mock.calls.length > 0, { timeout: 60_000 })
   await readAhead.close()
+  // Node.js sets the descriptor of a closed file to -1.
   expect((readv.mock.contexts[0] as FileHandle).fd).toBe(-1)
 })

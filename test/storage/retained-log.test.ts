@@ -42,6 +42,7 @@ function entries({ epoch, from, to }: EntryRange, bytes = 100): WriteAheadLogRec
   }
 }
 
+/** Opens a write-ahead log whose dropped segments go to a retained log in the folder `old`. */
 function start(segmentBytesMax = 1000) {
   const read: string[] = []
   const files = {
@@ -128,15 +129,23 @@ test('records that are larger than a read, or lie across two reads, come back wh
 
 test.each(['running', 'replayed'])('dropped entries and copies are never returned: %s', async (how) => {
   let server = start()
+  // Entries replace all earlier ones from their first seq on. Epoch 2 replaces 4 and 5, and is itself
+  // replaced.
   await server.append(C0, entries({ epoch: 1, from: 1, to: 5 }))
   await server.append(C0, entries({ epoch: 2, from: 4, to: 6 }))
   await server.append(C0, entries({ epoch: 1, from: 4, to: 7 }))
+  // A copy of older entries replaces nothing.
   server.writer.appendHint(C0, { type: 'copy', step: 'begin' })
   server.writer.appendHint(C0, entries({ epoch: 1, from: 3, to: 4 }))
   server.writer.appendHint(C0, { type: 'copy', step: 'abort' })
+  // Epoch 3 replaces the entry 9.
   await server.append(C0, entries({ epoch: 1, from: 8, to: 9 }))
   await server.append(C0, entries({ epoch: 3, from: 9, to: 10 }))
-  if (how === 'replayed') server = await server.wal.close().then(() => start())
+  if (how === 'replayed') {
+    await server.wal.close()
+    server = start()
+  }
+
   for (const from of range(0, 9))
     expect(await server.readAll(C0, from)).toEqual(
       [...positions({ epoch: 1, from: 1, to: 8 }), ...positions({ epoch: 3, from: 9, to: 10 })].slice(from),
@@ -146,6 +155,7 @@ test.each(['running', 'replayed'])('dropped entries and copies are never returne
 
 test('a reset keeps the earlier entries only if they lead to its position', async () => {
   const server = await startWithRetainedSegments()
+  // This position is in the history of c0. It is not in that of c1, whose entries have epoch 2.
   const to = { epoch: asEpoch(1), seq: asSeq(30) }
   for (const chain of [C0, C1]) {
     await server.append(chain, { type: 'reset', to })
@@ -176,12 +186,17 @@ test.each(Object.entries(SEGMENT_DAMAGES))(
     const [firstSegment = '', , thirdSegment = ''] = retainedFiles()
     damage(thirdSegment, firstSegment)
 
-    const before = await server.readAll(C0)
-    await server.readAll(C0) // a span may end in the next segment, so the damage may cost two
+    // The first read returns the entries before the damage.
+    const beforeDamage = await server.readAll(C0)
+    expect(beforeDamage).not.toEqual([])
+    expect(beforeDamage).toEqual(positions({ epoch: 1, from: 1, to: beforeDamage.length }))
+
+    // Each failed read moves the start of the log forward. A read may end in the next segment, so two may
+    // fail.
+    await server.readAll(C0)
     const startSeq = server.log.indexOf(C0).start?.seq ?? 0
-    expect(before).toEqual(positions({ epoch: 1, from: 1, to: before.length }))
-    expect(startSeq).toBeGreaterThan(before.length)
-    expect(startSeq).toBeLessThan(20)
+    expect(startSeq).toBeGreaterThan(beforeDamage.length)
+    expect(startSeq, 'the newer half of the 40 entries survives').toBeLessThan(20)
     expect(await server.readAll(C0)).toEqual(positions({ epoch: 1, from: startSeq + 1, to: 40 }))
     await server.wal.close()
   },
@@ -192,6 +207,7 @@ test.each(['a damaged index', 'a deleted log'])(
   async (what) => {
     await (await startWithRetainedSegments()).wal.close()
     const index = join(root, 'old', 'index')
+    expect(retainedFiles().length, 'the index and some segments').toBeGreaterThan(1)
     if (what === 'a deleted log') fs.rmSync(join(root, 'wal'), { recursive: true })
     else fs.writeFileSync(index, fs.readFileSync(index, 'utf8').replace('"epoch":1', '"epoch":0'))
     const server = start()
@@ -203,6 +219,8 @@ test.each(['a damaged index', 'a deleted log'])(
 
 test('the oldest segments are deleted when the limit is lowered', async () => {
   const server = await startWithRetainedSegments()
+  // The segments have more than twice the new limit, so over half of the 40 entries must go.
+  expect(server.log.bytes).toBeGreaterThan(2 * 3000)
   server.log.limitTo(3000)
   const startSeq = server.log.indexOf(C0).start?.seq ?? 0
   expect(startSeq).toBeGreaterThan(20)
@@ -215,13 +233,13 @@ test('the oldest segments are deleted when the limit is lowered', async () => {
 })
 
 test('the limit follows the stores, and leaves two reserves and half of the rest free', () => {
-  const limit = (freeBytes: number, storedBytes: number) =>
+  const limit = ({ freeBytes, storedBytes }: { freeBytes: number; storedBytes: number }) =>
     retainedLogBytesMax({ freeBytes, reserveBytes: 10 }, storedBytes)
   // The limit is the size of the stores, but at least 1 and at most 16 reserves of 10 bytes.
-  expect(limit(1000, 0)).toBe(10)
-  expect(limit(1000, 70)).toBe(70)
-  expect(limit(1000, 500)).toBe(160)
+  expect(limit({ freeBytes: 1000, storedBytes: 0 })).toBe(10)
+  expect(limit({ freeBytes: 1000, storedBytes: 70 })).toBe(70)
+  expect(limit({ freeBytes: 1000, storedBytes: 500 })).toBe(160)
   // On a nearly full disk, it is half of what is free beyond two reserves: (60 - 20) / 2.
-  expect(limit(60, 500)).toBe(20)
-  expect(limit(19, 500)).toBe(0)
+  expect(limit({ freeBytes: 60, storedBytes: 500 })).toBe(20)
+  expect(limit({ freeBytes: 19, storedBytes: 500 })).toBe(0)
 })

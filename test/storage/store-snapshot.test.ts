@@ -1,3 +1,4 @@
+/** A snapshot of a store shows one state, however the store changes while the snapshot is read. */
 import { mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -45,21 +46,19 @@ test('a snapshot is unchanged while rows on the disk, in a batch or in memory ar
   expect(snapshot.keyCount).toBe(5)
   expect(textOf(snapshot)).toEqual(wanted)
 
+  // Delete, overwrite and create keys, halfway also long ones. Every fifth entry is flushed.
   for (let seq = 4; seq < 40; seq++) {
-    store.apply(
-      entry(seq, write('a', null), write('b', `${seq}`), write('c', `${seq}`), write(`n${seq}`, '')),
-    )
+    const writes = [write('a', null), write('b', `${seq}`), write('c', `${seq}`), write(`n${seq}`, '')]
+    if (seq === 21) writes.push(write(LONG_KEY, null), write('m'.repeat(3000), 'new'))
+    store.apply(entry(seq, ...writes))
     if (seq % 5 === 0) await store.flush()
-    if (seq === 20) {
-      seq++
-      store.apply(entry(seq, write(LONG_KEY, null), write('m'.repeat(3000), 'new')))
-    }
     expect(textOf(snapshot)).toEqual(wanted)
     await new Promise((resolve) => setImmediate(resolve))
   }
   await flushing
   await store.flush()
 
+  // A second snapshot has the new state, and keeps it when the first one is closed.
   const later = store.snapshot()
   expect(textOf(later)).not.toEqual(wanted)
   expect(textOf(snapshot)).toEqual(wanted)
@@ -107,14 +106,18 @@ test('a snapshot pins no pages, and lets its reader pause among the keys that we
     store.apply(entry(seq, ...keys.map((key) => write(key + suffix, `${seq}`.padEnd(100)))))
     await store.flush()
   }
+  // The file reaches its steady size after a few rounds.
   for (let i = 0; i < 4; i++) await writeAll()
   const snapshot = store.snapshot()
   const { fileBytes } = store.file.size
   const wanted = textOf(snapshot)
+  expect(wanted).toHaveLength(keys.length)
 
+  // If the snapshot pinned pages, each round would add a copy of all rows to the file.
   for (let i = 0; i < 20; i++) await writeAll()
   expect(store.file.size.fileBytes).toBeLessThan(1.5 * fileBytes)
 
+  // The snapshot yields one null, a chance to pause, for each new key that it skips.
   await writeAll({ suffix: '+' })
   expect(textOf(snapshot)).toEqual(wanted)
   expect([...snapshot.items()].filter((item) => item === null)).toHaveLength(keys.length)

@@ -6,6 +6,7 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { crc32 } from 'node:zlib'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
@@ -38,7 +39,6 @@ function start(options: Partial<WalOptions> = {}) {
 
 const text = (payload: Uint8Array) => Buffer.from(payload).toString()
 const textsOf = (records: readonly { payload: Uint8Array }[]) => records.map(({ payload }) => text(payload))
-const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 const bytes = (content: string) => Buffer.from(content)
 const segmentFiles = () =>
   fs
@@ -69,10 +69,12 @@ describe('appending and replaying', () => {
     await wal.close()
 
     const reopened = start()
-    expect(reopened.records.map(({ type, position, payload }) => [type, position, payload.length])).toEqual([
-      [1, 1, 3],
-      [255, 2, 0],
-      [3, 3, 3_000_000],
+    expect(
+      reopened.records.map(({ type, position, payload }) => ({ type, position, bytes: payload.length })),
+    ).toEqual([
+      { type: 1, position: 1, bytes: 3 },
+      { type: 255, position: 2, bytes: 0 },
+      { type: 3, position: 3, bytes: 3_000_000 },
     ])
     expect(text(reopened.records[0]?.payload ?? bytes(''))).toBe('one')
     expect(reopened.wal.durablePosition).toBe(3)
@@ -158,7 +160,7 @@ describe('durability', () => {
     expect(durable.at(-1)).toBe(1000)
   })
 
-  test('interval: a record is reported once written and synced by the timer, and flush syncs at once', async () => {
+  test('interval: a record is reported as soon as it is written, and flush syncs it at once', async () => {
     const syncs = vi.spyOn(fs, 'fdatasync')
 
     const { wal } = start({ fsync: 'interval', intervalMs: ONE_HOUR_MS })
@@ -168,11 +170,12 @@ describe('durability', () => {
     expect(syncs.mock.calls).toHaveLength(0)
     await wal.flush()
     expect(syncs).toHaveBeenCalledTimes(1)
-    await wal.close()
+  })
 
-    const timed = start({ fsync: 'interval', intervalMs: 5 }).wal
-    timed.append(1, bytes('x'))
-    await expect.poll(() => timed.syncs).toBe(1)
+  test('interval: the timer syncs a record without a flush', async () => {
+    const { wal } = start({ fsync: 'interval', intervalMs: 5 })
+    wal.append(1, bytes('x'))
+    await expect.poll(() => wal.syncs).toBe(1)
   })
 
   test('interval: no write waits for a running fdatasync, and a flush during it gets another one', async () => {
@@ -246,6 +249,7 @@ describe('durability', () => {
     expect(wal.durablePosition).toBe(1)
     expect(wal.syncs).toBe(0)
 
+    // Once `sync` applies, a record is durable only after its sync.
     wal.usePolicy('sync')
     wal.append(1, bytes('b'))
     await expect.poll(() => wal.policy).toBe('sync')
@@ -257,6 +261,7 @@ describe('durability', () => {
     await wal.flush()
     expect(wal.durablePosition).toBe(3)
 
+    // Once `never` applies again, a written record counts as durable at once.
     wal.usePolicy('never')
     await expect.poll(() => wal.policy).toBe('never')
     wal.append(1, bytes('d'))
@@ -272,6 +277,7 @@ describe('durability', () => {
     const durable: number[] = []
     const policies = ['interval', 'sync', 'never', 'sync', 'interval', 'never'] as const
     const { wal } = start({ segmentBytesMax: 4096, onDurable: (position) => durable.push(position) })
+    // Each round appends 5 records of 3 × round bytes. The periods 3, 4 and 7 combine the calls in every way.
     for (let round = 0; round < 120; round++) {
       for (let i = 0; i < 5; i++) wal.append(1, Buffer.alloc(round * 3, i))
       if (round % 3 === 0) wal.usePolicy(policies[(round / 3) % policies.length] ?? 'sync')
@@ -296,7 +302,8 @@ describe('durability', () => {
     writes.mockClear()
     wal.appendHint(2, bytes('payload'), bytes('prefix '))
     wal.write()
-    await new Promise((resolve) => setImmediate(() => setImmediate(resolve)))
+    await nextIteration()
+    await nextIteration()
     expect(writes).toHaveBeenCalledTimes(0)
     wal.append(1, bytes('record'))
     await wal.flush()
@@ -324,10 +331,8 @@ describe('durability', () => {
 
     const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
     open.push(wal)
-    for (const _ of replay()) {
-      expect(wal.durablePosition).toBe(0)
-      expect(synced).toEqual([])
-    }
+    const duringReplay = Array.from(replay(), () => ({ durable: wal.durablePosition, syncs: synced.length }))
+    expect(duringReplay).toEqual([{ durable: 0, syncs: 0 }])
     expect(wal.durablePosition).toBe(1)
     expect(synced.slice(0, 2)).toEqual([fs.statSync(segment(1)).ino, fs.statSync(directory).ino])
   })
@@ -414,6 +419,7 @@ describe('zeros behind the records', () => {
       await wal.flush()
     }
     const first = fs.readFileSync(segment(1))
+    // The first segment has two payloads of 1,100 bytes together and their headers, and ends in a payload.
     expect(first.length).toBeLessThan(1300)
     expect(first.at(-1)).toBe(1)
     await untilReserved(2, 250) // a quarter of a segment
@@ -423,6 +429,7 @@ describe('zeros behind the records', () => {
     const filler = Buffer.alloc(3000, 'x')
     const { whole } = await writeUnclosedLog([bytes('durable')], [filler, filler, bytes('last')])
     const secondAt = whole.indexOf('xxx') - RECORD_HEADER_BYTES
+    // The second sector of 512 bytes lies in the second record.
     const missing = Buffer.from(whole)
     missing.fill(0, 512, 1024)
     fs.writeFileSync(segment(1), missing)
@@ -478,27 +485,54 @@ describe('corruption', () => {
     expect(segmentFiles().length).toBe(4)
   }
 
-  const zero = (number: number, from: number, to?: number) => () =>
-    fs.writeFileSync(segment(number), fs.readFileSync(segment(number)).fill(0, from, to))
+  const zero =
+    (number: number, { from, to }: { from: number; to?: number }) =>
+    () =>
+      fs.writeFileSync(segment(number), fs.readFileSync(segment(number)).fill(0, from, to))
   const remove =
     (...numbers: number[]) =>
     () => {
       for (const number of numbers) fs.rmSync(segment(number))
     }
 
+  // `kept` is the number of records before the damage. The byte 200 of a segment is in its second record.
   test.each([
-    // The columns are title, damage, number of records that survive, and a part of the error message.
-    ['a zeroed header', zero(2, 0, 20), 2, 'checksum of the header'],
-    ['a zeroed first header', zero(1, 0, 20), 0, 'checksum of the header'],
-    ['a bad end of an earlier segment', zero(2, 200), 3, 'record 4 is next'],
-    ['a bad end of the last segment', zero(4, 200), 7, 'synced up to 8'],
-    ['a gap', remove(2), 2, '00000002.wal is corrupt at byte 0: this segment is missing'],
-    ['no first segment', remove(1), 0, 'missing'],
-    ['no last segment', remove(4), 6, 'missing'],
-    ['no segment', remove(1, 2, 3, 4), 0, 'missing'],
+    {
+      what: 'a zeroed header',
+      damage: zero(2, { from: 0, to: 20 }),
+      kept: 2,
+      errorText: 'checksum of the header',
+    },
+    {
+      what: 'a zeroed first header',
+      damage: zero(1, { from: 0, to: 20 }),
+      kept: 0,
+      errorText: 'checksum of the header',
+    },
+    {
+      what: 'a bad end of an earlier segment',
+      damage: zero(2, { from: 200 }),
+      kept: 3,
+      errorText: 'record 4 is next',
+    },
+    {
+      what: 'a bad end of the last segment',
+      damage: zero(4, { from: 200 }),
+      kept: 7,
+      errorText: 'synced up to 8',
+    },
+    {
+      what: 'a gap',
+      damage: remove(2),
+      kept: 2,
+      errorText: '00000002.wal is corrupt at byte 0: this segment is missing',
+    },
+    { what: 'no first segment', damage: remove(1), kept: 0, errorText: 'missing' },
+    { what: 'no last segment', damage: remove(4), kept: 6, errorText: 'missing' },
+    { what: 'no segment', damage: remove(1, 2, 3, 4), kept: 0, errorText: 'missing' },
   ])(
-    '%s fails to open; with onDamage, the files are kept and the earlier records are replayed',
-    async (_, damage, kept, errorText) => {
+    'a log with $what fails to open; with onDamage, the files are kept and the earlier records are replayed',
+    async ({ damage, kept, errorText }) => {
       await fourSegments()
       damage()
       const contents = (folder: string, names: string[]) =>
@@ -526,10 +560,14 @@ describe('corruption', () => {
     expect(() => start(options)).toThrow('this segment is missing')
   })
 
-  test('a segment of another owner or of another format is refused', async () => {
+  test('a segment of another owner is refused', async () => {
     await writeClosedLog('first')
     expect(() => start({ owner: 'n2/c0' })).toThrow(WalForeignError)
     expect(() => start({ owner: 'n2/c0' })).toThrow('belongs to "n1/c0", not to "n2/c0"')
+  })
+
+  test('a segment of another format is refused', async () => {
+    await writeClosedLog('first')
     const whole = fs.readFileSync(segment(1))
     // The header has the format at byte 8. Its checksum follows the 26 fixed bytes and the owner.
     whole.writeUInt32LE(3, 8)
@@ -564,7 +602,9 @@ describe('segments', () => {
     await expect.poll(segmentFiles).toEqual(['00000006.wal'])
     await wal.close()
     const reopened = start({ segmentBytesMax: 100 })
-    expect(reopened.records.map((r) => [r.position, r.payload[0]])).toEqual([[6, 6]])
+    expect(reopened.records.map(({ position, payload }) => ({ position, byte: payload[0] }))).toEqual([
+      { position: 6, byte: 6 },
+    ])
     expect(reopened.wal.append(1, bytes('seven'))).toBe(7)
   })
 
@@ -641,6 +681,7 @@ describe('a failing disk', () => {
       }
 
       const durableAtFailure = wal.durablePosition
+      expect(durableAtFailure).toBeGreaterThan(0)
       expect(failures.length).toBe(1)
       expect(failures[0]?.message).toContain('ENOSPC')
       wal.append(1, bytes('x'))
