@@ -1,7 +1,8 @@
 import { readdirSync, readFileSync } from 'node:fs'
-import { basename, extname, join } from 'node:path'
+import { basename, dirname, extname, join, relative, sep } from 'node:path'
 import { Marked, Renderer, type Tokens } from 'marked'
 import type { Plugin } from 'vite'
+import { PAGE_DOCUMENTS } from './documents.ts'
 
 /** Matches a chapter's title and the summary line below it. The page displays both already. */
 const TITLE_AND_SUMMARY = /^# .*\n\s*(\*[^*]+\*\n)?/
@@ -10,51 +11,72 @@ function table(this: Renderer, token: Tokens.Table): string {
   return `<div class="table">${Renderer.prototype.table.call(this, token)}</div>`
 }
 
-const pageMarkdown = new Marked({
-  renderer: {
-    /** Demote the text's headings, because the page has its own headings above them. */
-    heading({ tokens, depth }) {
-      return `<h${depth + 1}>${this.parser.parseInline(tokens)}</h${depth + 1}>\n`
-    },
-    /**
-     * A link to a chapter stays within the page. A link to another file of the repository becomes plain text.
-     */
-    link({ href, tokens }) {
-      const text = this.parser.parseInline(tokens)
-      const chapter = /^(?:\.\/)?(\d\d-[a-z-]+)\.md/.exec(href)?.[1]
-      if (chapter !== undefined) return `<a href="#${Number.parseInt(chapter, 10)}">${text}</a>`
-      if (href.startsWith('zookeeper-in-depth.md')) return `<a href="#zookeeper-in-depth">${text}</a>`
-      if (/^https?:/.test(href)) return `<a href="${href}" rel="noopener" target="_blank">${text}</a>`
-      return `<span class="file-link" title="${href}">${text}</span>`
-    },
-    table,
-  },
-})
+const REPOSITORY = join(import.meta.dirname, '../../..')
 
-/** Turns the guide's chapters into HTML while the page is built. */
+/** Returns an image as a URL that holds its bytes, so that the page and the site need no other file. */
+function imageUrl(path: string): string {
+  const type = extname(path).slice(1).replace('svg', 'svg+xml').replace('jpg', 'jpeg')
+  return `data:image/${type};base64,${readFileSync(path, 'base64')}`
+}
+
+/** Returns the URL fragment at which the page shows a file of the repository, if it does. */
+function fragmentOfFile(path: string): string | undefined {
+  const file = relative(REPOSITORY, path).replaceAll(sep, '/')
+  if (file === 'docs/learning/guide/README.md') return '1'
+  const chapterNumber = /^docs\/learning\/guide\/0?(\d+)-/.exec(file)?.[1]
+  return chapterNumber ?? PAGE_DOCUMENTS.find((document) => document.file === file)?.fragment
+}
+
+/** Matches an image with the link around it, if it has one. It captures its path and its other attributes. */
+const IMAGE = /(?:<a href="[^"]*">)?<img src="([^"]+)"([^>]*)>(?:<\/a>)?/g
+
+/** Turns a Markdown file of the repository into HTML for the page. */
+function renderMarkdownForPage(text: string, path: string): string {
+  const resolve = (href: string) => join(dirname(path), href.replace(/#.*/, ''))
+  const markdown = new Marked({
+    renderer: {
+      /** Demotes the text's headings, because the page has its own headings above them. */
+      heading({ tokens, depth }) {
+        return `<h${depth + 1}>${this.parser.parseInline(tokens)}</h${depth + 1}>\n`
+      },
+      /** A link to a file that the page shows stays within the page. One to another file becomes plain text. */
+      link({ href, tokens }) {
+        const text = this.parser.parseInline(tokens)
+        if (/^https?:/.test(href)) return `<a href="${href}" rel="noopener" target="_blank">${text}</a>`
+        const fragment = fragmentOfFile(resolve(href))
+        if (fragment === undefined) return `<span class="file-link" title="${href}">${text}</span>`
+        return `<a href="#${fragment}">${text}</a>`
+      },
+      table,
+    },
+  })
+  // Drawings become a part of the page. Screenshots are left out, because each would make it a tenth larger.
+  return markdown
+    .parse(text.replace(TITLE_AND_SUMMARY, ''), { async: false })
+    .replace(IMAGE, (_, source: string, attributes: string) =>
+      source.endsWith('.svg') ? `<img src="${imageUrl(resolve(source))}"${attributes}>` : '',
+    )
+}
+
+/** Turns the guide's chapters and the page's other documents into HTML while the page is built. */
 export const guideHtmlPlugin = (): Plugin => ({
   name: 'guide-text',
   transform(text, id) {
     if (!id.endsWith('.md')) return null
-    const html = pageMarkdown.parse(text.replace(TITLE_AND_SUMMARY, ''), { async: false })
+    const html = renderMarkdownForPage(text, id)
     return { code: `export default ${JSON.stringify(html)}`, map: null, moduleType: 'js' }
   },
 })
 
 const siteName = (file: string): string => file.replace(/\.md$/, '').replace('README', 'index')
 
-const GUIDE_DIRECTORY = join(import.meta.dirname, '../../../docs/learning/guide')
+const GUIDE_DIRECTORY = join(REPOSITORY, 'docs/learning/guide')
 const STILLS_DIRECTORY = join(import.meta.dirname, 'race/stills')
-
-/** Returns an image of the repository as a URL that holds its bytes, so that the site needs no other file. */
-function imageUrl(path: string): string {
-  const type = extname(path).slice(1).replace('svg', 'svg+xml').replace('jpg', 'jpeg')
-  return `data:image/${type};base64,${readFileSync(join(GUIDE_DIRECTORY, path), 'base64')}`
-}
 
 const siteMarkdown = new Marked({
   walkTokens(token) {
-    if (token.type === 'image' && !/^https?:/.test(token.href)) token.href = imageUrl(token.href)
+    if (token.type === 'image' && !/^https?:/.test(token.href))
+      token.href = imageUrl(join(GUIDE_DIRECTORY, token.href))
   },
   renderer: {
     link({ href, tokens }) {

@@ -17,7 +17,8 @@ const FIND_FLAWS = `({ textPx, lecture }) => {
   if (lecture && scrollHeight > innerHeight) flaws.push('the page is too high: ' + scrollHeight)
   for (const each of all(':is(.scene, .transcript, .lanes, .stop-bar, .verdict, .quiz), :is(.scene, .transcript, .lanes, .stop-bar, .quiz) *')) {
     const hasText = [...each.childNodes].some((node) => node.nodeType === Node.TEXT_NODE && node.data.trim())
-    const sizePx = parseFloat(getComputedStyle(each).fontSize) * (each.getScreenCTM?.().a ?? 1)
+    const { a, b } = each.getScreenCTM?.() ?? { a: 1, b: 0 }
+    const sizePx = parseFloat(getComputedStyle(each).fontSize) * Math.hypot(a, b)
     if (hasText && sizePx < textPx - 0.01) flaws.push('too small: ' + each.textContent)
   }
   for (const machine of all('.machine')) {

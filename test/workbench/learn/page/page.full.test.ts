@@ -278,7 +278,7 @@ const OPEN_ALL = `(async (chapters) => {
       await until(id + ' ' + i, () => find('.quiz') === null)
       const { player } = window.catenary
       await until(id + ' ' + i, () =>
-        kind === 'board' ? !player.loading && find('.figure') !== null : find('.stage, .bars, .lane') !== null)
+        kind === 'board' ? !player.loading && find('.figure') !== null : find('.stage, .bars, .lane, .map') !== null)
       notices.push(...[...document.querySelectorAll('.notice')].map((notice) => id + ': ' + notice.textContent))
     }
   }

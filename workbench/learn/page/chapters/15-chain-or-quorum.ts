@@ -136,5 +136,12 @@ export const CHAIN_OR_QUORUM_CHAPTER: Chapter = {
       'A chain of five',
       'The write takes about 120 ms: six message delays of 20 ms, and the disks.',
     ),
+    {
+      kind: 'map',
+      id: 'map',
+      title: 'The map',
+      watch: ['Choose regions and a workload, and see who wins.'],
+      outcome: 'CRAQ’s reads gain most with few writes, or with evenly popular keys.',
+    },
   ],
 }

@@ -3,8 +3,8 @@
  * docs/learning/guide/<id>.md. This type holds the rest: a quiz question, and scenarios that run with one
  * click. The scenario that shows a failure comes before the one that shows the fix.
  *
- * There are four kinds of scenario: a guided run on the board, a slideshow, a history of
- * operations that the reader can edit, and a race of several protocols.
+ * There are five kinds of scenario: a guided run on the board, a slideshow, a history of operations that the
+ * reader can edit, a race of several protocols, and the map of the comparison.
  */
 import type { GuidedRunScript } from '../board/guided-run.ts'
 import type { RaceConditions, RaceProtocolName } from '../race/conditions.ts'
@@ -43,6 +43,7 @@ export type ChapterScenario =
   | SlideshowScenario
   | DraggableHistoryScenario
   | ProtocolRaceScenario
+  | MapScenario
 
 interface ScenarioBase {
   /** Unique within the chapter. It is part of URLs, so it must never change. */
@@ -114,6 +115,11 @@ export interface ProtocolRaceScenario extends ScenarioBase {
   readonly kind: 'race'
   readonly conditions: RaceConditions
   readonly stops: readonly RaceStop[]
+}
+
+/** The map of docs/comparing/COMPARISON.md, for regions and a workload that the reader chooses. */
+export interface MapScenario extends ScenarioBase {
+  readonly kind: 'map'
 }
 
 export interface RaceStop {

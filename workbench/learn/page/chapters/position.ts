@@ -15,8 +15,8 @@ export interface GuidePosition {
    */
   readonly stop: number
   /**
-   * The settings that the visitor has changed in a race, such as
-   * `replicas=5`. They follow a `?` in the URL.
+   * The settings that the visitor has changed in a race or on the map, such as `replicas=5`. They follow a
+   * `?` in the URL.
    */
   readonly changes?: string
 }

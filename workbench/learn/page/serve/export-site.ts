@@ -1,10 +1,12 @@
 /** Writes the page and the guide as files that any web server can host, under any path. */
 import { chmod, mkdir, readdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
+import { renderMap } from '../../../compare/report/map.ts'
 import { escapeHtml } from '../../../sim/checker/explain/text.ts'
 import type { Chapter, ChapterScenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
 import { formatGuideUrlFragment } from '../chapters/position.ts'
+import { FIRST_MAP_CHOICE } from '../map/choice.ts'
 import { builtPageDirectory } from './page-files.ts'
 import { renderGuidedRunPictures, renderRacePictures, renderSlideshowPictures } from './pictures/figures.ts'
 import { renderOperationHistoryPictures } from './pictures/history.ts'
@@ -117,5 +119,14 @@ async function renderStops(
   if (scenario.kind === 'slideshow') return renderSlideshowPictures(scenario.frames())
   if (scenario.kind === 'race') return renderRacePictures(scenario, stills[scenario.id] ?? '')
   if (scenario.kind === 'history') return renderOperationHistoryPictures(scenario.bars)
+  if (scenario.kind === 'map') return [renderMapStop()]
   return renderGuidedRunPictures(scenario, number)
+}
+
+function renderMapStop(): RenderedStop {
+  const map = renderMap({ ...FIRST_MAP_CHOICE, cellPx: 20 })
+  return {
+    sentence: 'Three regions have a replica and a client each.',
+    picture: `<div class="map">${map}</div>`,
+  }
 }

@@ -1,14 +1,16 @@
 import { Component, type ComponentChildren, type ErrorInfo } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
+import { DocumentView } from './document-view.tsx'
 import { CraqIntroEssay } from './essay/essay.tsx'
 import { isPhone } from './figure/figure.tsx'
-import { ChapterText, GuideText } from './guide/chapter-text.tsx'
+import { ChapterText } from './guide/chapter-text.tsx'
 import { DraggableHistoryView } from './guide/history-view.tsx'
 import { LiveRaft } from './guide/live-raft.tsx'
 import { findChapter } from './guide/navigation.ts'
 import { Quiz } from './guide/quiz.tsx'
 import { RunView } from './guide/run-view.tsx'
 import { SlideshowView } from './guide/slideshow-view.tsx'
+import { MapView } from './map/map-view.tsx'
 import { SetupDialog } from './panels/setup-dialog.tsx'
 import { ShareDialog } from './panels/share-dialog.tsx'
 import { ShortcutsDialog } from './panels/shortcuts-dialog.tsx'
@@ -65,12 +67,7 @@ export function App({ page }: { readonly page: PageStore }) {
           {!embed && <TopBar state={page.state} />}
           <main class="page">
             <ErrorBoundary>
-              {route.type === 'zookeeper-in-depth' && (
-                <article class="reading">
-                  <h2>ZooKeeper in depth</h2>
-                  <GuideText name={route.type} />
-                </article>
-              )}
+              {route.type === 'document' && <DocumentView {...route.document} />}
               {route.type === 'board' && <Slide isPresenting={isPresenting} />}
             </ErrorBoundary>
           </main>
@@ -114,6 +111,7 @@ function SlideContent() {
   if (scenario?.kind === 'slideshow') return <SlideshowView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'race') return <RaceView key={scenario.id} scenario={scenario} />
   if (scenario?.kind === 'history') return <DraggableHistoryView key={scenario.id} scenario={scenario} />
+  if (scenario?.kind === 'map') return <MapView />
   return <RunView />
 }
 

@@ -37,6 +37,7 @@ function modesIn(folder: string): string[] {
 function stopCountOf(scenario: ChapterScenario): number {
   // A history is shown once without its verdict, and once with it.
   if (scenario.kind === 'history') return 2
+  if (scenario.kind === 'map') return 1
   return scenario.kind === 'slideshow' ? scenario.frames().length : scenario.stops.length
 }
 
@@ -62,7 +63,8 @@ describe('the exported site', () => {
     for (const { id, number, scenarios } of chapters) {
       const html = read(`${id}.html`)
       expect(html).toContain(`<h1>${number} `)
-      const pictures = html.match(/<figure><(svg class="drawing|div class="history|div class="lanes)/g) ?? []
+      const pictures =
+        html.match(/<figure><(svg class="drawing|div class="history|div class="lanes|div class="map)/g) ?? []
       expect(pictures.length, id).toBe(scenarios.reduce((sum, each) => sum + stopCountOf(each), 0))
       expect(html).not.toMatch(/NaN|undefined|Infinity/)
     }

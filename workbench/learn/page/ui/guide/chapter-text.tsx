@@ -5,11 +5,11 @@ import { usePageStore } from '../run/page-store.ts'
 const FOLDER = '../../../../../docs/learning/guide/'
 /** The texts of the guide, which workbench/learn/page/guide-text.ts converts to HTML. */
 const TEXTS: Readonly<Record<string, string>> = import.meta.glob(
-  '../../../../../docs/learning/guide/{[0-9]*,zookeeper-in-depth}.md',
+  '../../../../../docs/learning/guide/[0-9]*.md',
   { import: 'default', eager: true },
 )
 
-export const GuideText = memo(({ name }: { readonly name: string }) => (
+const GuideText = memo(({ name }: { readonly name: string }) => (
   <div class="prose" dangerouslySetInnerHTML={{ __html: TEXTS[`${FOLDER}${name}.md`] ?? '' }} />
 ))
 

@@ -1,5 +1,6 @@
 import { CHAPTERS } from '../../chapters/chapters.ts'
 import { type ChapterSlide, chapterSlides, type GuidePosition, slideTitle } from '../../chapters/position.ts'
+import { PAGE_DOCUMENTS } from '../../documents.ts'
 import { currentGuidePosition, openGuidePosition } from '../guide/navigation.ts'
 import { Logo } from '../parts/logo.tsx'
 import { memo } from '../parts/memo.tsx'
@@ -16,8 +17,8 @@ const THEMES: Readonly<Record<Theme, { readonly next: Theme; readonly icon: stri
 /** The address and the title of each part of the page. */
 const CONTENTS = [
   ...CHAPTERS.map(({ number, title }) => [String(number), `${number}. ${title}`] as const),
-  ['zookeeper-in-depth', 'ZooKeeper in depth'],
   ['board', 'The board'],
+  ...PAGE_DOCUMENTS.map(({ fragment, title }) => [fragment, title] as const),
 ] as const
 
 export const TopBar = memo(({ state }: { readonly state: PageState }) => {
@@ -30,7 +31,9 @@ export const TopBar = memo(({ state }: { readonly state: PageState }) => {
       <Logo href="#five-minutes" title="CRAQ in five minutes" />
       <Select
         name="chapter"
-        value={String(position?.chapter.number ?? route.type)}
+        value={
+          route.type === 'document' ? route.document.fragment : String(position?.chapter.number ?? 'board')
+        }
         options={CONTENTS}
         onChange={(address) => location.assign(`#${address}`)}
       />

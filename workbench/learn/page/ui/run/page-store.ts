@@ -1,9 +1,12 @@
 import { createContext } from 'preact'
 import { useContext, useLayoutEffect, useState } from 'preact/hooks'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
+import type { PageDocument } from '../../documents.ts'
 import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
-export type Route = { readonly type: 'essay' | 'board' | 'zookeeper-in-depth' }
+export type Route =
+  | { readonly type: 'essay' | 'board' }
+  | { readonly type: 'document'; readonly document: PageDocument }
 
 export type Theme = 'system' | 'light' | 'dark'
 export type EffectiveTheme = 'light' | 'dark'
@@ -30,8 +33,8 @@ export interface PageState {
    */
   readonly stopIndex: number
   /**
-   * The settings that the visitor has changed in a race, such as `replicas=5`
-   * (race/changes.ts).
+   * The settings that the visitor has changed in a race or on the map, such as `replicas=5`
+   * (race/changes.ts, map/choice.ts).
    */
   readonly changes: string
   /** The chapter's question or its answer, where one of them is shown instead of a scenario. */

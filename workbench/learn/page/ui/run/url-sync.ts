@@ -4,6 +4,7 @@ import { DEFAULT_BOARD_OPTIONS } from '../../board/options.ts'
 import { encodeRunRecordingForUrl } from '../../board/share-link.ts'
 import type { ChapterScenario } from '../../chapters/chapter.ts'
 import { formatGuideUrlFragment, parseGuideUrlFragment } from '../../chapters/position.ts'
+import { PAGE_DOCUMENTS } from '../../documents.ts'
 import { decodeRunTraceFromUrl, runTraceToSlideshowFrames } from '../../slideshow/trace.ts'
 import { CHAIN_VARIANTS, startOf } from '../../touch/variants.ts'
 import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
@@ -89,7 +90,8 @@ async function openFragment(page: PageStore, hash: string): Promise<void> {
 
 function routeOf({ state }: PageStore, hash: string): Route {
   if ((hash === '' && !state.embed) || hash === ESSAY_URL_FRAGMENT) return { type: 'essay' }
-  return { type: hash === 'zookeeper-in-depth' ? hash : 'board' }
+  const document = PAGE_DOCUMENTS.find(({ fragment }) => fragment === hash)
+  return document === undefined ? { type: 'board' } : { type: 'document', document }
 }
 
 /** Displays why a URL cannot be opened, above a run that the visitor can use. */

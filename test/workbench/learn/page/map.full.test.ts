@@ -1,0 +1,80 @@
+/** Checks the map of chapter 15 in a browser, and runs the commands that it shows. */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { join } from 'node:path'
+import type { Page } from 'playwright-core'
+import { expect, test } from 'vitest'
+import { flawsAt, SCREENS } from './flaws.ts'
+import { pagesFromDisk } from './open-page.ts'
+
+const { open } = pagesFromDisk()
+
+const PROGRAM = join(import.meta.dirname, '../../../../dist/cli/main.js')
+const END_OF_ESTIMATE = 'The formulas count only the network'
+
+/** Starts a command of the page, and ends it after its estimate. @returns the cells of each printed row. */
+async function printedEstimate(command: string): Promise<string[][]> {
+  const cwd = mkdtempSync(join(tmpdir(), 'catenary-map-'))
+  const words = command.replace(/^npx catenary /, '').split(' ')
+  const child = spawn(process.execPath, [PROGRAM, ...words], { cwd, stdio: ['ignore', 'pipe', 'inherit'] })
+  const ended = once(child, 'exit')
+  let output = ''
+  for await (const text of child.stdout.setEncoding('utf8')) {
+    output += text
+    if (output.includes(END_OF_ESTIMATE)) child.kill('SIGKILL')
+  }
+  await ended
+  rmSync(cwd, { recursive: true })
+  expect(output, command).toContain(END_OF_ESTIMATE)
+  return output.split('\n').map((line) =>
+    line
+      .split('│')
+      .slice(1, -1)
+      .map((cell) => cell.trim()),
+  )
+}
+
+/** @returns the command, whose printed estimate has all the rows that the page shows. */
+async function expectEstimateOfCommand(page: Page): Promise<string> {
+  const command = (await page.locator('.estimate code').textContent()) ?? ''
+  const shownRows = (await page.locator('.estimate tbody tr').allInnerTexts()).map((row) => row.split('\t'))
+  expect(shownRows).toHaveLength(3)
+  expect(await printedEstimate(command)).toEqual(expect.arrayContaining(shownRows))
+  return command
+}
+
+test('the estimate is what its command prints, for a published workload and at both ends of the sliders', async () => {
+  const page = await open({ hash: '#15/map' })
+  await page.getByLabel('region 3').selectOption('Virginia')
+  await page.getByLabel('workload', { exact: true }).selectOption('twitter-2')
+  expect(await expectEstimateOfCommand(page)).toContain(
+    '--workload twitter-2 --regions us-east-1,eu-west-1,us-east-1',
+  )
+  await page.getByLabel('workload', { exact: true }).selectOption('Your own workload')
+  for (const slider of await page.getByRole('slider').all()) await slider.press('Home')
+  expect(await expectEstimateOfCommand(page)).toContain('--rate 100 --reads 50 --skew 0 ')
+  for (const slider of await page.getByRole('slider').all()) await slider.press('End')
+  expect(await expectEstimateOfCommand(page)).toContain('--rate 20000 --reads 99 --skew 2.8 ')
+  await page.waitForFunction("location.hash.startsWith('#15/map?rate=20000&reads=99&skew=2.8&regions=')")
+})
+
+test('the map has the winners of the comparison, and follows the rival and a click on a dot', async () => {
+  const page = await open({ hash: '#15/map' })
+  const winners = async () => {
+    await page.locator('.map .figure[aria-busy=false]').waitFor()
+    return (await page.locator('.map-legend').textContent())?.match(/(?<=: )\d+/g)
+  }
+  // docs/comparing/MAP.md has these numbers in the first row of its table.
+  expect(await winners()).toEqual(['31', '6', '14'])
+  await page.getByLabel('rival').selectOption('raft-quorum-leases')
+  expect(await winners()).toEqual(['0', '48', '3'])
+  await page.locator('.workload', { hasText: /^twitter-17$/ }).click()
+  await page.locator('.estimate code', { hasText: '--workload twitter-17' }).waitFor()
+})
+
+test('the map fits a projector and a phone', async () => {
+  const page = await open({ hash: '#15/map' })
+  for (const screen of SCREENS) expect(await flawsAt(page, ['15/map'], screen)).toEqual([])
+})

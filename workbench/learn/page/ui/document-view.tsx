@@ -1,0 +1,26 @@
+import { useLayoutEffect } from 'preact/hooks'
+import type { PageDocument } from '../documents.ts'
+
+const REPOSITORY = '../../../../'
+/** The files of `PAGE_DOCUMENTS`, which workbench/learn/page/guide-text.ts converts to HTML. */
+const TEXTS: Readonly<Record<string, string>> = import.meta.glob(
+  [
+    '../../../../README.md',
+    '../../../../docs/learning/labs/*.md',
+    '../../../../docs/learning/guide/zookeeper-in-depth.md',
+  ],
+  { import: 'default', eager: true },
+)
+
+/** Shows a document from its beginning. */
+export function DocumentView({ title, file }: PageDocument) {
+  useLayoutEffect(() => void scrollTo(0, 0), [file])
+  const html = TEXTS[`${REPOSITORY}${file}`]
+  if (html === undefined) throw new RangeError(`${file} is not built into the page`)
+  return (
+    <article class="reading">
+      <h2>{title}</h2>
+      <div class="prose" dangerouslySetInnerHTML={{ __html: html }} />
+    </article>
+  )
+}

@@ -1,0 +1,206 @@
+/** Draws the map in the colours of the page, with a legend that moves below it on a phone. */
+import { useEffect, useState } from 'preact/hooks'
+import { PUBLISHED_WORKLOAD_NAMES } from '../../../../compare/description/published-workloads.ts'
+import { formatCount } from '../../../../compare/report/captions.ts'
+import {
+  estimateMapCells,
+  estimateMapDot,
+  MAP_BANDS,
+  MAP_SKEW_TICKS,
+  MAP_WINNERS,
+  MAP_WRITE_TICKS,
+  type MapCell,
+  type MapDot,
+  type MapGrid,
+  type MapPosition,
+  type MapSubject,
+  type MapWinner,
+  mapPositionOf,
+  mergeMapCells,
+} from '../../../../compare/report/map-estimates.ts'
+import { yieldToBrowser } from '../parts/animation.ts'
+
+interface MapContent {
+  readonly grid: MapGrid
+  readonly cells: readonly MapCell[]
+  /** There is one for each of `PUBLISHED_WORKLOAD_NAMES`. */
+  readonly dots: readonly MapDot[]
+}
+
+const SIZE = { width: 360, height: 270 }
+const PLOT = { left: 42, top: 8, width: 297, height: 224 }
+/** The fine grid takes seconds on a slow machine, so the coarse one is shown until then. */
+const GRIDS: readonly MapGrid[] = [
+  { columns: 11, rows: 7 },
+  { columns: 44, rows: 28 },
+]
+/** The shapes are those of the map in the documents: a circle, a diamond and a triangle. */
+const DOT_PATHS: Readonly<Record<MapWinner, string>> = {
+  craq: 'M-3.2 0a3.2 3.2 0 1 0 6.4 0a3.2 3.2 0 1 0 -6.4 0',
+  tie: 'M0 -4L4 0L0 4L-4 0Z',
+  rival: 'M0 -4.6L4.2 3H-4.2Z',
+}
+
+interface MapFigureProps {
+  readonly subject: MapSubject
+  /** The workload that gets a ring. */
+  readonly chosen: MapDot
+  /** Is called with the name of a published workload when its dot is clicked. */
+  readonly onChoose: (workload: string) => void
+}
+
+export function MapFigure({ subject, chosen, onChoose }: MapFigureProps) {
+  const { content, isCurrent } = useMapContent(subject)
+  const dots = content?.dots ?? []
+  return (
+    <>
+      <div class="figure" aria-busy={!isCurrent} style={{ '--width': SIZE.width, '--height': SIZE.height }}>
+        <svg
+          class="drawing"
+          viewBox={`0 0 ${SIZE.width} ${SIZE.height}`}
+          role="img"
+          aria-label="CRAQ’s gain in reads, by the writes a second and the skew of the keys"
+        >
+          {content !== null && <Cells {...content} />}
+          <Axes />
+          {PUBLISHED_WORKLOAD_NAMES.map((workload, i) => {
+            const dot = dots[i]
+            return (
+              dot && (
+                // biome-ignore lint/a11y/noStaticElementInteractions: the keyboard has the list of workloads
+                <g key={workload} class="workload" transform={moveTo(dot)} onClick={() => onChoose(workload)}>
+                  <title>{workload}</title>
+                  <circle class="reach" r={6} />
+                  <Dot winner={dot.winner} />
+                </g>
+              )
+            )
+          })}
+          <g class="chosen" transform={moveTo(chosen)}>
+            <circle r={9} />
+            <Dot winner={chosen.winner} />
+          </g>
+        </svg>
+      </div>
+      <Legend dots={dots} />
+    </>
+  )
+}
+
+/** Computes the map in the background. Until its first grid is done, the content is that of the last subject. */
+function useMapContent(subject: MapSubject): { content: MapContent | null; isCurrent: boolean } {
+  const key = `${subject.regions} ${subject.rival}`
+  const [result, setResult] = useState<{ key: string; content: MapContent } | Error | null>(null)
+  useEffect(() => {
+    let isWanted = true
+    const compute = async () => {
+      const dots: MapDot[] = []
+      for (const workload of PUBLISHED_WORKLOAD_NAMES) {
+        dots.push(estimateMapDot(subject, { workload }))
+        await yieldToBrowser()
+        if (!isWanted) return
+      }
+      for (const grid of GRIDS) {
+        const cells: MapCell[] = []
+        for (const cell of estimateMapCells(subject, grid)) {
+          cells.push(cell)
+          await yieldToBrowser()
+          if (!isWanted) return
+        }
+        setResult({ key, content: { grid, cells, dots } })
+      }
+    }
+    compute().catch(setResult)
+    return () => {
+      isWanted = false
+    }
+  }, [key])
+  if (result instanceof Error) throw result
+  return { content: result?.content ?? null, isCurrent: result?.key === key }
+}
+
+const toSvg = ({ x, y }: MapPosition) => ({ x: PLOT.left + x * PLOT.width, y: PLOT.top + y * PLOT.height })
+
+function moveTo(position: MapPosition): string {
+  const { x, y } = toSvg(position)
+  return `translate(${x} ${y})`
+}
+
+const Dot = ({ winner }: { readonly winner: MapWinner }) => (
+  <path class={`dot winner-${winner}`} d={DOT_PATHS[winner]} />
+)
+
+function Cells({ grid: { columns, rows }, cells }: MapContent) {
+  return (
+    <g
+      class="cells"
+      transform={`${moveTo({ x: 0, y: 0 })} scale(${PLOT.width / columns} ${PLOT.height / rows})`}
+    >
+      {mergeMapCells(cells).map(({ first: { column, row, band }, count }) => (
+        <rect key={`${row} ${column}`} class={`band-${band}`} x={column} y={row} width={count} height={1} />
+      ))}
+    </g>
+  )
+}
+
+function Axes() {
+  const centre = toSvg({ x: 0.5, y: 0.5 })
+  const bottom = PLOT.top + PLOT.height
+  return (
+    <g class="is-soft">
+      <rect class="frame" x={PLOT.left} y={PLOT.top} width={PLOT.width} height={PLOT.height} />
+      {MAP_WRITE_TICKS.map((writesPerSecond) => (
+        <text key={writesPerSecond} x={toSvg(mapPositionOf({ writesPerSecond, skew: 0 })).x} y={bottom + 14}>
+          {formatCount(writesPerSecond)}
+        </text>
+      ))}
+      {MAP_SKEW_TICKS.map((skew) => (
+        <text
+          key={`skew ${skew}`}
+          x={PLOT.left - 14}
+          y={toSvg(mapPositionOf({ writesPerSecond: 1, skew })).y}
+        >
+          {skew}
+        </text>
+      ))}
+      <text x={centre.x} y={bottom + 30}>
+        writes a second
+      </text>
+      <text transform={`translate(7 ${centre.y}) rotate(-90)`}>skew (high: a few hot keys)</text>
+    </g>
+  )
+}
+
+function Legend({ dots }: { readonly dots: readonly MapDot[] }) {
+  return (
+    <div class="map-legend">
+      <ul>
+        <li>
+          <b>Compared with Raft’s, CRAQ’s mean read takes</b>
+        </li>
+        {MAP_BANDS.map(({ text }, band) => (
+          <li key={text}>
+            <svg viewBox="-6 -6 12 12" aria-hidden="true">
+              <rect class={`swatch band-${band}`} x={-5} y={-5} width={10} height={10} />
+            </svg>
+            {text}
+          </li>
+        ))}
+      </ul>
+      <ul>
+        <li>
+          <b>{PUBLISHED_WORKLOAD_NAMES.length} caches at Twitter, by all their requests</b>
+        </li>
+        {MAP_WINNERS.map(({ winner, text }) => (
+          <li key={winner}>
+            <svg viewBox="-6 -6 12 12" aria-hidden="true">
+              <Dot winner={winner} />
+            </svg>
+            {text}
+            {dots.length > 0 && `: ${dots.filter((dot) => dot.winner === winner).length}`}
+          </li>
+        ))}
+      </ul>
+    </div>
+  )
+}
