@@ -1,8 +1,26 @@
-/** Checks the first screen and the essay in a browser. */
+/** Checks the first screen and the essay in a browser. The tests count animation frames, and never seconds. */
+import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
+import { PAGE_DOCUMENTS } from '../../../../workbench/learn/page/documents.ts'
 import { pagesFromDisk } from './open-page.ts'
 
-const { open } = pagesFromDisk()
+const { open, goTo } = pagesFromDisk()
+
+const PHONE = { width: 390, height: 844 }
+
+const figureWith = (page: Page, text: string) => page.locator('figure', { hasText: text })
+
+const scrollToCentre = (figure: Locator) =>
+  figure.evaluate((element) => element.scrollIntoView({ block: 'center' }))
+
+/** Returns whether anything in a figure changes during the next ten animation frames. */
+async function isMoving(figure: Locator): Promise<boolean> {
+  const before = await figure.innerHTML()
+  await figure
+    .page()
+    .evaluate('(async () => { for (let i = 0; i < 10; i++) await new Promise(requestAnimationFrame) })()')
+  return (await figure.innerHTML()) !== before
+}
 
 test('the first screen plays by itself, and leads to the board', async () => {
   const page = await open({ hash: '', reducedMotion: false })
@@ -14,14 +32,107 @@ test('the first screen plays by itself, and leads to the board', async () => {
   await page.waitForSelector('.opening .drawing')
 })
 
+test('each kind of figure plays when it comes into view, and stops when it leaves or is paused', async () => {
+  const page = await open({ hash: '#five-minutes', reducedMotion: false, ...PHONE })
+  const chain = figureWith(page, 'Write B, then read')
+  const load = figureWith(page, '100 reads a second')
+  const gain = page.locator('figure.gain')
+  const visits = [
+    { figure: chain, previous: page.locator('figure.opening') },
+    { figure: gain, previous: chain },
+    { figure: load, previous: gain },
+    { figure: gain, previous: load },
+  ]
+  for (const { figure, previous } of visits) {
+    await scrollToCentre(figure)
+    await figure.locator('.letter').first().waitFor()
+    await expect.poll(() => isMoving(figure)).toBe(true)
+    expect(await isMoving(previous)).toBe(false)
+  }
+  await gain.getByRole('button', { name: 'Pause' }).press('Enter')
+  expect(await isMoving(gain)).toBe(false)
+})
+
+test('playback waits at a question until the reader asks for the answer', async () => {
+  const page = await open({ hash: '#five-minutes', reducedMotion: false, ...PHONE })
+  const figure = figureWith(page, 'Read when dirty')
+  await scrollToCentre(figure)
+  await figure.getByRole('button', { name: 'Read when dirty' }).click()
+  await figure.getByText('What will the reader get?').waitFor()
+  expect(await isMoving(figure)).toBe(false)
+  await figure.getByRole('button', { name: 'Reveal' }).press('Enter')
+  await figure.getByText('The reader gets A').waitFor()
+})
+
+test('the race against a quorum shows no result before the reader has guessed', async () => {
+  const page = await open({ hash: '#five-minutes', reducedMotion: false, ...PHONE })
+  const figure = figureWith(page, 'One slow server')
+  await scrollToCentre(figure)
+  await page.locator('figure[aria-busy=false]', { hasText: 'Which one answers them sooner?' }).waitFor()
+  expect(await isMoving(figure)).toBe(false)
+  expect(await figure.textContent()).not.toMatch(/wins|takes/)
+  await figure.getByRole('button', { name: 'I guess CRAQ' }).press('Enter')
+  await figure.getByText('a read takes').first().waitFor()
+  await page.emulateMedia({ reducedMotion: 'reduce' })
+  await figure.getByRole('button', { name: 'A few writes' }).click()
+  await figure.getByText('Whose writes are done sooner?').waitFor()
+  await figure.getByRole('button', { name: 'I guess Raft' }).click()
+  await figure.getByText('You were right: Raft wins narrowly').waitFor()
+})
+
+test('the keyboard moves the slider, and more writes make more reads dirty and the gain smaller', async () => {
+  const page = await open({ hash: '#five-minutes', ...PHONE })
+  const figure = page.locator('figure.gain')
+  const resultAfter = async (key: string) => {
+    await figure.getByRole('slider', { name: 'Writes' }).press(key)
+    const text = (await page.locator('figure.gain[aria-busy=false]').textContent()) ?? ''
+    const [craqMs = 0, chainMs = 0] = [...text.matchAll(/(\d+) ms/g)].map(([, ms]) => Number(ms))
+    return { text, dirtyPercent: Number(/(\d+) %/.exec(text)?.[1]), gain: chainMs / craqMs }
+  }
+  await scrollToCentre(figure)
+  const some = await resultAfter('ArrowRight')
+  const none = await resultAfter('Home')
+  const many = await resultAfter('End')
+  expect(some.text).toContain('3 a second')
+  expect([none.dirtyPercent, many.dirtyPercent]).toEqual([0, 100])
+  expect(some.dirtyPercent).toBeGreaterThan(0)
+  expect(some.gain).toBeLessThan(none.gain)
+  expect(many.gain).toBeLessThan(some.gain)
+  expect(await figure.locator('.letter.is-query').count()).toBeGreaterThan(0)
+  expect(await isMoving(figure), 'with reduced motion').toBe(false)
+})
+
 test('on a phone with reduced motion, nothing moves, and the keyboard reaches a wrong answer', async () => {
-  const page = await open({ hash: '#five-minutes', width: 390, height: 844 })
+  const page = await open({ hash: '#five-minutes', ...PHONE })
   expect(await page.locator('.opening button').textContent()).toBe('Play')
-  const figure = page.locator('figure', { hasText: 'The clean value' })
+  const load = figureWith(page, '100 reads a second')
+  await scrollToCentre(load)
+  await load.getByText('The tail keeps up').waitFor()
+  expect(await isMoving(load)).toBe(false)
+  const figure = figureWith(page, 'The clean value')
+  await scrollToCentre(figure)
+  await figure.getByText('link to the tail').waitFor()
+  expect(await isMoving(figure)).toBe(false)
   await figure.getByRole('button', { name: 'The clean value' }).press('Space')
   await figure.getByText('link back to the head').waitFor()
   await figure.getByRole('button', { name: 'step 3' }).press('Enter')
   await figure.getByText('gone back in time').waitFor()
   expect(await figure.locator('.client .is-bad text').allTextContents()).toEqual(['wrote B', 'got A'])
-  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(390)
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width)
+})
+
+test('the essay ends with links to the labs and the store, which need no other file', async () => {
+  const page = await open({ hash: '#five-minutes', ...PHONE })
+  await page.getByRole('link', { name: 'The store' }).click()
+  await page.getByText('npx catenary dev').waitFor()
+  expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width)
+  await page.goBack()
+  await page.getByRole('link', { name: 'The labs' }).click()
+  await page.getByRole('link', { name: '2 CRAQ reads' }).click()
+  await page.getByRole('heading', { name: 'Lab 2: CRAQ reads' }).waitFor()
+})
+
+test.each(PAGE_DOCUMENTS)('the address $fragment shows its document', async ({ fragment, title }) => {
+  const page = await goTo(fragment)
+  expect(await page.locator('main').textContent()).toMatch(new RegExp(`^${title}.{300}`, 's'))
 })

@@ -6,8 +6,17 @@ import {
   replicaCountInMajoritySite,
   replicaIndexAtPosition,
 } from '../race/conditions.ts'
-import { type LaneView, MESSAGE_PURPOSES } from '../race/record.ts'
-import { boldText, type Item, type Link, type Machine, type Picture, plainText, rowIfAny } from './picture.ts'
+import { type LaneView, MESSAGE_PURPOSES, type MessageBatchInFlight } from '../race/record.ts'
+import {
+  boldText,
+  type Item,
+  type Link,
+  type Machine,
+  type Message,
+  type Picture,
+  plainText,
+  rowIfAny,
+} from './picture.ts'
 
 interface RaceMoment extends Pick<LaneView, 'members' | 'flying' | 'busy'> {
   readonly protocol: RaceProtocolName
@@ -59,16 +68,26 @@ export function raceMomentPicture(moment: RaceMoment): Picture {
           )),
     ],
     links: wires,
-    messages: flying.map(({ from, to, purpose, sentMs, arrivesMs }, id) => ({
-      id,
-      from: nameOf(from),
-      to: nameOf(to),
-      tone: purpose,
-      sign: '',
-      share: Math.max(0, Math.min(1, (nowMs - sentMs) / (arrivesMs - sentMs))),
+    messages: flying.map((flight, id) => ({
+      ...flightMessage(flight, { id, nowMs }),
+      from: nameOf(flight.from),
+      to: nameOf(flight.to),
     })),
   }
 }
+
+/** Draws a batch of messages as a dot, between the machines that have the numbers of its processes as names. */
+export const flightMessage = (
+  { from, to, purpose, sentMs, arrivesMs }: MessageBatchInFlight,
+  { id, nowMs }: { readonly id: number; readonly nowMs: number },
+): Message => ({
+  id,
+  from: String(from),
+  to: String(to),
+  tone: purpose,
+  sign: '',
+  share: Math.max(0, Math.min(1, (nowMs - sentMs) / (arrivesMs - sentMs))),
+})
 
 function roleOf({ protocol, conditions, nowMs, members }: RaceMoment, replica: number): string {
   const { crash } = conditions

@@ -1,6 +1,7 @@
 /**
  * The scenarios of the essay "CRAQ in five minutes". Each begins with the value A at all three servers.
  * test/workbench/learn/page/chapters/essay.full.test.ts checks each sentence against the run.
+ * A sentence that ends with a question mark makes playback wait, and the next stop has the answer.
  */
 import type { TimedVisitorAction } from '../board/action.ts'
 import type { GuidedRunScript } from '../board/guided-run.ts'

@@ -2,6 +2,7 @@
  * A race runs several replication protocols side by side in a simulation. This file defines its conditions,
  * such as the load and the faults, which are the same for every protocol.
  */
+import type { ReadPolicy } from '../../../../client/core/read-policy.ts'
 import healthy from '../../../compare/experiments/race/healthy.json' with { type: 'json' }
 import { Rng } from '../../../sim/kernel/rng.ts'
 
@@ -86,6 +87,8 @@ export interface RaceWorkloadRequest {
   readonly client: number
   readonly kind: 'read' | 'write'
   readonly key: string
+  /** Chooses the replica of a read. Default: the client chooses, as the protocol and the sites allow. */
+  readonly policy?: ReadPolicy
 }
 
 /**

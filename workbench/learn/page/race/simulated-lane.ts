@@ -9,6 +9,7 @@ import { HistoryRecorder } from '../../../sim/client/history-recorder.ts'
 import { toCheckerOutput } from '../../../sim/client/kv-operations.ts'
 import type { OperationCallbacks } from '../../../sim/client/sim-client.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
+import type { YieldToBrowser } from '../board/run.ts'
 import { toCommandAndCheckerInput } from '../board/visitor-client.ts'
 import {
   generateRaceRequests,
@@ -59,16 +60,14 @@ export class SimulatedLane implements RaceLane {
   /** For each client and kind of request: how many are in flight, and those that wait to be sent. */
   readonly #windows = new Map<string, { inFlight: number; readonly queue: RaceWorkloadRequest[] }>()
 
-  constructor(protocol: RaceProtocolName, conditions: RaceConditions) {
+  constructor(
+    protocol: RaceProtocolName,
+    conditions: RaceConditions,
+    requests: readonly RaceWorkloadRequest[] = generateRaceRequests(conditions),
+  ) {
     this.protocol = protocol
     this.conditions = conditions
-    this.record = {
-      requests: generateRaceRequests(conditions),
-      flights: [],
-      answers: [],
-      work: [],
-      memberSamples: [],
-    }
+    this.record = { requests, flights: [], answers: [], work: [], memberSamples: [] }
     this.#testbed = new SimulatedTestbed({
       ...raceConditionsToTestbedOptions(protocol, conditions),
       rng: new Rng(conditions.seed).fork('race'),
@@ -93,6 +92,14 @@ export class SimulatedLane implements RaceLane {
       record.memberSamples.push({ atMs, members: testbed.members().map((name) => this.#names.indexOf(name)) })
       this.recordedMs = atMs
       yield await testbed.pass(STEP_MS)
+    }
+  }
+
+  /** Runs only the beginning of the race. @throws {Error} a process has found a bug. */
+  async runUntil(untilMs: number, yieldToBrowser: YieldToBrowser | null): Promise<void> {
+    for await (const _ of this.run()) {
+      if (this.recordedMs >= untilMs) return
+      await yieldToBrowser?.()
     }
   }
 
@@ -194,7 +201,7 @@ export class SimulatedLane implements RaceLane {
       },
     }
     const destination = { type: 'slot', slot: slotOfKey(key as Key) } as const
-    const clientPolicy = clients[client]?.policy ?? 'spread'
+    const clientPolicy = request.policy ?? clients[client]?.policy ?? 'spread'
     // During the warm-up, a client that seeks the fastest replica tries all of them.
     const policy = this.#startMs === null && clientPolicy === 'nearest' ? 'spread' : clientPolicy
     const common = { destination, policy, timeoutMs: TIMEOUT_MS, bytes: valueBytes }

@@ -1,10 +1,18 @@
 /** Checks the sentences of the essay "CRAQ in five minutes" against runs of the real code. */
-import { expect, test } from 'vitest'
+import { beforeAll, describe, expect, test } from 'vitest'
 import { recordGuidedRun } from '../../../../../workbench/learn/page/board/guided-run.ts'
+import {
+  describeGain,
+  GAIN_DELAYS_MS,
+  GAIN_WRITE_RATES,
+  type GainRun,
+  recordGainRun,
+} from '../../../../../workbench/learn/page/essay/gain.ts'
 import {
   CRAQ_VERSUS_RAFT_LOADS,
   ESSAY_RACE_TIME_RANGE_MS,
   type EssayLoad,
+  recordLoad,
   TAIL_BOTTLENECK_LOADS,
 } from '../../../../../workbench/learn/page/essay/loads.ts'
 import * as essay from '../../../../../workbench/learn/page/essay/scenarios.ts'
@@ -12,7 +20,6 @@ import {
   laneStatisticsAtTime,
   replicaBusyFractionsAtTime,
 } from '../../../../../workbench/learn/page/race/record.ts'
-import { SimulatedLane } from '../../../../../workbench/learn/page/race/simulated-lane.ts'
 import { lateSentences } from './late-sentences.ts'
 
 const ESSAY_SCENARIOS = Object.values(essay)
@@ -32,23 +39,12 @@ test.each(ESSAY_SCENARIOS)('$title: every sentence is true at its stop', async (
 })
 
 /** Returns the median time and the busy shares of each protocol, at the moment of the verdict. */
-async function resultsOf(load: EssayLoad | undefined) {
-  if (load === undefined) throw new Error('the essay has no such load')
-  const results = []
-  for (const protocol of load.conditions.protocols) {
-    const lane = new SimulatedLane(protocol, load.conditions)
-    for await (const _ of lane.run()) if (lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
-    const readBusyShares = [0, 1, 2].map(
-      (replica) =>
-        replicaBusyFractionsAtTime(lane.record, { replica, nowMs: ESSAY_RACE_TIME_RANGE_MS.until }).read,
-    )
-    results.push({
-      medianMs:
-        laneStatisticsAtTime(lane.record, ESSAY_RACE_TIME_RANGE_MS.until)[load.shows].median ?? Number.NaN,
-      readBusyShares,
-    })
-  }
-  return results
+async function resultsOf(load: EssayLoad) {
+  const nowMs = ESSAY_RACE_TIME_RANGE_MS.until
+  return (await recordLoad(load)).map(({ record }) => ({
+    medianMs: laneStatisticsAtTime(record, nowMs)[load.shows].median ?? Number.NaN,
+    readBusyShares: [0, 1, 2].map((replica) => replicaBusyFractionsAtTime(record, { replica, nowMs }).read),
+  }))
 }
 
 test('the tail keeps up with 100 reads a second but not with 500, and the others answer none', async () => {
@@ -66,6 +62,45 @@ test.each([
   { load: CRAQ_VERSUS_RAFT_LOADS[2], winner: 'Raft', times: 2 },
 ])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
   const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ medianMs }) => medianMs)
-  expect(load?.verdict).toMatch(new RegExp(`^${winner} wins`))
+  expect(load.verdict).toMatch(new RegExp(`^${winner} wins`))
+  expect(load.quiz?.winner).toBe(winner === 'CRAQ' ? 'craq' : 'raft-lease')
   expect(winner === 'CRAQ' ? raft / craq : craq / raft).toBeGreaterThan(times)
+})
+
+describe('the figure with the slider', () => {
+  const [HEAD, TAIL] = [0, 2]
+  const runs: GainRun[] = []
+  beforeAll(async () => {
+    for (const writesPerSecond of GAIN_WRITE_RATES) runs.push(await recordGainRun(writesPerSecond))
+  })
+
+  test('at each further position, the gain is smaller, and more reads are dirty until all are', () => {
+    const gains = runs.map(({ gain }) => gain)
+    const dirtyShares = runs.map(({ dirtyShare }) => dirtyShare)
+    const partlyDirtyShares = dirtyShares.filter((share) => share < 1)
+    expect(gains).toEqual([...new Set(gains)].sort((a, b) => b - a))
+    expect(dirtyShares).toEqual(dirtyShares.toSorted((a, b) => a - b))
+    expect(partlyDirtyShares).toEqual([...new Set(partlyDirtyShares)])
+    const captions = runs.map(describeGain)
+    expect(captions[0]).toMatch(/^0 % .* 4\.\d times as fast/)
+    expect(captions.at(-1)).toMatch(/^100 % .* no faster/)
+  })
+
+  test('every request is answered, and the plain chain’s reads take one round trip to the tail', () => {
+    for (const { chain, craq } of runs) {
+      for (const { lane } of [chain, craq])
+        expect(lane.record.answers).toHaveLength(lane.record.requests.length)
+      expect(chain.meanReadMs / (2 * GAIN_DELAYS_MS.tail)).toBeCloseTo(1, 1)
+    }
+  })
+
+  test('about as many version queries leave the head as the caption counts dirty reads', () => {
+    for (const { craq, dirtyShare } of runs) {
+      const { flights, requests } = craq.lane.record
+      const queries = flights.filter(({ from, to }) => from === HEAD && to === TAIL)
+      const reads = requests.filter(({ kind }) => kind === 'read')
+      // While the head keeps it waiting, the client may hedge its reads at the middle. So the two can differ.
+      expect(queries.length / reads.length).toBeCloseTo(dirtyShare, 1)
+    }
+  })
 })

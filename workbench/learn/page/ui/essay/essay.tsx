@@ -1,6 +1,7 @@
 /** The first screen, and below it the essay "CRAQ in five minutes". */
 import type { ComponentChildren } from 'preact'
 import { useEffect, useLayoutEffect, useState } from 'preact/hooks'
+import { GAIN_DELAYS_MS } from '../../essay/gain.ts'
 import { CRAQ_VERSUS_RAFT_LOADS, TAIL_BOTTLENECK_LOADS } from '../../essay/loads.ts'
 import {
   CLEAN_AND_DIRTY_SCENARIOS,
@@ -11,11 +12,12 @@ import {
   REMOVED_MEMBER_LEASE_SCENARIOS,
 } from '../../essay/scenarios.ts'
 import { openChapter } from '../guide/navigation.ts'
-import { useIsNearViewport } from '../parts/animation.ts'
+import { useVisibility } from '../parts/animation.ts'
 import { memo } from '../parts/memo.tsx'
 import { usePageStore, useRedrawOnPageChange } from '../run/page-store.ts'
 import { TouchFigure } from '../touch/touch-figure.tsx'
-import { InteractiveChainFigure, OpeningFigure } from './chain-figure.tsx'
+import { ChainFigure, OpeningFigure } from './chain-figure.tsx'
+import { GainFigure } from './gain-figure.tsx'
 import { LoadFigure } from './load-figure.tsx'
 import './essay.css'
 
@@ -57,28 +59,26 @@ export const CraqIntroEssay = memo(() => {
         <a class="begin" href={`#${ESSAY_URL_FRAGMENT}`}>
           CRAQ in five minutes
         </a>
-        <SiteLinks />
+        <nav>
+          <a href="#1">The course</a>
+          <a href="#board">The board</a>
+          <a href="#15/healthy">The race</a>
+        </nav>
       </header>
       <main>
         <Chain />
         <Reads />
+        <Gain />
         <Failures />
         <Mirror />
         <Quorum />
         <Touch />
         <Questions />
+        <NextSteps />
       </main>
     </div>
   )
 })
-
-const SiteLinks = () => (
-  <nav>
-    <a href="#1">The course</a>
-    <a href="#board">The board</a>
-    <a href="#15/healthy">The race</a>
-  </nav>
-)
 
 const Chain = () => (
   <>
@@ -95,7 +95,7 @@ const Chain = () => (
         travels back to the head. Each <Read>read</Read> goes to the tail, because the tail holds only
         committed values.
       </p>
-      <InteractiveChainFigure scenarios={PLAIN_CHAIN_REPLICATION_SCENARIOS} />
+      <ChainFigure scenarios={PLAIN_CHAIN_REPLICATION_SCENARIOS} />
       <p class="aside">
         Our data is a single letter. Every figure runs the code of a real key-value store, on a simulated
         network and in slow motion.
@@ -127,7 +127,7 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one first <Query>asks the tail</Query> which of its values is committed, and
         answers with that one.
       </p>
-      <InteractiveChainFigure scenarios={CLEAN_AND_DIRTY_SCENARIOS} layers={{ dirty: true }} />
+      <ChainFigure scenarios={CLEAN_AND_DIRTY_SCENARIOS} layers={{ dirty: true }} />
       <p>
         If writes are rare, values are clean most of the time. So three servers answer three times as many
         reads.
@@ -144,13 +144,32 @@ const Reads = () => (
         <Dirty>dirty</Dirty> one and the <Clean>clean</Clean> one. Try both: each goes wrong when a different
         link is slow.
       </p>
-      <InteractiveChainFigure scenarios={INCORRECT_READ_SCENARIOS} layers={{ dirty: true }} />
+      <ChainFigure scenarios={INCORRECT_READ_SCENARIOS} layers={{ dirty: true }} />
       <p>
         In both cases the head holds the same two values. It cannot see whether B is still on its way or
         already committed. The tail always knows, because a value is committed when it arrives there.
       </p>
     </section>
   </>
+)
+
+const Gain = () => (
+  <section>
+    <h2>More writes, less gain</h2>
+    <p>
+      CRAQ also saves time, because a reader can ask the nearest server. Here, a message takes{' '}
+      {GAIN_DELAYS_MS.head} ms to the head, and {GAIN_DELAYS_MS.tail} ms to the tail, which is in another
+      city. In a plain chain, every <Read>read</Read> travels to the tail. In CRAQ, the head{' '}
+      <Query>asks the tail</Query> only while its value is <Dirty>dirty</Dirty>. Move the slider to{' '}
+      <Write>write</Write> the value more often.
+    </p>
+    <GainFigure />
+    <p>
+      This is CRAQ’s central trade: the more often a value is written, the less its reads gain. A real store
+      has many values, and each is clean or dirty by itself. So CRAQ suits data whose most read values are
+      seldom written.
+    </p>
+  </section>
 )
 
 const Failures = () => (
@@ -162,10 +181,7 @@ const Failures = () => (
         the <em>coordinator</em>, watches the servers. It removes a silent one, and tells the others about the
         shorter chain. No committed value is lost, because every server had it.
       </p>
-      <InteractiveChainFigure
-        scenarios={DEAD_MEMBER_SCENARIOS}
-        layers={{ dirty: true, coordinators: 'one' }}
-      />
+      <ChainFigure scenarios={DEAD_MEMBER_SCENARIOS} layers={{ dirty: true, coordinators: 'one' }} />
     </section>
     <section>
       <h2>A server only seems dead</h2>
@@ -179,7 +195,7 @@ const Failures = () => (
         it removes a server. Each of the two measures that time on its own clock. The clocks need not show the
         same time, but they must run at nearly the same speed.
       </p>
-      <InteractiveChainFigure
+      <ChainFigure
         scenarios={REMOVED_MEMBER_LEASE_SCENARIOS}
         layers={{ dirty: true, coordinators: 'one', leases: true }}
       />
@@ -195,7 +211,7 @@ const Mirror = () => (
       <Lease>lease</Lease> from the head, and answers by itself while its value is <Clean>clean</Clean>.
       Before a write, the head <Query>warns</Query> the mirror, which marks its value as <Dirty>dirty</Dirty>.
     </p>
-    <InteractiveChainFigure scenarios={MIRROR_SCENARIOS} layers={{ dirty: true }} />
+    <ChainFigure scenarios={MIRROR_SCENARIOS} layers={{ dirty: true }} />
     <p>
       So most reads need no network, and none is stale. The writer pays: it waits for every mirror, and for a
       dead one until its lease has ended.
@@ -218,14 +234,15 @@ const Quorum = () => (
     <p>
       So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
       share its reads, too, but then its followers have to ask the leader before they answer.{' '}
-      <a href="#15/reads">The full race</a> shows that.
+      <a href="#15/reads">The full race</a> shows that, and <a href="#15/map">the map</a> estimates the winner
+      for your own regions and workload.
     </p>
   </section>
 )
 
 function Touch() {
   const page = usePageStore()
-  const { element, isNearViewport } = useIsNearViewport(500)
+  const { element, isNearViewport } = useVisibility()
   const [isStarted, setStarted] = useState(false)
   useRedrawOnPageChange(page)
   useEffect(() => {
@@ -271,11 +288,30 @@ const Questions = () => (
         <p>{answer}</p>
       </details>
     ))}
-    <p>
-      The course goes on to power cuts, new servers, and how the coordinator survives its own failures. The
-      board can show every message and every log of the chain above, and lets you go back in time.
-    </p>
-    <SiteLinks />
+  </section>
+)
+
+const NextSteps = () => (
+  <section>
+    <h2>Where to go next</h2>
+    <ul class="next-steps">
+      <li>
+        <a href="#1">The course</a> goes on to power cuts, new servers, and how the coordinator survives its
+        own failures.
+      </li>
+      <li>
+        <a href="#board">The board</a> can show every message and every log of the chain above, and lets you
+        go back in time.
+      </li>
+      <li>
+        <a href="#labs">The labs</a> let you write a server of the chain yourself, in any language. A grader
+        finds its mistakes.
+      </li>
+      <li>
+        <a href="#store">The store</a> is the code that has run in these figures. One command starts it on
+        your machine.
+      </li>
+    </ul>
     <p class="aside">
       Chain replication is by van Renesse and Schneider (2004), and CRAQ by Terrace and Freedman (2009).
     </p>

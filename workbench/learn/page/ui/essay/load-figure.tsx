@@ -1,18 +1,28 @@
 /** The figures of the essay that put one or two protocols under load. */
-import { useEffect, useState } from 'preact/hooks'
+import { useState } from 'preact/hooks'
 import { raceMomentPicture } from '../../drawing/race-picture.ts'
-import { ESSAY_RACE_TIME_RANGE_MS, type EssayLoad } from '../../essay/loads.ts'
+import { ESSAY_RACE_TIME_RANGE_MS, type EssayLoad, recordLoad } from '../../essay/loads.ts'
+import {
+  advancePlayback,
+  type Playback,
+  playbackPosition,
+  revealAnswer,
+  startPlayback,
+  type Timeline,
+  togglePlayback,
+} from '../../essay/playback.ts'
 import { RACE_PROTOCOLS, type RaceConditions, type RaceProtocolName } from '../../race/conditions.ts'
 import { laneStatisticsAtTime, replicaBusyFractionsAtTime } from '../../race/record.ts'
-import { SimulatedLane } from '../../race/simulated-lane.ts'
+import type { SimulatedLane } from '../../race/simulated-lane.ts'
 import { Figure } from '../figure/figure.tsx'
 import {
   prefersReducedMotion,
   useAnimationFrames,
-  useIsNearViewport,
+  useVisibility,
   yieldToBrowser,
 } from '../parts/animation.ts'
-import { ChoiceButtons } from './choice-buttons.tsx'
+import { ChoiceButtons, PlayButton } from './buttons.tsx'
+import { createRecordingHook } from './use-recording.ts'
 
 /** The speed of playback. A message of 10 ms travels for a tenth of a second. */
 const SPEED = 1 / 10
@@ -21,68 +31,94 @@ const BUSY_WINDOW_MS = 150
 /** The numbers are computed again after this much virtual time, so that they stay readable. */
 const STATISTICS_EVERY_MS = 25
 
-/** Simulates the part of a race that the essay shows. Returns null until that is done. */
-function useLanes(load: EssayLoad | undefined): readonly SimulatedLane[] | null {
-  const [simulated, setSimulated] = useState<{ load: EssayLoad; lanes: SimulatedLane[] } | Error | null>(null)
-  useEffect(() => {
-    if (load === undefined) return
-    let isWanted = true
-    const lanes = load.conditions.protocols.map((protocol) => new SimulatedLane(protocol, load.conditions))
-    const record = async () => {
-      for (const lane of lanes)
-        for await (const _ of lane.run()) {
-          if (!isWanted || lane.recordedMs >= ESSAY_RACE_TIME_RANGE_MS.until) break
-          await yieldToBrowser()
-        }
-      if (isWanted) setSimulated({ load, lanes })
-    }
-    record().catch(setSimulated)
-    return () => {
-      isWanted = false
-    }
-  }, [load])
-  if (simulated instanceof Error) throw simulated
-  return simulated !== null && simulated.load === load ? simulated.lanes : null
-}
+const useLanes = createRecordingHook((load: EssayLoad) => recordLoad(load, yieldToBrowser))
 
-export function LoadFigure({ loads }: { readonly loads: readonly EssayLoad[] }) {
-  const { element, isNearViewport } = useIsNearViewport(0)
-  const [{ chosen, nowMs }, setShown] = useState<{ chosen: number | null; nowMs: number }>({
-    chosen: null,
-    nowMs: ESSAY_RACE_TIME_RANGE_MS.from,
-  })
-  const load = chosen === null ? undefined : loads[chosen]
-  const lanes = useLanes(load)
-  const isOver = lanes !== null && nowMs === ESSAY_RACE_TIME_RANGE_MS.until
-  useAnimationFrames(lanes !== null && isNearViewport && !isOver, (realMs) =>
-    setShown({ chosen, nowMs: Math.min(ESSAY_RACE_TIME_RANGE_MS.until, nowMs + realMs * SPEED) }),
+/**
+ * A figure with one button for each load. While it is in view, it plays one after the other. A load with a
+ * question plays only after the reader has guessed its winner.
+ */
+export function LoadFigure({ loads }: { readonly loads: readonly [EssayLoad, ...EssayLoad[]] }) {
+  const { element, isNearViewport, isInView } = useVisibility()
+  const start = (chosen: number, { playsAll = false } = {}): Playback => {
+    const isPlaying = !prefersReducedMotion()
+    const showsOutcome = !isPlaying && loads[chosen]?.quiz === undefined
+    const ms = showsOutcome ? ESSAY_RACE_TIME_RANGE_MS.until : null
+    return { ...startPlayback({ chosen, playsAll, isPlaying }), ms }
+  }
+  const [playback, setPlayback] = useState(() => start(0, { playsAll: true }))
+  const [guess, setGuess] = useState<RaceProtocolName | null>(null)
+  const { chosen, isPlaying, playsAll } = playback
+  const load = loads[chosen] ?? loads[0]
+  const { conditions, shows, quiz } = load
+  const recorded = useLanes(isNearViewport ? load : null)
+  const lanes = recorded?.script === load ? recorded.recording : null
+  const timeline = timelineOf(load)
+  const { nowMs, sentence, isAtEnd, isAtQuestion } = playbackPosition(playback, timeline)
+  useAnimationFrames(isPlaying && isInView && lanes !== null && !isAtQuestion, (realMs) =>
+    setPlayback(advancePlayback(playback, timeline, { realMs, runCount: loads.length })),
   )
-  const { conditions, shows } = load ?? loads[0] ?? {}
-  const progress = lanes === null ? 'The servers start…' : 'The requests arrive, in slow motion.'
-  const caption = isOver ? load?.verdict : progress
+  const onGuess = (protocol: RaceProtocolName) => {
+    setGuess(protocol)
+    setPlayback(revealAnswer(playback, timeline, { jumps: prefersReducedMotion() }))
+  }
+  const caption = () => {
+    if (isAtQuestion) return sentence
+    if (lanes === null) return 'The servers start…'
+    if (!isAtEnd) return 'The requests arrive, in slow motion.'
+    return guess === quiz?.winner ? `You were right: ${sentence}` : sentence
+  }
   return (
-    <figure ref={element}>
-      <ChoiceButtons
-        choices={loads}
-        chosen={chosen}
-        onChoose={(chosen) =>
-          setShown({ chosen, nowMs: ESSAY_RACE_TIME_RANGE_MS[prefersReducedMotion() ? 'until' : 'from'] })
-        }
-      />
-      {conditions?.protocols.map((protocol, i) => (
+    <figure class="load" ref={element} aria-busy={lanes === null}>
+      <ChoiceButtons choices={loads} chosen={chosen} onChoose={(i) => setPlayback(start(i))} />
+      <figcaption aria-live={playsAll ? 'off' : 'polite'}>{caption()}</figcaption>
+      {quiz !== undefined && (
+        <div class="pills guesses">
+          {conditions.protocols.map((protocol) => (
+            <button
+              key={protocol}
+              type="button"
+              class={isAtQuestion ? 'primary' : ''}
+              aria-pressed={!isAtQuestion && protocol === guess}
+              aria-disabled={!isAtQuestion}
+              onClick={() => isAtQuestion && onGuess(protocol)}
+            >
+              I guess {shortTitleOf(protocol)}
+            </button>
+          ))}
+        </div>
+      )}
+      {conditions.protocols.map((protocol, i) => (
         <Lane
           key={protocol}
           protocol={protocol}
           conditions={conditions}
           lane={lanes?.[i] ?? null}
-          shows={shows ?? 'read'}
+          shows={shows}
           nowMs={nowMs}
         />
       ))}
-      <figcaption aria-live="polite">{load === undefined ? 'Press a button above.' : caption}</figcaption>
+      <div class="pills steps">
+        {!isAtQuestion && (
+          <PlayButton
+            isPlaying={isPlaying}
+            onToggle={() => setPlayback(togglePlayback(playback, timeline))}
+          />
+        )}
+      </div>
     </figure>
   )
 }
+
+const timelineOf = ({ quiz, verdict }: EssayLoad): Timeline => ({
+  stops: [
+    { atMs: ESSAY_RACE_TIME_RANGE_MS.from, sentence: quiz?.question ?? '' },
+    { atMs: ESSAY_RACE_TIME_RANGE_MS.until, sentence: verdict },
+  ],
+  advance: ({ nowMs, realMs }) => Math.min(ESSAY_RACE_TIME_RANGE_MS.until, nowMs + realMs * SPEED),
+})
+
+/** The essay has only one kind of Raft, so it leaves out the part of a title that tells the kinds apart. */
+const shortTitleOf = (protocol: RaceProtocolName): string => RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')
 
 interface LaneProps {
   readonly protocol: RaceProtocolName
@@ -96,7 +132,7 @@ interface LaneProps {
 const MEMBERS = [0, 1, 2]
 
 function Lane({ protocol, conditions, lane, shows, nowMs }: LaneProps) {
-  const title = RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')
+  const title = shortTitleOf(protocol)
   const flying = nowMs < ESSAY_RACE_TIME_RANGE_MS.until ? (lane?.trafficAt(nowMs).flying ?? []) : []
   const statisticsAtMs = nowMs - (nowMs % STATISTICS_EVERY_MS)
   const median = lane && laneStatisticsAtTime(lane.record, statisticsAtMs)[shows].median

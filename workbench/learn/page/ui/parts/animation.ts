@@ -1,3 +1,4 @@
+import type { RefObject } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
 /** A frame that comes late advances an animation by at most this much, so that nothing jumps. */
@@ -5,33 +6,42 @@ const FRAME_MAX_MS = 100
 
 export const prefersReducedMotion = (): boolean => matchMedia('(prefers-reduced-motion: reduce)').matches
 
-/** Returns a reference for an element, and whether that element is within `marginPx` of the window. */
-export function useIsNearViewport(marginPx: number) {
+/**
+ * Returns a reference for an element, and where that element is. It is near the viewport early enough to
+ * prepare its content. It is in view while a part of it is in the middle of the window, and not just at an edge.
+ */
+export function useVisibility() {
   const element = useRef<HTMLElement>(null)
-  const [isNearViewport, setIsNearViewport] = useState(false)
+  const isNearViewport = useIntersection(element, '500px 0px')
+  const isInView = useIntersection(element, '-25% 0px')
+  return { element, isNearViewport, isInView }
+}
+
+/** Returns whether an element intersects the viewport, which is first enlarged by the CSS margin. */
+function useIntersection(element: RefObject<HTMLElement | null>, rootMargin: string): boolean {
+  const [intersects, setIntersects] = useState(false)
   useEffect(() => {
     const observer = new IntersectionObserver(
-      (entries) => setIsNearViewport(entries.at(-1)?.isIntersecting ?? false),
-      {
-        rootMargin: `${marginPx}px 0px`,
-      },
+      (entries) => setIntersects(entries.at(-1)?.isIntersecting ?? false),
+      { rootMargin },
     )
     if (element.current !== null) observer.observe(element.current)
     return () => observer.disconnect()
-  }, [marginPx])
-  return { element, isNearViewport }
+  }, [rootMargin])
+  return intersects
 }
 
 /** Calls `onFrame` with the real time that has passed, in each animation frame while `isOn` is true. */
 export function useAnimationFrames(isOn: boolean, onFrame: (realMs: number) => void): void {
-  const latest = useRef(onFrame)
-  latest.current = onFrame
+  // The effect ends only after the next paint, so one more frame can come when `isOn` is false already.
+  const latest = useRef<typeof onFrame | null>(null)
+  latest.current = isOn ? onFrame : null
   useEffect(() => {
     if (!isOn) return
     let lastMs = performance.now()
     let frame = requestAnimationFrame(function next(nowMs) {
       frame = requestAnimationFrame(next)
-      latest.current(Math.max(0, Math.min(FRAME_MAX_MS, nowMs - lastMs)))
+      latest.current?.(Math.max(0, Math.min(FRAME_MAX_MS, nowMs - lastMs)))
       lastMs = nowMs
     })
     return () => cancelAnimationFrame(frame)

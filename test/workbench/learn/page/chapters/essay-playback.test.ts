@@ -1,0 +1,49 @@
+import { expect, test } from 'vitest'
+import {
+  advancePlayback,
+  type Playback,
+  playbackPosition,
+  revealAnswer,
+  startPlayback,
+  type Timeline,
+  togglePlayback,
+} from '../../../../../workbench/learn/page/essay/playback.ts'
+
+/** Returns a timeline with a stop every 1000 ms, which plays at full speed. */
+const timelineOf = (...sentences: string[]): Timeline => ({
+  stops: sentences.map((sentence, i) => ({ sentence, atMs: 1000 * i })),
+  advance: ({ nowMs, realMs }) => nowMs + realMs,
+})
+
+/** Plays for a minute. @returns the playback at the end, and each run and sentence that it has come to. */
+function play(from: Playback, timeline: Timeline): { playback: Playback; seen: string[] } {
+  let playback = from
+  const seen: string[] = []
+  for (let frame = 0; frame < 600 && playback.isPlaying; frame++) {
+    const shown = `${playback.chosen} ${playbackPosition(playback, timeline).sentence}`
+    if (seen.at(-1) !== shown) seen.push(shown)
+    playback = advancePlayback(playback, timeline, { realMs: 100, runCount: 2 })
+  }
+  return { playback, seen }
+}
+
+test('a figure that nobody has touched plays all its runs in a loop', () => {
+  const { seen } = play(startPlayback({ chosen: 0, isPlaying: true, playsAll: true }), timelineOf('A.', 'B.'))
+  expect(seen.slice(0, 5)).toEqual(['0 A.', '0 B.', '1 A.', '1 B.', '0 A.'])
+})
+
+test('a run that the reader has chosen stays at its end, and Play begins it again', () => {
+  const timeline = timelineOf('A.', 'B.')
+  const start = startPlayback({ chosen: 1, isPlaying: true, playsAll: false })
+  const { playback, seen } = play(start, timeline)
+  expect(seen).toEqual(['1 A.', '1 B.'])
+  expect(togglePlayback(playback, timeline)).toEqual(start)
+})
+
+test('playback does not pass a question by itself', () => {
+  const timeline = timelineOf('A.', 'What now?', 'B.')
+  const { playback, seen } = play(startPlayback({ chosen: 0, isPlaying: true, playsAll: true }), timeline)
+  expect(seen).toEqual(['0 A.', '0 What now?'])
+  expect(play(revealAnswer(playback, timeline, { jumps: false }), timeline).seen.at(-1)).toBe('0 B.')
+  expect(revealAnswer(playback, timeline, { jumps: true })).toMatchObject({ ms: 2000, isPlaying: false })
+})

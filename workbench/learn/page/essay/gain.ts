@@ -1,0 +1,131 @@
+/**
+ * CRAQ's central trade: the same reads go to a plain chain and to CRAQ, while their key is written more or
+ * less often. The clients are near the head, and the tail is far away (CRAQ §3).
+ * test/workbench/learn/page/chapters/essay.full.test.ts checks what the essay says about these runs.
+ */
+import type { YieldToBrowser } from '../board/run.ts'
+import { type Link, type Machine, type Message, type Picture, plainText } from '../drawing/picture.ts'
+import { flightMessage } from '../drawing/race-picture.ts'
+import { RACE_MACHINE_AND_NETWORK_TIMINGS, type RaceWorkloadRequest } from '../race/conditions.ts'
+import { SimulatedLane } from '../race/simulated-lane.ts'
+import { conditionsOfRace } from './loads.ts'
+
+export interface GainRun {
+  readonly chain: GainLane
+  readonly craq: GainLane
+  /** The share of CRAQ's reads that have found a dirty value and asked the tail, from 0 to 1. */
+  readonly dirtyShare: number
+  /** The mean time of a read in the plain chain, divided by that in CRAQ. */
+  readonly gain: number
+}
+
+export interface GainLane {
+  readonly lane: SimulatedLane
+  readonly meanReadMs: number
+}
+
+/** The positions of the slider, in writes a second. */
+export const GAIN_WRITE_RATES: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 10, 12, 16]
+
+/** Requests are sent for this long. */
+export const GAIN_RUN_MS = 1000
+/** The first read follows the first write, as it would if the writes had been going on for long. */
+const FIRST_READ_MS = 5
+/** This divides no gap between two writes, so that the reads meet the writes at all their stages. */
+const READ_GAP_MS = 23
+/** The last request has its answer after this time. */
+const ANSWER_MS_MAX = 150
+
+/** The numbers of the processes in a lane's record. */
+const [HEAD, MIDDLE, TAIL, CLIENT] = [0, 1, 2, 3]
+
+/** The values are small, so that no server is busy. */
+const CONDITIONS = conditionsOfRace('two-sites', { valueBytes: 100 })
+/** A client with the policy `nearest` would read a busy key at the tail, and so hide the version queries. */
+const READ_POLICIES = { chain: 'tail', craq: 'head' } as const
+
+/** The time of a message from the clients to the head, and to the tail. */
+export const GAIN_DELAYS_MS = {
+  head: RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs,
+  tail: RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs + CONDITIONS.distanceMs,
+} as const
+
+/** A clean read takes one round trip to a near server, and a little CPU time. A longer one was dirty. */
+const CLEAN_READ_MS_MAX = 2 * GAIN_DELAYS_MS.head + 2
+
+/** Runs both protocols in the simulator. @throws {Error} a process has found a bug. */
+export async function recordGainRun(
+  writesPerSecond: number,
+  yieldToBrowser: YieldToBrowser | null = null,
+): Promise<GainRun> {
+  const recordLane = async (protocol: 'chain' | 'craq'): Promise<GainLane> => {
+    const lane = new SimulatedLane(protocol, CONDITIONS, [
+      ...evenRequests({ kind: 'write', atMs: 0 }, 1000 / writesPerSecond),
+      ...evenRequests({ kind: 'read', atMs: FIRST_READ_MS, policy: READ_POLICIES[protocol] }, READ_GAP_MS),
+    ])
+    await lane.runUntil(GAIN_RUN_MS + ANSWER_MS_MAX, yieldToBrowser)
+    const readsMs = readTimesMs(lane)
+    return { lane, meanReadMs: readsMs.reduce((sum, ms) => sum + ms, 0) / readsMs.length }
+  }
+  const chain = await recordLane('chain')
+  const craq = await recordLane('craq')
+  const craqReadsMs = readTimesMs(craq.lane)
+  const dirtyShare = craqReadsMs.filter((ms) => ms > CLEAN_READ_MS_MAX).length / craqReadsMs.length
+  return { chain, craq, dirtyShare, gain: chain.meanReadMs / craq.meanReadMs }
+}
+
+const readTimesMs = ({ record }: SimulatedLane): number[] =>
+  record.answers.filter(({ request }) => request.kind === 'read').map(({ tookMs }) => tookMs)
+
+/** Repeats a request of one client for one key until the run ends. With an infinite gap, there is none. */
+function evenRequests(
+  first: Omit<RaceWorkloadRequest, 'client' | 'key'>,
+  gapMs: number,
+): RaceWorkloadRequest[] {
+  const length = Math.round(GAIN_RUN_MS / gapMs)
+  return Array.from({ length }, (_, i) => ({ ...first, atMs: first.atMs + i * gapMs, client: 0, key: 'k0' }))
+}
+
+/** Says the result of a run in two sentences. */
+export function describeGain({ dirtyShare, gain }: GainRun): string {
+  const factor = gain.toFixed(1)
+  const outcome =
+    Number(factor) > 1
+      ? `On average, CRAQ reads ${factor} times as fast as the plain chain.`
+      : 'CRAQ reads no faster than the plain chain.'
+  return `${Math.round(100 * dirtyShare)} % of CRAQ’s reads find a dirty value, and ask the tail. ${outcome}`
+}
+
+const server = (process: number, role: string, distance: 'near' | 'far away'): Machine => ({
+  name: String(process),
+  kind: 'server',
+  label: `${role}, ${distance}`,
+  rows: [[plainText(role, 'plain')], [plainText(distance)]],
+  ...(distance === 'far away' && { tone: 'soft' }),
+})
+
+const MACHINES: readonly Machine[] = [
+  server(HEAD, 'head', 'near'),
+  server(MIDDLE, 'middle', 'near'),
+  server(TAIL, 'tail', 'far away'),
+  { name: String(CLIENT), kind: 'client', label: 'clients', rows: [[plainText('clients')]] },
+]
+
+const WIRES: readonly Link[] = [
+  { from: String(HEAD), to: String(MIDDLE), shape: 'wire' },
+  { from: String(MIDDLE), to: String(TAIL), shape: 'wire' },
+]
+const QUERY_TRAIL: Link = { from: String(HEAD), to: String(TAIL), shape: 'trail', tone: 'query' }
+
+/** Shows the reads, the writes and the version queries of a lane. Without a lane, it shows only the machines. */
+export function gainPicture(lane: SimulatedLane | null, nowMs: number): Picture {
+  const messages = (lane?.trafficAt(nowMs).flying ?? []).flatMap((flight, id): Message[] => {
+    const message = flightMessage(flight, { id, nowMs })
+    // Only version queries and their replies pass directly between the head and the tail.
+    if (flight.from === HEAD && flight.to === TAIL) return [{ ...message, tone: 'query', sign: '?' }]
+    if (flight.from === TAIL && flight.to === HEAD) return [{ ...message, tone: 'query' }]
+    return flight.purpose === 'other' ? [] : [message]
+  })
+  const links = lane?.protocol === 'craq' ? [...WIRES, QUERY_TRAIL] : WIRES
+  return { layout: 'race', machines: MACHINES, links, messages }
+}

@@ -1,0 +1,35 @@
+interface ChoiceButtonsProps {
+  readonly choices: readonly { readonly title: string }[]
+  readonly chosen: number
+  readonly onChoose: (index: number) => void
+}
+
+/** The things that a reader can try in a figure. Pressing a button again plays it again. */
+export function ChoiceButtons({ choices, chosen, onChoose }: ChoiceButtonsProps) {
+  return (
+    <div class="pills choice-buttons">
+      {choices.map(({ title }, i) => (
+        <button key={title} type="button" aria-pressed={i === chosen} onClick={() => onChoose(i)}>
+          <span aria-hidden="true">▸</span> {title}
+        </button>
+      ))}
+    </div>
+  )
+}
+
+interface PlayButtonProps {
+  readonly isPlaying: boolean
+  readonly onToggle: () => void
+  /** Goes on to the answer. It is given only while playback waits at a question. */
+  readonly onReveal?: (() => void) | undefined
+}
+
+/** Pauses and resumes a figure. It is one button for all its purposes, so that it keeps the keyboard's focus. */
+export function PlayButton({ isPlaying, onToggle, onReveal }: PlayButtonProps) {
+  const toggleText = isPlaying ? 'Pause' : 'Play'
+  return (
+    <button type="button" class={`play ${onReveal ? 'primary' : 'quiet'}`} onClick={onReveal ?? onToggle}>
+      {onReveal ? 'Reveal' : toggleText}
+    </button>
+  )
+}
