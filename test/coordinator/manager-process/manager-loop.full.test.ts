@@ -30,7 +30,7 @@ afterEach(async () => {
   await zk.stop()
 })
 
-function addManager(name: string, chainCount = 1): Manager {
+function addManager(name: string, { chainCount = 1 } = {}): Manager {
   const logger = pino(
     { level: 'debug' },
     { write: (line) => logLines.push((JSON.parse(line) as { msg: string }).msg) },
@@ -82,7 +82,7 @@ const untilLogged = (line: string) => expect.poll(() => logLines).toContain(line
 
 describe('one manager', () => {
   test('leaves a chain of another cluster alone, and manages its own', async () => {
-    addManager('m1', 2)
+    addManager('m1', { chainCount: 2 })
     const [n1, , n3] = [await addServer('n1'), await addServer('n2'), await addServer('n3')]
     await untilEqual(() => [describeChain('c0'), describeChain('c1')], ['n1 n2 n3', 'n2 n3 n1'])
     const path = '/catenary/chains/c0'
@@ -94,7 +94,7 @@ describe('one manager', () => {
   })
 
   test('founds the cluster, creates chains, replaces dead servers, and empties drained ones', async () => {
-    const manager = addManager('m1', 2)
+    const manager = addManager('m1', { chainCount: 2 })
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await untilEqual(() => describeChain('c0'), 'n1 n2 n3')
     await untilEqual(() => describeChain('c1'), 'n2 n3 n1')
@@ -103,6 +103,7 @@ describe('one manager', () => {
       replicationFactor: 3,
     })
 
+    // A spare replaces a dead server.
     await addServer('n4')
     expireSessionOf('n1')
     await untilEqual(() => describeChain('c0'), 'n2 n3 n4')
@@ -110,6 +111,7 @@ describe('one manager', () => {
     await untilLogged('n1 has lost its session: dropped from c0; n2 -> n3 remain')
     await untilLogged('n4 got the handoff and now serves c0')
 
+    // Another spare replaces a drained server.
     const operator = coordinator({ servers: zk.address })
     await addServer('n5')
     await operator.create('/catenary/drain/n2', null)
@@ -117,6 +119,7 @@ describe('one manager', () => {
     await untilEqual(() => describeChain('c1'), 'n3 n4 n5')
     await operator.close()
     expect(manager.status()).toMatchObject({ leads: true, waiting: [] })
+    // Each chain was created, and has had two replacements of several steps each.
     expect(manager.status().changes).toBeGreaterThan(10)
   })
 
@@ -149,8 +152,9 @@ describe('one manager', () => {
     await untilEqual(() => servers.every(({ holds }) => holds['c0']), true)
     for (const { client } of servers) zk.expire(client.session.sessionId)
     await untilEqual(() => manager.status().waiting.map(({ chain: id }) => id), ['c0'])
-    expect(describeChain()).toMatch(/n\d/)
+    expect(chainLength(), 'the chain keeps its last members').toBe(3)
 
+    // The first member returns with an empty disk, and the two others with their data.
     const [wiped = '', second = '', third = ''] = describeChain().split(' ')
     await addServer(wiped)
     await expect
@@ -172,16 +176,16 @@ describe('one manager', () => {
     await zk.start()
     await untilEqual(() => describeChain(), 'n1 n3')
 
-    const [candidate] = [...zk.tree.nodes]
-      .filter(([path]) => path.startsWith('/catenary/manager/'))
-      .map(([, n]) => n)
-    zk.expire(candidate?.ephemeralOwner ?? 0n)
+    // The manager owns the only znode of the election. It loses that session, and is elected a second time.
+    const [, electionZnode] =
+      [...zk.tree.nodes].find(([path]) => path.startsWith('/catenary/manager/')) ?? expect.unreachable()
+    zk.expire(electionZnode.ephemeralOwner)
     await untilEqual(() => logLines.filter((line) => line.startsWith('elected')).length, 2)
     await addServer('n9')
     await untilEqual(() => describeChain(), 'n1 n3 n9')
   })
 
-  test('obeys an operator’s reset once, and refuses one beside a living member', async () => {
+  test('refuses an operator’s reset while a member is alive, and carries it out once when all are gone', async () => {
     addManager('m1')
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await untilEqual(() => describeChain(), 'n1 n2 n3')
@@ -220,7 +224,8 @@ describe('several managers', () => {
     // Exactly one manager wrote each epoch, so their counts of changes add up to the number of epochs. Poll,
     // because a manager updates its count shortly after its write is applied.
     await untilEqual(() => [first, second, third].reduce((sum, m) => sum + m.status().changes, 0), epochs)
-    const ids = new Set([second, third].map((m) => m.status().cluster?.clusterId))
-    expect(ids.size).toBe(1)
+    const { clusterId } = JSON.parse(zk.text('/catenary/cluster') ?? '')
+    expect(clusterId).toEqual(expect.any(String))
+    for (const manager of [second, third]) expect(manager.status().cluster?.clusterId).toBe(clusterId)
   })
 })

@@ -66,8 +66,12 @@ function unbalancedWorld(seed: number): World {
   return world
 }
 
-/** Runs until nothing moves. Returns every stable layout of the chains, in order. */
-function balance(world: World, { servingMin }: { servingMin: number }): string[] {
+/**
+ * Runs until nothing moves, and returns every stable layout of the chains, in order. Meanwhile it asserts that
+ * one chain changes at a time, that each keeps `servingMin` serving members, and that no move makes more
+ * members share a zone.
+ */
+function runUntilBalanced(world: World, { servingMin }: { servingMin: number }): string[] {
   const layouts = [layoutOf(world)]
   let zones = sharedZones(world)
   for (let round = 0, quiet = 0; quiet < QUIET_ROUNDS; round++) {
@@ -103,6 +107,8 @@ function imbalance(world: World, pick: (config: ChainConfig) => readonly (string
 }
 
 const headImbalance = (world: World) => imbalance(world, ({ members }) => [members[0]?.server])
+const memberImbalance = (world: World) =>
+  imbalance(world, ({ members }) => members.map(({ server }) => server))
 
 test('balancing ends, repeats no layout, and reduces neither the spread over zones nor the serving members', () => {
   let moved = 0
@@ -110,12 +116,14 @@ test('balancing ends, repeats no layout, and reduces neither the spread over zon
     try {
       const world = unbalancedWorld(seed)
       const { wanted } = world
+      // With every second seed, the chains have different sizes, from 0 to 9 GB.
       if (seed % 2 === 0) for (const chain of world.chains.keys()) world.bytes[chain] = world.draw(10) * 1e9
       world.autoBalance = true
-      const automaticLayouts = balance(world, { servingMin: wanted })
+      const automaticLayouts = runUntilBalanced(world, { servingMin: wanted })
       world.autoBalance = false
+      // An operator orders a balance. The manager clears this flag when it has finished.
       world.balance = true
-      const orderedLayouts = balance(world, { servingMin: wanted })
+      const orderedLayouts = runUntilBalanced(world, { servingMin: wanted })
       expect(world.balance, 'the order has ended').toBe(false)
       for (const layouts of [automaticLayouts, orderedLayouts])
         expect(new Set(layouts).size).toBe(layouts.length)
@@ -125,26 +133,31 @@ test('balancing ends, repeats no layout, and reduces neither the spread over zon
       throw new Error(`seed ${seed}: ${error instanceof Error ? error.message : error}`, { cause: error })
     }
   }
+  // The seeds must have given the manager work: more than one move each, on average.
   expect(moved).toBeGreaterThan(SEED_COUNT)
 })
 
-test.each(['balance', 'autoBalance'] as const)('%s spreads heads again after a rolling upgrade', (how) => {
+test.each([
+  { name: 'an order to balance', flag: 'balance' },
+  { name: 'automatic balancing', flag: 'autoBalance' },
+] as const)('$name spreads heads again after a rolling upgrade', ({ flag }) => {
   const world = new World({ seed: 7, serverCount: 6, chainCount: 4, replicationFactor: 3 })
   for (const server of world.servers.slice(0, 3)) world.register(server)
   runRounds(world, SETTLE_ROUNDS)
   for (const server of world.servers.slice(3)) world.register(server)
   world.autoBalance = true
-  balance(world, { servingMin: 3 })
-  expect(imbalance(world, ({ members }) => members.map(({ server }) => server))).toBe(0)
+  runUntilBalanced(world, { servingMin: 3 })
+  expect(memberImbalance(world)).toBe(0)
   world.autoBalance = false
 
+  // A restarted server joins at the tail, so the heads gather on the servers that have restarted first.
   for (const server of world.servers) {
     restart(world, server)
     runRounds(world, SETTLE_ROUNDS)
   }
   expect(headImbalance(world)).toBeGreaterThan(1)
-  world[how] = true
-  balance(world, { servingMin: 3 })
+  world[flag] = true
+  runUntilBalanced(world, { servingMin: 3 })
   expect(headImbalance(world)).toBeLessThanOrEqual(1)
 })
 
@@ -157,10 +170,12 @@ test('without a spare, heads are spread by themselves, and all members go on ser
     runRounds(world, SETTLE_ROUNDS)
   }
   world.autoBalance = true
-  expect(balance(world, { servingMin: 3 })[0]).toBe('n1>n2>n3 n1>n2>n3 n1>n2>n3')
+  const [layoutBefore] = runUntilBalanced(world, { servingMin: 3 })
+  expect(layoutBefore).toBe('n1>n2>n3 n1>n2>n3 n1>n2>n3')
   expect(headImbalance(world)).toBe(0)
 })
 
+// The layouts name the only members of c0, c1 and c2. The first one is the layout before any move.
 test.each([
   ['two large chains on one server are separated', { c0: 9e9, c1: 1e9, c2: 9e9 }, ['n1 n2 n1', 'n2 n2 n1']],
   ['chains of about one size stay', { c0: 9e9, c1: 8e9, c2: 9e9 }, ['n1 n2 n1']],
@@ -171,5 +186,5 @@ test.each([
   runRounds(world, SETTLE_ROUNDS)
   world.bytes = bytes
   world.autoBalance = true
-  expect(balance(world, { servingMin: 1 })).toEqual(layouts)
+  expect(runUntilBalanced(world, { servingMin: 1 })).toEqual(layouts)
 })

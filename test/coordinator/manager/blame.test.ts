@@ -18,7 +18,7 @@ const IDS = ['n1', 'n2', 'n3']
 const chain = config(5, 'n1 n2 n3')
 const pair = config(5, 'n1 n2')
 const leaveDecision = (id: string) => `leave: ${IDS.map((one) => (one === id ? `${id}-` : one)).join(' ')}`
-const hung = (id: string) => health(id, {}, { isDiskHung: true, syncMs: 2_000 })
+const hungDisk = (id: string) => health(id, {}, { isDiskHung: true, syncMs: 2_000 })
 
 // The planner waits 500 ms if further reports could change its choice, and 3000 ms if the evidence is weak.
 describe.each(IDS)('the member %s in a chain of three', (id) => {
@@ -40,24 +40,38 @@ describe.each(IDS)('the member %s in a chain of three', (id) => {
 
   test('leaves alone if it is cut off, in whatever order the reports arrive', () => {
     const [a = '', b = ''] = others
-    const events = [
-      health(id, { [a]: 'silent' }),
-      health(id, { [a]: 'silent', [b]: 'silent' }),
-      ...accusations,
+    const accusesA = health(id, { [a]: 'silent' })
+    const accusesBoth = health(id, { [a]: 'silent', [b]: 'silent' })
+    const accusedByA = health(a, { [id]: 'silent' })
+    const accusedByB = health(b, { [id]: 'silent' })
+    const orders = [
+      [accusesA, accusesBoth, accusedByA, accusedByB],
+      [accusesA, accusedByA, accusesBoth, accusedByB],
+      [accusesA, accusedByA, accusedByB, accusesBoth],
+      [accusedByA, accusesA, accusesBoth, accusedByB],
+      [accusedByB, accusesA, accusesBoth, accusedByA],
+      [accusesBoth, accusedByA, accusedByB],
+      [accusesBoth, accusedByB, accusedByA],
+      [accusedByA, accusesBoth, accusedByB],
+      [accusedByB, accusesBoth, accusedByA],
+      [accusedByB, accusedByA],
     ]
-    // Each digit is an index into `events`. The reports arrive in that order, 150 ms apart.
-    for (const order of ['0123', '0213', '0231', '2013', '3012', '123', '132', '213', '312', '32']) {
+    for (const [index, order] of orders.entries()) {
       const state = newPlannerState()
-      const decisions = [...order].map((_, i) => {
-        const arrived = [...order.slice(0, i + 1)].flatMap((k) => events[Number(k)] ?? [])
+      // The reports arrive 150 ms apart, and the planner runs after each.
+      const decisions = order.map((_, i) => {
+        const arrived = order.slice(0, i + 1)
         return planOnce({ servers: THREE_SERVERS, chain, health: arrived, nowMs: 100_000 + 150 * i }, state)
       })
-      expect(decisions.find((one) => !one.startsWith('nothing'))).toBe(leaveDecision(id))
+      expect(
+        decisions.find((one) => !one.startsWith('nothing')),
+        `order ${index}`,
+      ).toBe(leaveDecision(id))
     }
   })
 
   test('leaves if its disk hangs', () => {
-    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [hung(id)] })).toBe(
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [hungDisk(id)] })).toBe(
       `500 ms, ${leaveDecision(id)}`,
     )
   })
@@ -85,7 +99,7 @@ describe('a cut between two members', () => {
     )
   })
 
-  test('a chain of two goes down to its head', () => {
+  test('without a spare, a chain of two keeps its head, unless only the tail reports', () => {
     const servers = THREE_SERVERS.slice(0, 2)
     expect(planUntilStep({ servers, chain: pair, health: cut('n1', 'n2') })).toBe('0 ms, leave: n1 n2-')
     expect(planUntilStep({ servers, chain: pair, health: cut('n1', 'n2').slice(1) })).toBe(
@@ -146,13 +160,13 @@ describe('ServingNeverEmpty', () => {
   test('the last serving member stays, whatever is said about it', () => {
     const sketch = { servers: THREE_SERVERS.slice(0, 2), chain: config(5, 'n1 n2*') }
     expect(planUntilStep({ ...sketch, health: [health('n2', { n1: 'refuses' })] })).toMatch(/^nothing/)
-    expect(planUntilStep({ ...sketch, health: [hung('n1')] })).toMatch(
+    expect(planUntilStep({ ...sketch, health: [hungDisk('n1')] })).toMatch(
       /n1 has a hung disk, but no other member/,
     )
   })
 
   test('if all disks hang, all members stay', () => {
-    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: IDS.map(hung) })).toMatch(/^nothing/)
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: IDS.map(hungDisk) })).toMatch(/^nothing/)
   })
 })
 
@@ -187,7 +201,7 @@ describe('joiners, newcomers and spares', () => {
 
   test.each([
     ['is cut off from n1', health('n3', { n1: 'silent' })],
-    ['has a hung disk', hung('n3')],
+    ['has a hung disk', hungDisk('n3')],
     ['is slow', health('n3', {}, { syncMs: 200 })],
   ])('a spare that %s is not chosen', (why, unhealthyReport) => {
     expect(planOnce({ servers: FOUR_SERVERS, chain: pair, health: [unhealthyReport] })).toBe(

@@ -30,6 +30,12 @@ test('a new chain does not begin with a head whose clock is wrong', () => {
   expect(planUntilStep({ servers: THREE_SERVERS, health: wrongClocks('n1') })).toMatch(/create: n[23] /)
 })
 
+test('a head whose clock is wrong begins to yield', () => {
+  expect(planOnce({ servers: THREE_SERVERS, chain: config(5, 'n1 n2 n3'), health: wrongClocks('n1') })).toBe(
+    'yield: n1 n2 n3 yielding',
+  )
+})
+
 test('the head stays if no other clock is better, or while a server joins', () => {
   expect(
     planOnce({ servers: THREE_SERVERS, chain: config(5, 'n1 n2 n3'), health: wrongClocks('n1', 'n2', 'n3') }),
@@ -56,6 +62,7 @@ test('each of two rotations in a row has its own timeout', () => {
   const state = newPlannerState()
   const chain = { ...config(6, 'n1 n2 n3'), yielding: true as const }
   const reports = [report('n1', 6, 'yielded'), report('n2', 6, 'member'), report('n3', 6, 'member')]
+  // The first rotation takes 4 s of its 5 s. The second one must still get all 5 s.
   planOnce({ ...sketch, chain, nowMs: 96_000 }, state)
   expect(planOnce({ ...sketch, chain, reports }, state)).toBe('rotate: n2 n3 n1 yielding')
   expect(planUntilStep({ ...sketch, chain: { ...config(7, 'n2 n3 n1'), yielding: true } }, state)).toMatch(
@@ -64,20 +71,21 @@ test('each of two rotations in a row has its own timeout', () => {
 })
 
 test('balancing moves no head to a server whose clock is wrong', () => {
-  const moves = (...ids: string[]) => {
+  // n1 is the head of both chains, so balancing wants to move one head to n2.
+  const predictedMoves = ({ wrongClocksAt }: { wrongClocksAt: string[] }) => {
     const chain = config(5, 'n1 n2')
     const oneChainView = view({
       servers: THREE_SERVERS.slice(0, 2),
       chain,
       factor: 2,
       chainCount: 2,
-      health: wrongClocks(...ids),
+      health: wrongClocks(...wrongClocksAt),
     })
     const chains = [C0, asChainId('c1')].map(
       (id) => [id, { config: { ...chain, chain: id }, dataVersion: 1, reports: [], reset: null }] as const,
     )
     return predictBalancingMoves({ ...oneChainView, chains: new Map(chains) })
   }
-  expect(moves()).toMatchObject([{ head: 'n2' }])
-  expect(moves('n2')).toEqual([])
+  expect(predictedMoves({ wrongClocksAt: [] })).toMatchObject([{ head: 'n2' }])
+  expect(predictedMoves({ wrongClocksAt: ['n2'] })).toEqual([])
 })

@@ -7,14 +7,15 @@ import { fakeChain } from '../../support/fake-server.ts'
 
 /** A configuration with the first protocol version that has histories. */
 const CONFIG: ChainConfig = { ...fakeChain({ chain: 'c0', servers: ['n1'] }), protocolVersion: 11 }
+const NEW_ID = 7
 
 /** Returns the configuration that a step writes. If the step begins a history, that history gets `id`. */
-const configAfter = (step: ChainConfigChangeKind, config = CONFIG, id = 7) =>
+const configAfter = (step: ChainConfigChangeKind, config = CONFIG, id = NEW_ID) =>
   withNewHistoryIfDue({ chain: config.chain, config, step, expectedVersion: 0, reason: '' }, () => id).config
 
 test('NewHistoryAfterOutage: a return or a reset begins a history, and a failover does not', () => {
   for (const step of ['create', 'raise-version', 'return', 'reset'] as const)
-    expect(configAfter(step).histories).toEqual([{ since: CONFIG.epoch, id: 7 }])
+    expect(configAfter(step).histories).toEqual([{ since: CONFIG.epoch, id: NEW_ID }])
   expect(configAfter('drop-gone')).toBe(CONFIG)
 })
 

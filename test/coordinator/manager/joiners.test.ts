@@ -22,7 +22,9 @@ const withFullCopy = (id: string, { missed = 0, gb = 100, zone = id } = {}) => (
 })
 const withPartialCopy = (id: string, gb: number) => ({ ...server(id), bytes: { [C0]: gb * GB } })
 
-const [n1, returned] = [withFullCopy('n1'), withFullCopy('n2', { missed: 5_000 })]
+const n1 = withFullCopy('n1')
+const returned = withFullCopy('n2', { missed: 5_000 })
+/** n1 serves alone. n3 is joining and has copied 40 of 100 GB, when n2 returns with nearly everything. */
 const copying = { servers: [n1, returned, withPartialCopy('n3', 40)], chain: config(5, 'n1', 'n3') }
 const joinNotes = (sketch: ViewSketch, state = newPlannerState()) =>
   planClusterChanges(view(sketch), state).joins.map(({ reason }) => reason)
@@ -82,14 +84,24 @@ describe('a server that has displaced a joiner twice', () => {
     return state
   }
 
-  test('must run ever longer before it does so again, and a failed write does not count', () => {
-    // An epoch repeats when the proposal could not be written. The first wait is 5 s, and the second 10 s.
+  test('must run for 5 s before it does so again, and a proposal that was not written does not count', () => {
+    // An epoch repeats when the proposal could not be written, so these are two displacements.
     const state = stateAfter(1, 1, 1, 3)
     expect(joinNotes(copying, state)[0]).toMatch(/n2 lacks less, but .* must first run for 5 s$/)
     expect(planOnce({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
+  })
+
+  test('must run twice as long after the third time', () => {
+    const state = stateAfter(1, 3)
+    expect(planOnce(copying, state)).toMatch(/^nothing/)
+    expect(planOnce({ ...copying, nowMs: 105_000 }, state)).toBe('join: n1 +n2')
     planOnce({ ...copying, chain: config(6, 'n1', 'n2'), nowMs: 105_000 }, state)
-    const at = (nowMs: number) => planOnce({ ...copying, chain: config(8, 'n1', 'n3'), nowMs }, state)
-    expect([106_000, 115_000, 116_000].map(at)).toEqual(['nothing: ', 'nothing: ', 'join: n1 +n2'])
+
+    // At 106,000 ms, n3 is the joiner again, and the wait of 10 s begins.
+    const planAt = (nowMs: number) => planOnce({ ...copying, chain: config(8, 'n1', 'n3'), nowMs }, state)
+    expect(planAt(106_000)).toBe('nothing: ')
+    expect(planAt(115_000)).toBe('nothing: ')
+    expect(planAt(116_000)).toBe('join: n1 +n2')
   })
 
   test('lets the other server join first, but does not wait if there is none', () => {

@@ -30,10 +30,13 @@ const proposedConfig = (sketch: ViewSketch, state = newPlannerState()) =>
   planClusterChanges(view(sketch), state).proposals[0]?.config
 
 describe('SecondCopyFirst: a chain that is down', () => {
-  test('waits for two of its last members, and says for whom', () => {
+  test('waits for a second one of its last members, and says for which', () => {
     expect(planOnce({ servers: [restarted('n2')], chain })).toBe(
       'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone after a wait of 300 s, or by `catenary chain reset c0 --to n2`',
     )
+  })
+
+  test('restarts from the last member with the longest log', () => {
     const servers = [restarted('n1', { last: 10 }), restarted('n2', { last: 10 }), restarted('n3')]
     expect(proposedConfig({ servers, chain })).toMatchObject({
       members: [{ server: 'n3' }],
@@ -45,15 +48,16 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(planOnce({ servers: [restarted('n2'), restarted('n4', { last: 30 })], chain })).toMatch(/^nothing/)
   })
 
-  test('counts an empty or damaged member, but never chooses it', () => {
-    for (const held of [null, { last: 30, damage: 'a bad row' }]) {
-      const servers = [restarted('n1', held), restarted('n2')]
-      expect(planOnce({ servers, chain })).toMatch(/^nothing: c0 is down: it waits for n3, because n1 has/)
-      expect(planOnce({ servers: [...servers, restarted('n3')], chain })).toBe('return: n2@2')
-      expect(planUntilStep({ servers: [restarted('n1', held)], chain, aloneAfterMs: 0 })).toMatch(
-        /n1 is back, but/,
-      )
-    }
+  test.each([
+    ['an empty', null],
+    ['a damaged', { last: 30, damage: 'a bad row' }],
+  ])('never chooses %s member, and waits for the third one instead', (_, held) => {
+    const servers = [restarted('n1', held), restarted('n2')]
+    expect(planOnce({ servers, chain })).toMatch(/^nothing: c0 is down: it waits for n3, because n1 has/)
+    expect(planOnce({ servers: [...servers, restarted('n3')], chain })).toBe('return: n2@2')
+    expect(planUntilStep({ servers: [restarted('n1', held)], chain, aloneAfterMs: 0 })).toMatch(
+      /n1 is back, but/,
+    )
   })
 
   test('chooses by the epoch of the last entry, not by the length or the epoch of membership', () => {
@@ -75,9 +79,6 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(planOnce({ servers, chain }, state)).toMatch(
       /waits for n1, because n2 lacks writes of c0 that n3 has/,
     )
-    expect(planOnce({ servers: [restarted('n1', { epoch: 8 }), ...servers], chain })).toMatch(
-      /have lost changes/,
-    )
     expect(proposedConfig({ servers, chain, nowMs: 400_000 }, state)).toMatchObject({
       // The wait of 300 s is over. The planner skips a million epochs, so that it reuses no lost one.
       epoch: 1_000_006,
@@ -86,13 +87,21 @@ describe('SecondCopyFirst: a chain that is down', () => {
     })
   })
 
+  test('reports that the coordinators have lost changes if a member has a newer epoch than theirs', () => {
+    const servers = [restarted('n1', { epoch: 8 }), restarted('n2', { last: 10 }), restarted('n3')]
+    expect(planOnce({ servers, chain })).toMatch(/have lost changes/)
+  })
+
   test('keeps its last members until two serve', () => {
     const servers = [restarted('n1'), restarted('n2')]
     expect(proposedConfig({ servers, chain: restored() })?.lastMembers).toEqual(LAST_MEMBERS)
     const reports = [{ ...report('n2', 7, 'serving'), incarnation: asIncarnation(2) }]
-    expect(proposedConfig({ servers, chain: restored('n1@2 n2@2*'), reports })).not.toHaveProperty(
-      'lastMembers',
-    )
+    const withTwoServing = proposedConfig({ servers, chain: restored('n1@2 n2@2*'), reports })
+    expect(withTwoServing?.members).toMatchObject([{ serving: true }, { serving: true }])
+    expect(withTwoServing).not.toHaveProperty('lastMembers')
+  })
+
+  test('restarts from another last member if the chosen one is lost before a second one serves', () => {
     expect(planOnce({ servers: [restarted('n2'), restarted('n3')], chain: restored() })).toBe('return: n2@2')
   })
 
@@ -101,8 +110,11 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(planOnce({ servers, chain: restored() })).toBe('join: n1@2 +n3')
   })
 
-  test('keeps the list in its znode, and asks the last members when the tree is recovered', () => {
+  test('keeps the list of its last members in its znode', () => {
     expect(parseChainConfigJson(chainConfigToJson(restored()))).toEqual(restored())
+  })
+
+  test('makes a recovery of the tree report the last members that did not answer', () => {
     const heard = [{ server: asServerId('n1'), configurations: [restored()], held: new Map() }]
     expect(recoverChainConfigs([C0], heard).doubts.join()).toMatch(/n2.*did not answer.*n3/)
   })
@@ -115,7 +127,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
 })
 
 describe('a damaged member is replaced by one that returns', () => {
-  test('if it was chosen, although no other one serves yet', () => {
+  test('if it was chosen to restart the chain, and is still its only member', () => {
     const reports = [{ ...report('n1', 7, 'member'), incarnation: asIncarnation(2), damage: 'a bad row' }]
     const sketch = {
       servers: [restarted('n1'), restarted('n2'), restarted('n3')],
@@ -196,7 +208,7 @@ describe('a member goes on alone', () => {
     expect(proposedConfig({ servers, chain })?.lastMembers).toEqual(['n1', 'n2', 'n3'])
   })
 
-  test('at once in a chain of one', () => {
+  test('at once if the replication factor is 1', () => {
     expect(planOnce({ servers, chain, factor: 1 })).toBe('return: n2@2')
   })
 })

@@ -28,16 +28,18 @@ function problemsAfter(cluster: LastingFaultCluster): string[] {
     if (!truth.working.some(({ name }) => start.some((one) => one === name))) return []
 
     const end = toServerIds(config.members)
-    const wrongClocks = end.map((name) => truth.working.find((one) => one.name === name)?.hasWrongClock)
+    const [head, ...others] = end.map((name) => truth.working.find((one) => one.name === name))
+    const hasBetterHead = head?.hasWrongClock && others.some((one) => one?.hasWrongClock === false)
     if (config.members.some((one) => one.leaving || !one.serving || cluster.isDamaged(config, one.server)))
       return `${config.chain} has a member that does not serve a whole copy`
-    if (wrongClocks[0] && wrongClocks.includes(false)) return `the head of ${config.chain} has a wrong clock`
+    if (hasBetterHead) return `the head of ${config.chain} has a wrong clock`
     return findBetterChain(truth, start, end) ?? []
   })
   return problems.map((problem) => [problem, ...cluster.log].join('\n  '))
 }
 
-function faultsOf({ servers }: Layout, hasCuts: boolean): LastingFault[] {
+/** Lists every single fault that a cluster can get. */
+function faultsOf({ servers }: Layout, { hasCuts }: { hasCuts: boolean }): LastingFault[] {
   const names = Array.from({ length: servers }, (_, i) => `n${i + 1}`)
   return names.flatMap((server, i) => [
     ...CONDITIONS.map((condition) => ({ server, condition })),
@@ -45,7 +47,7 @@ function faultsOf({ servers }: Layout, hasCuts: boolean): LastingFault[] {
   ])
 }
 
-/** A server gets one condition, and a cluster one cut link. */
+/** Returns what a fault strikes. Each target gets one fault at most, and all links count as one target. */
 const targetOf = (fault: LastingFault): string => ('cut' in fault ? 'link' : fault.server)
 
 function areConditionsInServerOrder(faults: readonly LastingFault[]): boolean {
@@ -69,7 +71,7 @@ test.each<[string, Layout, { faultsMax: number; hasCuts: boolean }]>([
   ],
   ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n4'], servers: 4 }, { faultsMax: 2, hasCuts: true }],
 ])('the manager finds the best chain: %s', { timeout: 600_000 }, (_, layout, { faultsMax, hasCuts }) => {
-  const faults = faultsOf(layout, hasCuts)
+  const faults = faultsOf(layout, { hasCuts })
   const healthy = new LastingFaultCluster(layout)
   const problems: string[] = []
   const explored = new Set<string>()
@@ -90,6 +92,7 @@ test.each<[string, Layout, { faultsMax: number; hasCuts: boolean }]>([
 
   exploreFrom(healthy, [])
   expect(problems.slice(0, PROBLEMS_SHOWN_MAX).join('\n'), `${problems.length} problems`).toBe('')
+  // The search must have gone on from at least as many states as there are single faults.
   expect(explored.size).toBeGreaterThan(faults.length)
 })
 
@@ -124,15 +127,17 @@ test.each<[string, Layout, lost: string[]]>([
 ])('the joiner is the one that lacks the least: %s', { timeout: 600_000 }, (_, layout, lost) => {
   const candidates = ['n4', 'n5', 'n6']
   const deaths = [...lost, ...candidates].map((server) => ({ server, condition: 'dead' }) as const)
-  const flaws = (['slow', 'clock', 'drain'] as const).map((condition) => [{ server: 'n5', condition }])
+  const faultsOfN5 = (['slow', 'clock', 'drain'] as const).map((condition) => [{ server: 'n5', condition }])
   const copiesExcept = (...taken: OldCopy[]) => OLD_COPIES.filter((copy) => !taken.includes(copy))
-  const orders = OLD_COPIES.flatMap((n4) =>
+  // Every way to give the three candidates three different copies.
+  const assignments = OLD_COPIES.flatMap((n4) =>
     copiesExcept(n4).flatMap((n5) => copiesExcept(n4, n5).map((n6) => ({ n4, n5, n6 }))),
   )
 
-  for (const oldCopies of orders)
-    for (const faults of [[], ...flaws]) {
+  for (const oldCopies of assignments)
+    for (const faults of [[], ...faultsOfN5]) {
       const cluster = new LastingFaultCluster({ ...layout, oldCopies }).with(...deaths, ...faults)
+      // No joiner catches up meanwhile, so each returning candidate competes with the current joiner.
       cluster.areCopiesPaused = true
       for (const name of candidates) {
         cluster.revive(name)

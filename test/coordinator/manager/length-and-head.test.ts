@@ -25,6 +25,9 @@ describe('more or fewer members', () => {
     expect(planOnce({ servers: fiveServers, factor: 5, chain: config(9, 'n1 n2 n3 n4') })).toBe(
       'join: n1 n2 n3 n4 +n5',
     )
+  })
+
+  test('the planner says how many members are missing if there is no spare', () => {
     expect(planOnce({ servers: THREE_SERVERS, factor: 5, chain: config(9, 'n1 n2 n3') })).toBe(
       'nothing: c0 is 2 short of 5 members; there is no spare server',
     )
@@ -33,16 +36,21 @@ describe('more or fewer members', () => {
   test('surplus members leave one at a time, and only while enough others serve', () => {
     const chain = config(9, 'n1 n2 n3 n4 n5')
     expect(planOnce({ servers: fiveServers, chain })).toBe('leave: n1 n2 n3 n4 n5-')
+    // n5 is still leaving, so n4 waits.
     expect(planOnce({ servers: fiveServers, fenced: {}, chain: config(9, 'n1 n2 n3 n4 n5-') })).toBe(
       'nothing: ',
     )
+    // A newcomer does not count: with it, three serving members are no surplus, but four are.
     expect(planOnce({ servers: fiveServers, chain: config(9, 'n1 n2 n3 n4*') })).toBe('nothing: ')
     expect(planOnce({ servers: fiveServers, chain: config(9, 'n1 n2 n3 n4 n5*') })).toBe(
       'leave: n1 n2 n3 n4- n5*',
     )
     expect(planOnce({ servers: fiveServers, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3 n4-')
     expect(planOnce({ servers: fiveServers, chain: config(9, 'n1 n2 n3') })).toBe('nothing: ')
-    // A server that is being drained leaves first.
+  })
+
+  test('of surplus members, one that is being drained leaves first', () => {
+    const chain = config(9, 'n1 n2 n3 n4 n5')
     expect(planOnce({ servers: fiveServers, chain, drains: ['n2'] })).toBe('leave: n1 n2- n3 n4 n5')
   })
 
@@ -94,6 +102,7 @@ describe('moving a head', () => {
       expect(planOnce({ ...order, chain, reports: replicaReports }, state)).toMatch(
         /^nothing: c0 rotates when n1/,
       )
+    // A rotation is aborted after 5 s.
     expect(planOnce({ ...order, chain, reports: busy, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
   })
 
@@ -106,7 +115,7 @@ describe('moving a head', () => {
     expect(planOnce({ ...stable, head: 'n3' }, state)).toMatch(/^nothing: c0 did not rotate in time/)
 
     // n1 is the head of both chains. c1 has one member, so only c0 can rotate.
-    const balance = (nowMs: number) => {
+    const planWithBalanceOrder = (nowMs: number) => {
       const baseView = view({ ...stable, nowMs, chainCount: 2 })
       const c1 = asChainId('c1')
       const single = { config: { ...config(1, 'n1'), chain: c1, slots: [] }, dataVersion: 0 }
@@ -118,18 +127,18 @@ describe('moving a head', () => {
       )
     }
     const waiting = [{ chain: C0, reason: expect.stringContaining('did not rotate in time') }]
-    expect(balance(134_000)).toMatchObject({ proposals: [], waiting, isBalanced: false })
-    expect(balance(135_000).proposals).toMatchObject([{ chain: C0, step: 'yield' }])
+    expect(planWithBalanceOrder(134_000)).toMatchObject({ proposals: [], waiting, isBalanced: false })
+    expect(planWithBalanceOrder(135_000).proposals).toMatchObject([{ chain: C0, step: 'yield' }])
     expect(planOnce({ ...stable, head: 'n3', nowMs: 135_000 }, state)).toBe('yield: n1 n2 n3 yielding')
   })
 
-  test('any other change ends the yielding', () => {
+  test('the loss of a member ends the yielding', () => {
     expect(planOnce({ ...order, servers: THREE_SERVERS.slice(0, 2), chain, reports })).toBe(
       'leave: n1 n2 n3-',
     )
   })
 
-  test('an overtaken head leaves, and joins again at once, also if there is a spare', () => {
+  test('a former head that fails as the tail leaves, and joins again at once, although there is a spare', () => {
     const state = newPlannerState()
     const holds = { c0: { epoch: 10, last: 8 } }
     const servers = [server('n0'), server('n1', { holds }), ...THREE_SERVERS.slice(1)]
@@ -141,7 +150,7 @@ describe('moving a head', () => {
     expect(step('n2 n3')).toBe('join: n2 n3 +n1')
   })
 
-  test('an order that cannot be carried out ends', () => {
+  test('an order for a server that is not a member ends with its reason', () => {
     const stable = { ...order, chain: config(9, 'n1 n2 n3') }
     expect(planOnce({ ...stable, head: 'n4' })).toBe(
       'nothing: n4 does not serve c0, so it cannot be its head',

@@ -18,6 +18,7 @@ const outrun = (epoch: number, joiner: string) => ({
   reports: [{ ...report('n2', epoch, 'member'), outrunsJoiner: true } as const],
 })
 
+/** Returns the planner's state after n3 was outrun, and the spare n4 has replaced it as the joiner. */
 function afterChangeToSpare() {
   const state = newPlannerState()
   expect(planOnce(outrun(5, 'n3'), state)).toBe('join: n1 n2 +n4')

@@ -42,17 +42,21 @@ function planCreation(sketch: ViewSketch) {
 }
 
 describe('creation', () => {
+  const inA = ['n1', 'n2', 'n3'].map((id) => server(id, { zone: 'a' }))
+  const withB = [...inA, server('n4', { zone: 'b' })]
+
   test('waits for further servers if they could matter, and starts the wait again with each new one', () => {
-    const inA = ['n1', 'n2', 'n3'].map((id) => server(id, { zone: 'a' }))
     const state = newPlannerState()
     expect(planOnce({ servers: inA }, state)).toMatch(/^nothing: c0 waits a moment for more servers/)
-    const withB = [...inA, server('n4', { zone: 'b' })]
-    expect(planOnce({ servers: withB, nowMs: 101_900 }, state)).toMatch(/^nothing/)
+    // The quiet time is 2 s. It begins again when n4 registers, so it has not ended 3.7 s after the start.
+    for (const nowMs of [101_900, 103_700])
+      expect(planOnce({ servers: withB, nowMs }, state)).toMatch(/^nothing/)
     const all = [...withB, server('n5', { zone: 'c' })]
     // Servers of all three zones have registered, so the planner creates the chain without waiting for more.
     expect(planOnce({ servers: all, nowMs: 103_800 }, state)).toBe('create: n1 n4 n5')
-    // If no server of a third zone appears, the planner waits only until no new server has registered for
-    // `quietMs`.
+  })
+
+  test('uses two zones after the quiet time, if no server of a third zone has registered', () => {
     expect(
       planCreation({ servers: withB }).proposals[0]?.config.members.map((member) => member.server),
     ).toContain('n4')
@@ -65,6 +69,7 @@ describe('creation', () => {
       planClusterChanges(view({ servers: servers.slice(0, count), chainCount: 6, nowMs }), state).proposals
     expect(proposalsWith(3, 100_000)).toEqual([])
     expect(proposalsWith(5, 101_500)).toEqual([])
+    // The last server has registered at 101,500 ms, and the quiet time is 2 s.
     expect(proposalsWith(5, 103_499)).toEqual([])
     const members = proposalsWith(5, 103_500).flatMap(({ config: chain }) =>
       chain.members.map((member) => member.server),
@@ -106,18 +111,20 @@ describe('creation', () => {
         for (const id of pick(chain)) if (id) counts.set(id, (counts.get(id) ?? 0) + 1)
       return [...counts.values()]
     }
-    for (const { config: chain } of proposals) {
-      expect(
-        new Set(chain.members.map((member) => servers.find((s) => s.server === member.server)?.zone)).size,
-      ).toBe(3)
-    }
+    const zoneOf = (id: string) => servers.find((one) => one.server === id)?.zone
+    expect(proposals).toHaveLength(12)
+    for (const { config: chain } of proposals)
+      expect(chain.members.map((member) => zoneOf(member.server)).sort()).toEqual(['z0', 'z1', 'z2'])
+    // Six servers share 12 heads, 12 tails and 36 members.
     expect(countPerServer((chain) => [chain.members[0]?.server])).toEqual([2, 2, 2, 2, 2, 2])
     expect(countPerServer((chain) => [chain.members.at(-1)?.server])).toEqual([2, 2, 2, 2, 2, 2])
     expect(countPerServer((chain) => chain.members.map((member) => member.server))).toEqual([
       6, 6, 6, 6, 6, 6,
     ])
+  })
 
-    // The ranges of the chains cover all slots without a gap.
+  test('gives the chains ranges that cover all slots without a gap', () => {
+    const { proposals } = planCreation({ servers: THREE_SERVERS, chainCount: 12 })
     let nextSlot = 0
     for (const [from, to] of proposals.flatMap((proposal) => proposal.config.slots)) {
       expect(from).toBe(nextSlot)
@@ -135,19 +142,19 @@ describe('creation', () => {
 })
 
 describe('OneCluster: servers with data of another cluster', () => {
-  const unknownServer = server('n4', { clusterId: 'y' })
+  const foreignServer = server('n4', { clusterId: 'y' })
 
-  test('get no chain, whichever other servers are there', () => {
-    expect(planOnce({ servers: [server('n1'), server('n2'), unknownServer] })).toMatch(
+  test('get no new chain, although it lacks a member', () => {
+    expect(planOnce({ servers: [server('n1'), server('n2'), foreignServer] })).toMatch(
       /^nothing: n4 holds data of cluster "y"/,
     )
-    expect(planOnce({ servers: [...THREE_SERVERS, unknownServer], factor: 4 })).toMatch(
+    expect(planOnce({ servers: [...THREE_SERVERS, foreignServer], factor: 4 })).toMatch(
       /^nothing: n4 holds data/,
     )
   })
 
   test('count neither as spares nor as live members', () => {
-    const servers = [server('n1'), server('n2'), unknownServer]
+    const servers = [server('n1'), server('n2'), foreignServer]
     expect(planOnce({ servers, chain: config(4, 'n1 n2') })).toMatch(/^nothing: n4 holds data/)
     expect(planOnce({ servers, chain: config(4, 'n1 n2 n4') })).toBe('leave: n1 n2 n4-')
   })
@@ -210,7 +217,7 @@ describe('members that are gone', () => {
   const marked = config(5, 'n1- n2 n3')
   const servers = [server('n2'), server('n3')]
 
-  test('are marked and then dropped, all in one configuration, also by a manager that was just elected', () => {
+  test('are marked together and then dropped together, also by a manager that was just elected', () => {
     const alone = { servers: [server('n2')], electedAtMs: 100_000 }
     expect(planOnce({ ...alone, chain })).toBe('leave: n1- n2 n3-')
     expect(planOnce({ ...alone, chain: config(5, 'n1- n2 n3-') })).toBe('drop-gone: n2')
@@ -228,9 +235,11 @@ describe('members that are gone', () => {
     const state = newPlannerState()
     const planAt = (nowMs: number, more: Partial<ViewSketch>) =>
       planClusterChanges(view({ servers, nowMs, chain: marked, fenced: { n1: 250 }, ...more }), state)
+    // The fence's znode does not exist yet, so the write expects no version (-1).
     expect(planAt(100_000, { chain, fenced: {} }).fences).toEqual([
       { server: 'n1', isRaised: true, version: -1 },
     ])
+    // The lease of 250 ms counts from the moment at which the planner first sees the fence.
     expect(planAt(100_010, {})).toMatchObject({ proposals: [], fences: [], wakeAtMs: 100_260 })
     expect(planAt(100_259, {}).proposals).toEqual([])
     expect(planAt(100_260, {}).proposals).toMatchObject([
@@ -245,6 +254,7 @@ describe('members that are gone', () => {
     const fenced = { servers, chain: marked, fenced: { n1: 250 } }
     expect(planOnce({ ...fenced, nowMs: 100_000 }, state)).toMatch(/^nothing/)
     expect(planOnce({ ...fenced, nowMs: 100_100, fenced: {} }, state)).toMatch(/^nothing/)
+    // The fence is back. The first wait of 250 ms would be over, but a new one begins here.
     expect(planOnce({ ...fenced, nowMs: 100_300 }, state)).toMatch(/^nothing/)
     expect(planOnce({ ...fenced, nowMs: 100_550 }, state)).toBe('drop-gone: n2 n3')
   })
@@ -256,7 +266,7 @@ describe('members that are gone', () => {
       const down = { servers: back, chain, reset, aloneAfterMs: 0 }
       expect(planClusterChanges(view({ ...down, fenced: {} }), state)).toMatchObject({
         proposals: [],
-        fences: { length: 3 },
+        fences: [{ server: 'n1' }, { server: 'n2' }, { server: 'n3' }],
       })
       const fenced = { n1: 0, n2: 1_250, n3: 250 }
       expect(planOnce({ ...down, fenced }, state)).toMatch(/^nothing/)
@@ -266,7 +276,7 @@ describe('members that are gone', () => {
     }
   })
 
-  test('are not dropped before those that are left have been heard from: they may have died in the same moment', () => {
+  test('are not dropped before the other members have reported, which may have died at the same moment', () => {
     const state = newPlannerState()
     const unheard = { servers, chain: marked, silent: ['n2', 'n3'] }
     expect(planOnce(unheard, state)).toMatch(/^nothing/)
@@ -319,12 +329,14 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     expect(planOnce({ servers: returned, chain })).toBe('return: n2@2')
   })
 
-  test('a server is not chosen if its directory is wiped, was never a member’s, or has a future epoch', () => {
-    for (const holds of [{}, { c0: { epoch: 0, last: 5 } }, { c0: { epoch: 9, last: 5 } }]) {
-      expect(planOnce({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
-        /^nothing: c0.*n1 (is back, but|has seen a newer epoch)/,
-      )
-    }
+  test.each([
+    ['is wiped', {}, 'is back, but'],
+    ['was never a member’s', { c0: { epoch: 0, last: 5 } }, 'is back, but'],
+    ['has a future epoch', { c0: { epoch: 9, last: 5 } }, 'has seen a newer epoch'],
+  ])('a server is not chosen if its directory %s', (_, holds, reason) => {
+    expect(planOnce({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
+      new RegExp(`^nothing: c0.*n1 ${reason}`),
+    )
   })
 
   test('a server that cannot read its log is not chosen', () => {
@@ -377,7 +389,7 @@ describe('joining', () => {
     expect(planOnce({ servers, chain: appended, reports: [other] })).toMatch(/^nothing/)
   })
 
-  test('a joiner or newcomer that failed is dropped, and another one is tried before it', () => {
+  test('a joiner that failed is dropped, and another one is tried before it', () => {
     const state = newPlannerState()
     const chain = config(5, 'n1 n2', 'n3')
     expect(planOnce({ servers, chain, reports: [report('n3', 5, 'failed')] }, state)).toBe(
@@ -391,6 +403,9 @@ describe('joining', () => {
     expect(planOnce({ servers: THREE_SERVERS, chain: config(6, 'n1 n2'), nowMs: 105_001 }, state)).toBe(
       'join: n1 n2 +n3',
     )
+  })
+
+  test('a newcomer that fails before it serves is asked to leave', () => {
     const appended = config(6, 'n1 n2 n3*')
     expect(planOnce({ servers, chain: appended, reports: [report('n3', 6, 'failed')] })).toBe(
       'leave: n1 n2 n3*-',
@@ -414,6 +429,7 @@ describe('joining', () => {
   test('a joiner that is gone, drained, or no longer needed is dropped', () => {
     expect(planOnce({ servers: THREE_SERVERS, chain: config(5, 'n1 n2', 'n4') })).toBe('cancel-join: n1 n2')
     expect(planOnce({ servers, chain: config(5, 'n1 n2', 'n4'), drains: ['n4'] })).toBe('cancel-join: n1 n2')
+    // A join that is no longer needed is cancelled after 10 s.
     expect(planUntilStep({ servers, chain: config(5, 'n1 n2 n3', 'n4') })).toBe(
       '10000 ms, cancel-join: n1 n2 n3',
     )
@@ -451,16 +467,21 @@ describe('leaving', () => {
     )
   })
 
-  test('without a spare a drained member stays unless it is forced out, and a registration can ask for a drain', () => {
+  test('without a spare, a drained member stays unless it is forced out', () => {
     const chain = config(5, 'n1 n2 n3')
     expect(planOnce({ servers: THREE_SERVERS, drains: ['n2'], chain })).toMatch(
       /^nothing.*there is no spare server.*until 3 others do/,
     )
-    const stopping = [server('n1'), server('n2', { draining: true }), server('n3')]
-    expect(planOnce({ servers: stopping, chain })).toMatch(/^nothing/)
     // `!` marks a forced drain.
     expect(planOnce({ servers: THREE_SERVERS, drains: ['n2!'], chain })).toBe('leave: n1 n2- n3')
     expect(planOnce({ servers: THREE_SERVERS, drains: ['n1', 'n2!'], chain })).toBe('leave: n1 n2- n3')
+  })
+
+  test('a member whose registration asks for a drain is replaced by a spare, and stays if there is none', () => {
+    const chain = config(5, 'n1 n2 n3')
+    const stopping = [server('n1'), server('n2', { draining: true }), server('n3')]
+    expect(planOnce({ servers: [...stopping, server('n4')], chain })).toBe('join: n1 n2 n3 +n4')
+    expect(planOnce({ servers: stopping, chain })).toMatch(/^nothing/)
   })
 
   test('a drained member stays if its only replacement fails to join, and that one is tried again later', () => {
@@ -547,27 +568,36 @@ describe('production assertions', () => {
   })
 })
 
-describe('at rest: only a change of the tree can change the next plan', () => {
+describe('the manager sleeps if only a change of the tree can change the next plan', () => {
   const canSleep = (sketch: ViewSketch, state = newPlannerState()) => {
     const seen = view(sketch)
     return canManagerSleep(seen, state, planClusterChanges(seen, state))
   }
   const whole = { servers: THREE_SERVERS, chain: config(4, 'n1 n2 n3') }
 
-  test('the planner rests if the chain is whole', () => {
+  test('it sleeps if the chain is whole', () => {
     expect(canSleep(whole)).toBe(true)
   })
 
-  test('the planner does not rest in the grace period after an election', () => {
+  test('it stays awake in the grace period after an election', () => {
     expect(canSleep({ ...whole, nowMs: 7_000, electedAtMs: 2_000 })).toBe(false)
   })
 
-  test('the planner does not rest while a server is suspected, waits to join again, or is waited for', () => {
+  test('it stays awake while a member is suspected', () => {
     expect(canSleep({ ...whole, reports: [report('n1', 4, 'serving', 'n2')] })).toBe(false)
+  })
+
+  test('it stays awake while a server waits to join again', () => {
     const state = newPlannerState()
     state.backoffs.set('c0/n4', 100_001)
     expect(canSleep(whole, state)).toBe(false)
+  })
+
+  test('it stays awake while a new chain waits for servers', () => {
     expect(canSleep({ servers: [server('n1')] })).toBe(false)
-    expect(canSleep({ ...whole, servers: [...THREE_SERVERS.slice(1)] })).toBe(false)
+  })
+
+  test('it stays awake while a member is gone', () => {
+    expect(canSleep({ ...whole, servers: THREE_SERVERS.slice(1) })).toBe(false)
   })
 })

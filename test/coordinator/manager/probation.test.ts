@@ -38,18 +38,24 @@ function afterSlowness(): PlannerState {
 describe('probation', () => {
   test('does not apply to a killed server', () => {
     const state = newPlannerState()
-    planOnce({ ...fullChain, health: [health('n1', { n3: 'refuses' })] }, state)
+    expect(planOnce({ ...fullChain, health: [health('n1', { n3: 'refuses' })] }, state)).toBe(
+      'leave: n1 n2 n3-',
+    )
     expect(planOnce(withoutN3, state)).toBe('join: n1 n2 +n3')
   })
 
   test('doubles with each demotion, and is forgotten after half an hour without one', () => {
     const state = newPlannerState()
-    const waits = [100_000, 200_000, 300_000, 2_200_000].map((nowMs) => {
+    const demoteAndWait = (nowMs: number) => {
       planOnce({ ...fullChain, health: N3_SILENT, nowMs }, state)
-      planOnce({ ...fullChain, health: N3_SILENT, nowMs }, state) // the first write has failed
-      return Number.parseInt(planUntilStep({ ...withoutN3, nowMs }, state), 10)
-    })
-    expect(waits).toEqual([1_000, 2_000, 4_000, 1_000])
+      // The planner repeats a proposal that was not written. That must not count as a second demotion.
+      planOnce({ ...fullChain, health: N3_SILENT, nowMs }, state)
+      return planUntilStep({ ...withoutN3, nowMs }, state)
+    }
+    expect(demoteAndWait(100_000)).toBe('1000 ms, join: n1 n2 +n3')
+    expect(demoteAndWait(200_000)).toBe('2000 ms, join: n1 n2 +n3')
+    expect(demoteAndWait(300_000)).toBe('4000 ms, join: n1 n2 +n3')
+    expect(demoteAndWait(300_000 + 32 * 60_000)).toBe('1000 ms, join: n1 n2 +n3')
   })
 
   test('ends only after good probes', () => {
@@ -59,9 +65,13 @@ describe('probation', () => {
     expect(planUntilStep({ ...withoutN3, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
   })
 
-  test('survives a change of the manager, and its report names the measured delay and its length', () => {
-    const { probations, demoted } = planClusterChanges(view(withoutN3), afterSlowness())
+  test('is reported with the measured delay and its length', () => {
+    const { demoted } = planClusterChanges(view(withoutN3), afterSlowness())
     expect(demoted[0]?.reason).toMatch(/^n3 was demoted from c0, because it is slow \(sync 300 ms.* 10 s/)
+  })
+
+  test('survives a change of the manager', () => {
+    const { probations } = planClusterChanges(view(withoutN3), afterSlowness())
     const stored = serverProbationsFromJson(serverProbationsToJson(probations))
     expect(serverProbationsToJson(stored)).toBe(serverProbationsToJson(probations))
     expect(planUntilStep({ ...withoutN3, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
@@ -95,7 +105,7 @@ describe('probation', () => {
       probations: LONGEST_PROBATION,
     }
     expect(planOnce(alone)).toBe('join: n1 +n3')
-    expect(planOnce({ ...alone, health: [health('n1', { n3: 'silent' })] })).not.toMatch(/^join/)
+    expect(planOnce({ ...alone, health: [health('n1', { n3: 'silent' })] })).toMatch(/^nothing/)
   })
 
   test('is lifted by an order, which stays until the stored record is gone', () => {
@@ -139,20 +149,23 @@ describe('two slow members', () => {
     ['there is no spare', THREE_SERVERS, 1],
     ['only the idle spare is quick', FOUR_SERVERS, 150],
   ])('stay if %s', (_, servers, n1SyncMs) => {
-    expect(planUntilStep({ ...fullChain, servers, health: healthWith(n1SyncMs) })).not.toMatch(/demote/)
+    expect(planUntilStep({ ...fullChain, servers, health: healthWith(n1SyncMs) })).toMatch(/^nothing/)
   })
 })
 
 test('a probation for a full disk doubles only after another one for a full disk', () => {
-  const lengthAfter = (cause: DemotionCause) => {
+  const FIRST_LENGTH_MS = 1000
+  const EARLIER_LENGTH_MS = 256_000
+  /** Demotes n3 for a full disk, after an earlier probation with this cause. */
+  const lengthsAfter = (cause: DemotionCause) => {
     const state = newPlannerState()
     const demotion = { chain: asChainId('c0'), server: asServerId('n3'), why: '' }
-    const probations = [{ ...demotion, cause, lengthMs: 256_000, isOver: true }]
-    const now = view({ ...withoutN3, probations })
-    updateProbations(now, state)
-    beginProbation(now, state, { ...demotion, cause: 'full' })
+    const probations = [{ ...demotion, cause, lengthMs: EARLIER_LENGTH_MS, isOver: true }]
+    const clusterView = view({ ...withoutN3, probations })
+    updateProbations(clusterView, state)
+    beginProbation(clusterView, state, { ...demotion, cause: 'full' })
     return [...state.probations.values()].map(({ record }) => record.lengthMs)
   }
-  expect(lengthAfter('unreachable')).toEqual([1000])
-  expect(lengthAfter('full')).toEqual([512_000])
+  expect(lengthsAfter('unreachable')).toEqual([FIRST_LENGTH_MS])
+  expect(lengthsAfter('full')).toEqual([2 * EARLIER_LENGTH_MS])
 })

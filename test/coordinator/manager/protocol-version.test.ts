@@ -15,6 +15,7 @@ const upgradedChain = { ...oldChain, protocolVersion: NEW }
 
 const proposed = (sketch: ViewSketch) =>
   planClusterChanges(view(sketch), newPlannerState()).proposals.map(({ config }) => config)
+/** The cluster's option after `catenary upgrade finish`. A configuration has a field of the same name. */
 const upgradeFinished = { protocolVersion: NEW }
 
 test('a chain gets a new version once, and only after the operator has finished the upgrade', () => {
@@ -28,13 +29,14 @@ test('a chain gets a new version once, and only after the operator has finished 
 
 test('a chain keeps its version while a member is old, but not because a spare is', () => {
   expect(proposed({ servers: servers(NEW, NEW, OLD), chain: oldChain, ...upgradeFinished })).toEqual([])
-  expect(
-    proposed({ servers: servers(NEW, NEW, NEW, OLD), chain: oldChain, ...upgradeFinished }),
-  ).toHaveLength(1)
+  expect(proposed({ servers: servers(NEW, NEW, NEW, OLD), chain: oldChain, ...upgradeFinished })).toEqual([
+    { ...upgradedChain, epoch: 5 },
+  ])
 })
 
 test('a new chain begins with the version of its cluster, on servers that have it', () => {
-  expect(proposed({ servers: servers(NEW, NEW, NEW) })[0]?.protocolVersion).toBeUndefined()
+  // A configuration without the field has the version `OLD`.
+  expect(proposed({ servers: servers(NEW, NEW, NEW) })).toEqual([config(1, 'n1 n2 n3')])
   expect(proposed({ servers: servers(NEW, NEW, NEW), ...upgradeFinished })).toMatchObject([upgradeFinished])
   expect(proposed({ servers: servers(NEW, NEW, OLD), ...upgradeFinished })).toEqual([])
 })
@@ -57,7 +59,7 @@ test('an older server does not join a chain that uses the new version, and the v
 test('a server from before the first version neither restarts a chain, nor gets a new one', () => {
   const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
   const chain = config(4, 'n1')
-  expect(planOnce({ servers: [back], chain })).not.toMatch(/^nothing/)
+  expect(planOnce({ servers: [back], chain })).toBe('return: n1@2')
   expect(planOnce({ servers: [{ ...back, protocolVersion: OLD - 1 }], chain })).toMatch(
     /^nothing: .*upgrade it/,
   )
