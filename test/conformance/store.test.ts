@@ -1,3 +1,4 @@
+/** Every store of committed data must pass these tests: examples first, then random steps against a model. */
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
@@ -60,10 +61,10 @@ const memory = (): Subject => ({
   close: async () => {},
 })
 
-let directories = 0
+let directoryCount = 0
 function lmdb(
   wrap: (store: DurableStore) => DurableStore = (store) => store,
-  directory = join(path, String(directories++)),
+  directory = join(path, String(directoryCount++)),
 ): Subject & { readonly directory: string } {
   const begin = () => wrap(openLmdbStore({ path: directory, batchDelayMs: 1 }))
   let store = begin()
@@ -87,7 +88,8 @@ function lmdb(
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
 const key = (text: string) => asKey(text)
-const put = (name: string, value: string | Uint8Array, expiresAtWallMs = 0) => ({
+/** A write of an entry. An expiry of 0 means that the key never expires. */
+const put = (name: string, value: string | Uint8Array, { expiresAtWallMs = 0 } = {}) => ({
   key: key(name),
   value: typeof value === 'string' ? bytes(value) : value,
   expiresAtWallMs: asMillis(expiresAtWallMs),
@@ -100,12 +102,17 @@ const entry = (seq: number, ...writes: Entry['writes'][number][]): Entry => ({
   writes,
   sessions: null,
 })
-const item = (name: string, value: string, version: number, expiresAtWallMs = 0): StoredItem => ({
+const item = (
+  name: string,
+  value: string,
+  { version, expiresAtWallMs = 0 }: { version: number; expiresAtWallMs?: number },
+): StoredItem => ({
   key: key(name),
   value: bytes(value),
   version: asSeq(version),
   expiresAtWallMs: asMillis(expiresAtWallMs),
 })
+/** The client request that has caused an entry. Its result is arbitrary: the store only has to keep it. */
 const origin = (
   session: number,
   { requestNumber, answeredBelow }: { requestNumber: number; answeredBelow: number },
@@ -184,7 +191,7 @@ describe.each([
 
   test('an entry’s writes are visible at once and move `applied`', async () => {
     const subject = begin()
-    subject.store.apply(entry(1, put('a', 'one'), put('b', 'two', 500)))
+    subject.store.apply(entry(1, put('a', 'one'), put('b', 'two', { expiresAtWallMs: 500 })))
     subject.store.apply(entry(2, put('a', 'three'), del('nothing')))
     subject.store.setMeta({ memberEpoch: asEpoch(4), receivingSnapshot: true })
     await checkAtEachStage(subject, (store) => {
@@ -212,7 +219,7 @@ describe.each([
     const subject = begin()
     const unique = edgeCaseKeys()
     for (const [i, name] of unique.toReversed().entries())
-      subject.store.apply(entry(i + 1, put(name, name.slice(-5), 7)))
+      subject.store.apply(entry(i + 1, put(name, name.slice(-5), { expiresAtWallMs: 7 })))
     const sorted = unique.toSorted()
     await checkAtEachStage(subject, (store) => {
       expect(names(allItems(store))).toEqual(sorted)
@@ -247,6 +254,7 @@ describe.each([
     for (let i = 0; i < sizes.length; i++)
       subject.store.apply(entry(100 + i, put(`k${i}`, new Uint8Array(3000).fill(99))))
     await subject.disturb('flush')
+    // These reads would overwrite the earlier values if the store reused their buffer.
     for (let i = 0; i < sizes.length; i++) subject.store.get(key(`k${i}`))
     for (const [i, size] of sizes.entries()) {
       const expected = new Uint8Array(size).fill(i + 1)
@@ -278,11 +286,26 @@ describe.each([
   test('expired lists keys soonest first up to the limit, and skips deleted, renewed and permanent ones', async () => {
     const subject = begin()
     subject.store.apply(
-      entry(1, put('late', 'x', 300), put('soon', 'x', 100), put('never', 'x'), put('mid', 'x', 200)),
+      entry(
+        1,
+        put('late', 'x', { expiresAtWallMs: 300 }),
+        put('soon', 'x', { expiresAtWallMs: 100 }),
+        put('never', 'x'),
+        put('mid', 'x', { expiresAtWallMs: 200 }),
+      ),
     )
-    subject.store.apply(entry(2, put('renewed', 'x', 50), put('deleted', 'x', 50), put('kept', 'x', 50)))
+    subject.store.apply(
+      entry(
+        2,
+        put('renewed', 'x', { expiresAtWallMs: 50 }),
+        put('deleted', 'x', { expiresAtWallMs: 50 }),
+        put('kept', 'x', { expiresAtWallMs: 50 }),
+      ),
+    )
     await subject.disturb('flush')
-    subject.store.apply(entry(3, put('renewed', 'x', 1000), del('deleted'), put('kept', 'x')))
+    subject.store.apply(
+      entry(3, put('renewed', 'x', { expiresAtWallMs: 1000 }), del('deleted'), put('kept', 'x')),
+    )
     await checkAtEachStage(subject, (store) => {
       expect(store.expired(asMillis(99), 10)).toEqual([])
       expect(names(store.expired(asMillis(100), 10))).toEqual(['soon'])
@@ -295,22 +318,24 @@ describe.each([
   test('a snapshot item replaces even a newer version, and does not move `applied`', async () => {
     const subject = begin()
     subject.store.apply(entry(5, put('a', 'five')))
-    subject.store.putSnapshotItem(item('a', 'four', 4))
-    subject.store.putSnapshotItem(item('b', 'nine', 9, 77))
+    subject.store.putSnapshotItem(item('a', 'four', { version: 4 }))
+    subject.store.putSnapshotItem(item('b', 'nine', { version: 9, expiresAtWallMs: 77 }))
     await checkAtEachStage(subject, (store) => {
       expect(text(store.get(key('a'))?.value)).toBe('four')
       expect(store.get(key('b'))).toEqual({ value: bytes('nine'), version: 9, expiresAtWallMs: 77 })
       expect(store.meta.applied.seq).toBe(5)
       expect(store.keyCount).toBe(2)
     })
-    subject.store.putSnapshotItem(item('a', 'six', 6))
+    subject.store.putSnapshotItem(item('a', 'six', { version: 6 }))
     expect(text(subject.store.get(key('a'))?.value)).toBe('six')
   })
 
   test('the checksum of an item is the same in memory and in the file, and covers its value and expiry', async () => {
     const subject = begin()
     const values = ['', 'x', 'y'.repeat(20_000)]
-    const items = KEYS.map((name, i) => item(name, values[i % values.length] ?? '', i + 1, i % 2))
+    const items = KEYS.map((name, i) =>
+      item(name, values[i % values.length] ?? '', { version: i + 1, expiresAtWallMs: i % 2 }),
+    )
     const checksums = (store: CleanStore) => store.checksums({ after: null, limit: 100 })
     for (const one of items) subject.store.putSnapshotItem(one)
     const before = checksums(subject.store)
@@ -318,14 +343,16 @@ describe.each([
     await checkAtEachStage(subject, (store) => expect(checksums(store)).toEqual(before))
     for (const change of [{ value: bytes('z') }, { expiresAtWallMs: asMillis(7) }]) {
       for (const one of items) subject.store.putSnapshotItem({ ...one, ...change })
-      expect(checksums(subject.store).filter((row, i) => row.checksum === before[i]?.checksum)).toEqual([])
+      const after = checksums(subject.store)
+      expect(names(after)).toEqual(names(before))
+      expect(after.filter((row, i) => row.checksum === before[i]?.checksum)).toEqual([])
     }
   })
 
   test('applying entries again changes nothing', async () => {
     const subject = begin()
     const entries = [
-      entry(1, put('a', '1', 5)),
+      entry(1, put('a', '1', { expiresAtWallMs: 5 })),
       entry(2, put('b', '2')),
       entry(3, del('a')),
       entry(4, put('a', '4')),
@@ -343,7 +370,10 @@ describe.each([
 
   test('clear forgets everything but the epoch of membership', async () => {
     const subject = begin()
-    subject.store.apply({ ...entry(1, put('a', '1', 5), put('b', '2')), sessions: { opens: true } })
+    subject.store.apply({
+      ...entry(1, put('a', '1', { expiresAtWallMs: 5 }), put('b', '2')),
+      sessions: { opens: true },
+    })
     subject.store.setMeta({ memberEpoch: asEpoch(3), receivingSnapshot: true })
     await subject.disturb('flush')
     subject.store.apply(entry(2, put('c', '3')))
@@ -406,7 +436,7 @@ describe.each([
 
   test('of two copies of a session from a snapshot the newer wins, and pages of sessions ascend', async () => {
     const subject = begin()
-    const record = (session: number, lastSeq: number): ClientSessionRecord => ({
+    const record = (session: number, { lastSeq }: { lastSeq: number }): ClientSessionRecord => ({
       session: asSessionId(session),
       owner: session > 100 ? 'ann/1' : '',
       lastSeq: asSeq(lastSeq),
@@ -414,13 +444,18 @@ describe.each([
         { seq: asSeq(lastSeq), origin: origin(session, { requestNumber: lastSeq, answeredBelow: 1 }) },
       ],
     })
-    for (const session of [900, 7, 30, 1000]) subject.store.putSnapshotSession(record(session, 2000))
-    subject.store.putSnapshotSession(record(7, 1500))
-    subject.store.putSnapshotSession(record(30, 2500))
+    for (const session of [900, 7, 30, 1000])
+      subject.store.putSnapshotSession(record(session, { lastSeq: 2000 }))
+    subject.store.putSnapshotSession(record(7, { lastSeq: 1500 }))
+    subject.store.putSnapshotSession(record(30, { lastSeq: 2500 }))
     await checkAtEachStage(subject, (store) => {
       const page = store.sessionsAfter(asSessionId(0), 3)
-      expect(page).toEqual([record(7, 2000), record(30, 2500), record(900, 2000)])
-      expect(store.sessionsAfter(asSessionId(900), 3)).toEqual([record(1000, 2000)])
+      expect(page).toEqual([
+        record(7, { lastSeq: 2000 }),
+        record(30, { lastSeq: 2500 }),
+        record(900, { lastSeq: 2000 }),
+      ])
+      expect(store.sessionsAfter(asSessionId(900), 3)).toEqual([record(1000, { lastSeq: 2000 })])
       expect(store.sessionsAfter(asSessionId(1000), 3)).toEqual([])
     })
   })
@@ -460,7 +495,7 @@ describe.each([
         try {
           for (const next of drawn) {
             if (next.type !== 'crash') {
-              await applyAndCompare(subject, replayed(new StoreModel(), done), next)
+              await applyAndCompare(subject, applySteps(new StoreModel(), done), next)
               done.push(next)
               if (next.type === 'disturb' && next.how !== 'begin-batch') flushedCount = done.length
               continue
@@ -473,7 +508,7 @@ describe.each([
             flushedCount = countSurvivingSteps(subject.store, done, flushedCount)
             lostCount += done.length - flushedCount
             done = done.slice(0, flushedCount)
-            expectSameAsModel(subject.store, replayed(new StoreModel(), done))
+            expectSameAsModel(subject.store, applySteps(new StoreModel(), done))
           }
         } finally {
           await subject.close()
@@ -481,6 +516,7 @@ describe.each([
       }),
       { numRuns: 10 },
     )
+    // Some crash must have lost a step, or the test has shown nothing about recovery.
     expect(lostCount).toBeGreaterThan(0)
   })
 })
@@ -488,7 +524,7 @@ describe.each([
 /** Returns how many of the steps a recovered store reflects. Fails unless it has at least the flushed ones. */
 function countSurvivingSteps(store: CleanStore, done: readonly Step[], flushedCount: number): number {
   const states = Array.from({ length: done.length + 1 }, (_, count) =>
-    contentOf(replayed(new MemoryStore(), done.slice(0, count))),
+    contentOf(applySteps(new MemoryStore(), done.slice(0, count))),
   )
   const found = contentOf(store)
   expect(states.slice(flushedCount)).toContainEqual(found)
@@ -527,7 +563,7 @@ const arbitraryWrite = () =>
       weight: 2,
       arbitrary: fc
         .tuple(arbitraryName(), arbitraryValue(), arbitraryExpiry())
-        .map(([n, v, e]) => put(n, v, e)),
+        .map(([name, value, expiresAtWallMs]) => put(name, value, { expiresAtWallMs })),
     },
     { weight: 1, arbitrary: arbitraryName().map(del) },
   )
@@ -563,7 +599,7 @@ function arbitraryStep() {
         type: fc.constant('item' as const),
         item: fc
           .tuple(arbitraryName(), arbitraryValue(), fc.integer({ min: 1, max: 40 }), arbitraryExpiry())
-          .map((args) => item(...args)),
+          .map(([name, value, version, expiresAtWallMs]) => item(name, value, { version, expiresAtWallMs })),
       }),
     },
     {
@@ -589,11 +625,15 @@ function arbitraryStep() {
 
 async function applyAndCompare(subject: Subject, model: StoreModel, next: Step): Promise<void> {
   if (next.type === 'disturb') await subject.disturb(next.how)
-  for (const store of [subject.store, model]) replayed(store, [next])
+  for (const store of [subject.store, model]) applySteps(store, [next])
   expectSameAsModel(subject.store, model)
 }
 
-function replayed<Store extends Omit<CleanStore, 'checksums'>>(store: Store, steps: readonly Step[]): Store {
+/** Applies steps to a store or to the model, and returns it. Disturbances change no data, and are skipped. */
+function applySteps<Store extends Omit<CleanStore, 'checksums'>>(
+  store: Store,
+  steps: readonly Step[],
+): Store {
   for (const next of steps) {
     if (next.type === 'item') store.putSnapshotItem(next.item)
     if (next.type === 'clear') store.clear()
@@ -630,16 +670,16 @@ function expectSameAsModel(store: CleanStore, model: StoreModel): void {
   expect(items).toEqual(model.items())
   expect(store.keyCount).toBe(items.length)
   expect(store.meta).toEqual(model.meta)
-  for (const n of KEYS) expect(store.get(key(n))).toEqual(model.get(key(n)))
+  for (const name of KEYS) expect(store.get(key(name))).toEqual(model.get(key(name)))
   for (const after of KEYS) {
     const page = { prefix: key(after.slice(0, 1)), after: key(after), limit: 3 }
     expect(store.scan(page)).toEqual(model.scan(page))
   }
-  for (const [at, limit] of [
-    [10, 100],
-    [30, 100],
-    [30, 2],
-  ] as const) {
+  for (const { at, limit } of [
+    { at: 10, limit: 100 },
+    { at: 30, limit: 100 },
+    { at: 30, limit: 2 },
+  ]) {
     for (const from of [undefined, ...model.expired(asMillis(at), 3)])
       expect(store.expired(asMillis(at), limit, from)).toEqual(model.expired(asMillis(at), limit, from))
   }
