@@ -13,8 +13,9 @@ import { until } from '../support/cluster.ts'
 import { withCoordinators } from '../support/coordinators.ts'
 import { doubleWrites, missingForPatroni, type PatroniNode, startPatroni } from '../support/patroni.ts'
 
-const STORY_MS = 480_000
+const TEST_TIMEOUT_MS = 480_000
 const ROLE_CHANGE_TIMEOUT_MS = 90_000
+/** The freeze and the outage are shorter than the 30 s for which Patroni's lock of the primary lasts. */
 const FREEZE_MS = 18_000
 const OUTAGE_MS = 15_000
 /** How long the test watches for a second primary after a daemon has returned. */
@@ -32,7 +33,9 @@ async function runFaults(coordinatorPorts: readonly number[]): Promise<void> {
     await two.startDaemon()
     await untilReplicating(two)
 
-    console.log('the primary’s daemon sleeps for 18 s')
+    // From here on, each node keeps trying to write. `writes` says whether it succeeds now, and
+    // `doubleWrites` lists the writes that one node accepted while the other one was writable, too.
+    console.log('the primary’s daemon is frozen for 18 s')
     one.signalDaemon('SIGSTOP')
     await sleep(FREEZE_MS)
     one.signalDaemon('SIGCONT')
@@ -40,6 +43,7 @@ async function runFaults(coordinatorPorts: readonly number[]): Promise<void> {
     expect(doubleWrites(nodes)).toEqual([])
 
     console.log('the primary’s daemon is killed, and started again after 15 s')
+    // `first` is the primary until its machine is cut off. Then `second` takes over.
     const [first, second] = one.writes ? [one, two] : [two, one]
     await first.killDaemon()
     await sleep(OUTAGE_MS)
@@ -74,7 +78,7 @@ async function isPrimary(node: PatroniNode): Promise<boolean> {
   return inRecovery === 'f' // PostgreSQL's text for false
 }
 
-/** Checks that the node is a replica and is connected to its primary. */
+/** Waits until the node is a replica and is connected to its primary. */
 const untilReplicating = (node: PatroniNode) =>
   until(
     `${node.name} follows`,
@@ -86,7 +90,7 @@ const untilReplicating = (node: PatroniNode) =>
   )
 
 test('Patroni never has two primaries when a daemon freezes or dies, or a machine is cut off or dies', {
-  timeout: STORY_MS,
+  timeout: TEST_TIMEOUT_MS,
 }, ({ skip }) => {
   const missing = missingForPatroni()
   if (missing !== null) return skip(missing)
@@ -95,7 +99,9 @@ test('Patroni never has two primaries when a daemon freezes or dies, or a machin
   )
 })
 
-test('patronictl makes another node the primary, over TLS', { timeout: STORY_MS }, async ({ skip }) => {
+test('patronictl makes another node the primary, over TLS', { timeout: TEST_TIMEOUT_MS }, async ({
+  skip,
+}) => {
   const missing = missingForPatroni()
   if (missing !== null) return skip(missing)
   const authority = new CertificateAuthority()
@@ -114,12 +120,12 @@ test('patronictl makes another node the primary, over TLS', { timeout: STORY_MS 
     await until('one is the primary', () => isPrimary(one), ROLE_CHANGE_TIMEOUT_MS)
     await two.startDaemon()
     await untilReplicating(two)
-    for (const [next, last] of [
-      [two, one],
-      [one, two],
-    ] as const) {
-      expect(await next.takeOver()).toContain(`Successfully switched over to "${next.name}"`)
-      await untilReplicating(last)
+    for (const { candidate, primary } of [
+      { candidate: two, primary: one },
+      { candidate: one, primary: two },
+    ]) {
+      expect(await candidate.takeOver()).toContain(`Successfully switched over to "${candidate.name}"`)
+      await untilReplicating(primary)
     }
   } finally {
     for (const node of nodes) await node.end()

@@ -1,4 +1,7 @@
-/** Tests the promises of a profile's pin, a node's secret and its removal, with real nodes. */
+/**
+ * Tests the promises of a profile's pin, a node's secret and its removal, with real nodes. A pin is the
+ * cluster's CA, which `catenary login` stores so that later commands trust no other one.
+ */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -53,10 +56,12 @@ async function initWithWeakSecret(): Promise<void> {
 async function checkImpostorLearnsNothing({ login, url }: { login: string; url: string }): Promise<void> {
   const { host, ports } = directory('a').state
   const impostor = await openImpostor({ host, port: ports.port })
-  const otherLogin = `get k --user app --password-file ${directory('a').passwordFile('app')}`
-  for (const command of ['health', otherLogin, login, login.replace('login', 'get k --url')].map(run))
+  const getAsApp = `get k --user app --password-file ${directory('a').passwordFile('app')}`
+  const getByUrl = login.replace('login', 'get k --url')
+  for (const command of ['health', getAsApp, login, getByUrl].map(run))
     await refused(command, 'This may be an impostor')
-  await refused(run(login.replace('catenarys', 'catenary')), 'the profile pins a CA')
+  const loginWithoutTls = login.replace('catenarys', 'catenary')
+  await refused(run(loginWithoutTls), 'the profile pins a CA')
   await expect(connect(url)).rejects.toThrow('not signed by the pinned CA')
   expect(impostor.seen.connections).toBeGreaterThan(0)
   expect(impostor.seen.text).toBe('')
@@ -85,14 +90,17 @@ test('a pin keeps every login from an impostor, and a weak secret is refused, re
   const a = node('a')
   await a.says('run once')
 
+  // The URL that the node prints for applications pins its CA, and works.
   const printedUrl = /catenarys:\/\/app:\S+\?fingerprint=[\da-f]{32}/.exec(a.output)?.[0] ?? ''
   const url = printedUrl.replace('PASSWORD', passwordOf('app'))
   await (await connect(url, { connectTimeoutMs: 60_000 })).close()
 
+  // A login pins the same CA in the profile. `health` reports the weak secret.
   const login = `login catenarys://admin:${passwordOf('admin')}@${addressOf('a')}`
   expect(await outputOf(login)).toContain(printedUrl.replace(/.*\?/, '?'))
   await refused(run('health --timeout=30s'), '! the secret was not made by `catenary secret`')
 
+  // The pin protects the logins while the node is away, and is replaced together with the secret.
   await a.end('SIGTERM')
   await checkImpostorLearnsNothing({ login, url })
   await replaceSecretAndPin()
@@ -130,6 +138,7 @@ test('`node remove` also waits for a running node that has lost its session', as
   await outputOf(`login catenarys://${addressOf('a')} --secret-file ${directory('a').secretFile}`)
   const b = node('b', { join: await tokenOf('a') })
   await b.says('2 of 3 copies')
+  // The node is frozen until its session has expired, and wakes up while the command waits for it.
   b.child.kill('SIGSTOP')
   const metadata = () => withTemporarySession(sessionAt('a'), readClusterMetadata)
   await expect.poll(async () => (await metadata())?.servers.has('n2')).toBe(false)

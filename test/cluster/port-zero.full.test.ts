@@ -9,16 +9,17 @@ import { startCoordinatorProcess } from '../../coordinator/process/coordinator-p
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 
 const host = '127.0.0.1'
-const FREE: EnsembleMember = { id: 'coordinator-1', host, peerPort: 0, clientPort: 0 }
+const ON_PORT_ZERO: EnsembleMember = { id: 'coordinator-1', host, peerPort: 0, clientPort: 0 }
 
-function starter() {
+/** Returns a function that starts coordinator-1, each time on the same directory. */
+function prepareCoordinator() {
   const dataPath = mkdtempSync(join(tmpdir(), 'catenary-free-ports-'))
   onTestFinished(() => rmSync(dataPath, { recursive: true, force: true }))
-  return (members: EnsembleMember[], joins: string[] | null = null) =>
+  return (options: { members: EnsembleMember[]; join?: string[] }) =>
     startCoordinatorProcess({
-      id: FREE.id,
-      members,
-      join: joins,
+      id: ON_PORT_ZERO.id,
+      members: options.members,
+      join: options.join ?? null,
       dataPath,
       httpHost: host,
       httpPort: 0,
@@ -30,9 +31,9 @@ function starter() {
 }
 
 test('a coordinator that is alone takes free ports, and its configuration names them after each start', async () => {
-  const start = starter()
+  const start = prepareCoordinator()
   for (let starts = 0; starts < 2; starts++) {
-    const { ports, stop } = await start([FREE])
+    const { ports, stop } = await start({ members: [ON_PORT_ZERO] })
     const session = coordinator({ servers: `${host}:${ports.client}` })
     await expect
       .poll(async () => new TextDecoder().decode((await session.getData('/zookeeper/config')).data))
@@ -42,9 +43,17 @@ test('a coordinator that is alone takes free ports, and its configuration names 
   }
 })
 
-test('port 0 is refused where other coordinators must know the port', async () => {
-  const start = starter()
+// These starts are refused before any port is used, so the other port numbers are arbitrary.
+test('peer port 0 is refused in an ensemble of several coordinators', async () => {
+  const start = prepareCoordinator()
   const other = { id: 'coordinator-2', host, peerPort: 2882, clientPort: 2182 }
-  await expect(start([FREE, other])).rejects.toThrow('the peer port of coordinator-1 is 0')
-  await expect(start([{ ...FREE, peerPort: 2881 }], [`${host}:2182`])).rejects.toThrow('the client port')
+  await expect(start({ members: [ON_PORT_ZERO, other] })).rejects.toThrow(
+    'the peer port of coordinator-1 is 0',
+  )
+})
+
+test('client port 0 is refused for a coordinator that joins an ensemble', async () => {
+  const start = prepareCoordinator()
+  const members = [{ ...ON_PORT_ZERO, peerPort: 2881 }]
+  await expect(start({ members, join: [`${host}:2182`] })).rejects.toThrow('the client port')
 })

@@ -5,14 +5,18 @@ import { catenary } from '../cli/run-catenary.ts'
 import { membersOf, until } from '../support/cluster.ts'
 import { withMemberFaults } from '../support/member-faults.ts'
 
-/** After this many demotions, a probation is 128 s long. That is longer than the test waits for anything. */
+/**
+ * A probation begins at 1 s and doubles with each demotion. After this many it lasts 128 s, which is longer
+ * than the test waits for anything.
+ */
 const STALLS = 8
+const LAST_PROBATION_MS = 1000 * 2 ** (STALLS - 1)
 
 const probationsOf = async (tree: CoordinatorClient, server: string) =>
   (await readClusterMetadata(tree)).probations.filter((record) => record.server === server)
 
 test(
-  'RedundancyFirst: two servers that stall again and again are never kept from a chain with one copy',
+  'RedundancyFirst: two servers that stall again and again are never kept out of a chain that has only one copy',
   { timeout: 600_000 },
   () =>
     withMemberFaults(
@@ -36,17 +40,21 @@ test(
           })
         }
         for (const server of others)
-          expect((await probationsOf(tree, server))[0]?.lengthMs).toBeGreaterThanOrEqual(128_000)
+          expect((await probationsOf(tree, server))[0]?.lengthMs).toBeGreaterThanOrEqual(LAST_PROBATION_MS)
+
+        // A probation has kept out a third member, but never a second one.
         const log = cluster.processes.map(({ output }) => output).join('')
         expect(log).toMatch(/is 1 short of 3 members; n\d is on probation/)
         expect(log).not.toMatch(/is 2 short of 3 members; [^"]*on probation/)
+
+        // The two servers have the last write without the head.
         await cluster.process(head).kill()
         expect(String(await client.get('stalls'))).toBe(`${STALLS}`)
       },
     ),
 )
 
-test('two slow members leave for an idle spare, and chain add lifts a probation', () =>
+test('two slow members leave for an idle spare, and `chain add` lifts a probation', () =>
   withMemberFaults({ coordinators: 1, servers: 4 }, async ({ cluster, connect, coordinator }, faults) => {
     const [client, tree] = [await connect(), coordinator()]
     const env = { CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(',') }
@@ -62,7 +70,7 @@ test('two slow members leave for an idle spare, and chain add lifts a probation'
 
     // The probation cannot end by itself, because the disk is still slow.
     const remedy = `\`catenary chain add ${slowest}\` lifts this probation`
-    await until('health names the way', async () => (await health()).includes(remedy))
+    await until('health names the remedy', async () => (await health()).includes(remedy))
     expect(await catenary(['chain', 'add', slowest, '--no-wait'], { env })).toMatchObject({
       status: 0,
       stdout: `the manager lifts the probation of ${slowest}\n`,
@@ -70,7 +78,9 @@ test('two slow members leave for an idle spare, and chain add lifts a probation'
     await until('the order is done', async () => (await readClusterMetadata(tree)).orders.lifts === undefined)
     expect(await probationsOf(tree, slowest)).toEqual([])
     expect(await probationsOf(tree, slow)).toMatchObject([{ isOver: false }])
-    await until('only its probes keep it out', async () => (await health()).includes(`${slowest} is slow`))
+    await until('health says that only its slow disk keeps it out', async () =>
+      (await health()).includes(`${slowest} is slow`),
+    )
 
     faults.slowSyncs(slowest, 0)
     await until('it returns', async () => (await membersOf(cluster)).includes(slowest))

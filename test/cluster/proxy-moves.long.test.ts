@@ -23,7 +23,8 @@ const INVALIDATE_ALL = '_'
 
 interface Listener {
   readonly wire: RedisWire
-  readonly heard: ReadonlySet<string>
+  /** All strings of the messages that have arrived. */
+  readonly received: ReadonlySet<string>
 }
 
 async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> {
@@ -42,12 +43,12 @@ async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> 
 async function listen(port: number, ...requests: string[][]): Promise<Listener> {
   const wire = await RedisWire.open(port)
   for (const request of requests) await wire.ask(...request)
-  const heard = new Set<string>()
+  const received = new Set<string>()
   const collect = async () => {
-    while (!wire.closed) for (const word of wordsOf(await wire.reply())) heard.add(word)
+    while (!wire.closed) for (const word of wordsOf(await wire.reply())) received.add(word)
   }
   void collect()
-  return { wire, heard }
+  return { wire, received }
 }
 
 /** Returns the keys of a whole scan. A page that is refused for a while is asked for again. */
@@ -97,37 +98,41 @@ async function writeAndScanDuring(
   return written
 }
 
-test('proxies show every key while slots move, and miss no change silently', { timeout: TIMEOUT_MS }, () =>
-  withCluster(SHAPE, async (testing) => {
-    const { cluster } = testing
-    const client = await testing.connect({ timeoutMs: 60_000 })
-    await Promise.all(STABLE_KEYS.map((key) => client.put(key, 'v')))
+test(
+  'proxies show every key while slots move, and report each change or else disconnect or invalidate all',
+  { timeout: TIMEOUT_MS },
+  () =>
+    withCluster(SHAPE, async (testing) => {
+      const { cluster } = testing
+      const client = await testing.connect({ timeoutMs: 60_000 })
+      await Promise.all(STABLE_KEYS.map((key) => client.put(key, 'v')))
 
-    const ports = PROXIES.map((name) => cluster.redisPort(name))
-    const subscribers = await Promise.all(
-      ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
-    )
-    const caches = await Promise.all(
-      ports.map((port) => listen(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
-    )
-    const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
+      const ports = PROXIES.map((name) => cluster.redisPort(name))
+      const subscribers = await Promise.all(
+        ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
+      )
+      const caches = await Promise.all(
+        ports.map((port) => listen(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
+      )
+      const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
 
-    const written = await writeAndScanDuring(() => reconfigure(testing), client, wires)
+      const written = await writeAndScanDuring(() => reconfigure(testing), client, wires)
 
-    const hasAllKeys = ({ heard }: Listener) => written.every((key) => heard.has(key))
-    await until('each subscriber has every event, or was disconnected', () =>
-      subscribers.every((subscriber) => subscriber.wire.closed || hasAllKeys(subscriber)),
-    )
-    await until('each cache has invalidated every key', () =>
-      caches.every((cache) => cache.heard.has(INVALIDATE_ALL) || hasAllKeys(cache)),
-    )
+      const hasAllKeys = ({ received }: Listener) => written.every((key) => received.has(key))
+      await until('each subscriber has every event, or was disconnected', () =>
+        subscribers.every((subscriber) => subscriber.wire.closed || hasAllKeys(subscriber)),
+      )
+      await until('each cache has invalidated every key', () =>
+        caches.every((cache) => cache.received.has(INVALIDATE_ALL) || hasAllKeys(cache)),
+      )
 
-    for (const wire of wires)
-      expect(await wire.ask('DBSIZE')).toBe(`:${STABLE_KEYS.length + written.length}\r\n`)
-    expect(await wires[1]?.ask('FLUSHALL')).toBe('+OK\r\n')
-    expect((await client.scan().next()).done).toBe(true)
+      // DBSIZE and FLUSHALL cover the keys that have moved, too.
+      for (const wire of wires)
+        expect(await wire.ask('DBSIZE')).toBe(`:${STABLE_KEYS.length + written.length}\r\n`)
+      expect(await wires[1]?.ask('FLUSHALL')).toBe('+OK\r\n')
+      expect((await client.scan().next()).done).toBe(true)
 
-    for (const wire of wires) wire.close()
-    for (const { wire } of [...subscribers, ...caches]) wire.close()
-  }),
+      for (const wire of wires) wire.close()
+      for (const { wire } of [...subscribers, ...caches]) wire.close()
+    }),
 )

@@ -47,12 +47,12 @@ async function checkFailover({ cluster, connect }: TestCluster): Promise<void> {
 }
 
 test.each([
-  ['raft', 3],
-  ['raft-lease', 5],
-  ['primary-backup-local', 3],
+  { protocol: 'raft', servers: 3 },
+  { protocol: 'raft-lease', servers: 5 },
+  { protocol: 'primary-backup-local', servers: 3 },
 ] as const)(
-  '%s with %i members: the leader is killed, writes go on, nothing acknowledged is lost',
+  '$protocol with $servers members: the leader is killed, writes go on, nothing acknowledged is lost',
   { timeout: STORY_TIMEOUT_MS },
-  (protocol, servers) =>
+  ({ protocol, servers }) =>
     withCluster({ protocol, servers, replication: servers, sessionTimeoutMs: 2000 }, checkFailover),
 )

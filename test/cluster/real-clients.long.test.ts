@@ -105,6 +105,7 @@ async function checkNodeClient({ addresses, leader, killAndRestart }: Coordinato
   await expect.poll(() => events, WATCH_TIMEOUT).toMatchObject([{ name: 'NODE_DATA_CHANGED', path: '/npm' }])
   expect((await fromCallback<Buffer>((done) => client.getData('/npm', null, done))).toString()).toBe('1')
 
+  // A transaction with a failed check creates nothing. The session and its znode have survived the kill.
   const transaction = client.transaction().create('/npm/t', Buffer.from('t')).check('/npm', WRONG_VERSION)
   const refused = await new Promise<{ name: string } | null>((resolve) => transaction.commit(resolve))
   expect(refused?.name).toBe('BAD_VERSION')
@@ -117,6 +118,7 @@ async function checkNodeClient({ addresses, leader, killAndRestart }: Coordinato
 
 // ---- Apache ZooKeeper's own shell ----
 
+/** The commands for the shell. Three must fail: `set -v 0`, the `delete` of a parent, and the last `get`. */
 const SCRIPT = [
   'create /shell one',
   'get /shell',
@@ -133,6 +135,7 @@ const SCRIPT = [
   'quit',
 ]
 
+/** Lines of the shell's output, in the order of the commands that print them. The wording is ZooKeeper's. */
 const EXPECTED_LINES = [
   'Created /shell',
   'one',

@@ -19,19 +19,19 @@ const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`)
 
 const WORKERS = 8
 const COUNTERS = 400
-/** The error of a handover that is held up, as on a busy machine. The library node-redis passes it on. */
-const HELD_UP = 'TRYAGAIN the slot is on its way to another chain'
+/** The error for a slot whose move takes long, as on a busy machine. The library node-redis passes it on. */
+const SLOW_MOVE_ERROR = 'TRYAGAIN the slot is on its way to another chain'
 
 /** Increments many keys without a pause. Every increment must be applied exactly once. */
 function startIncrements(increment: (key: string) => Promise<number>) {
   const counts = new Map<string, number>()
   let isOver = false
-  let wasHeldUp = false
+  let sawSlowMove = false
   let longestWaitMs = 0
   const incrementWithRetry = (key: string): Promise<number> =>
     increment(key).catch((error) => {
-      if (error.message !== HELD_UP) throw error
-      wasHeldUp = true
+      if (error.message !== SLOW_MOVE_ERROR) throw error
+      sawSlowMove = true
       return incrementWithRetry(key)
     })
   const work = async (worker: number) => {
@@ -52,8 +52,9 @@ function startIncrements(increment: (key: string) => Promise<number>) {
     end: async () => {
       isOver = true
       await workers
-      // The server holds the first request for 1.5 s, and then refuses it with those that came after it.
-      if (wasHeldUp) expect(longestWaitMs).toBeGreaterThan(500)
+      // The error is allowed only after a wait. The server holds the first request for 1.5 s, and then
+      // refuses it together with those that came after it.
+      if (sawSlowMove) expect(longestWaitMs).toBeGreaterThan(500)
       return counts
     },
   }
@@ -111,6 +112,7 @@ async function writeAndReadWithIoredis(): Promise<void> {
 
   const reader = openIoredis({ scaleReads: 'slave' })
   for (const [i, key] of KEYS.entries()) expect(await reader.get(key)).toBe(String(i))
+  // Each of the three servers is a replica in the chains of which it is not the head.
   expect(reader.nodes('slave').length).toBe(3)
   for (const client of [writer, reader]) client.disconnect()
 }
@@ -138,6 +140,7 @@ async function readWithPython(): Promise<void> {
 }
 
 test('every client reaches all keys, at masters and at replicas', async () => {
+  // The two other libraries read the keys that ioredis writes.
   await writeAndReadWithIoredis()
   await readWithNodeRedis()
   await readWithPython()
@@ -181,11 +184,12 @@ async function untilChainSizeIsReported(): Promise<void> {
   await tree.close()
 }
 
-test('slots move under load: clients only wait, nothing is lost, nothing counts twice', async () => {
+test('while slots move under load, each increment of four client libraries is applied exactly once', async () => {
   const client = await testing.connect()
   const ioredis = openIoredis({ keyPrefix: 'ioredis:' })
   const nodeRedis = await openNodeRedis()
   const python = run('/usr/bin/python3', [join(import.meta.dirname, 'redis-counts.py'), String(ports[0])])
+  // The Python client increments and checks its own counters until its input ends. It prints when it begins.
   await Promise.race([python, new Promise((begun) => python.child.stdout?.once('data', begun))])
   const loads = [
     { prefix: 'count:', load: startIncrements((key) => client.increment(key)) },

@@ -56,7 +56,7 @@ function checkLoggedReconfigurations(cluster: LocalCluster): void {
   for (const { msg } of reconfigurations) console.log(msg)
 }
 
-/** Keeps the longest stall of each kind of request, over all steps of the test. */
+/** Keeps the longest stall of each kind of request. It depends on the machine, so it is only printed. */
 function trackStalls(load: ClusterLoad) {
   let longest = { reads: 0, cleanReads: 0, writes: 0 }
   let beganMs = performance.now()
@@ -81,13 +81,14 @@ test(
   'all coordinators and drained servers restart one by one, while a backup is taken',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ servers: 3, replication: 2 }, async (test) => {
-      const { cluster } = test
-      const load = await ClusterLoad.start(test, { timeoutMs: 60_000 })
+    withCluster({ servers: 3, replication: 2 }, async (testing) => {
+      const { cluster } = testing
+      const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
       await load.progress()
       load.cut('undisturbed')
       const { recordStalls, printLongestStalls } = trackStalls(load)
 
+      // The coordinators restart one by one, and a backup must succeed meanwhile.
       const file = join(cluster.options.directory, 'meanwhile.backup')
       const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
       const backup = catenary(['backup', file, ...ensemble])
@@ -105,7 +106,9 @@ test(
 
       // A restore into a cluster that has data must be refused.
       const restore = catenary(['restore', file, '--servers', cluster.clientServers.join(',')])
-      const session = test.coordinator()
+
+      // Meanwhile the servers are drained and restarted one by one.
+      const session = testing.coordinator()
       for (const { name } of cluster.servers) {
         const process = cluster.process(name)
         await session.ensurePath(`/catenary/drain/${name}`) // as `catenary chain drain` does
@@ -118,11 +121,14 @@ test(
         recordStalls(`${name} drained and restarted`)
       }
       expect(await restore).toMatchObject({ status: 1, stderr: expect.stringContaining('is not empty') })
+
+      // No write was lost, and no request has failed.
       await load.progress()
       await load.verify()
       expect(load.errors).toEqual([])
       printLongestStalls()
 
+      // The restarted processes serve their metrics, and the logs explain the changes of the chain.
       await checkMetrics(cluster)
       checkLoggedReconfigurations(cluster)
     }),

@@ -14,6 +14,8 @@ import { until, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { buildNextRelease, lineAbout, NEXT_VERSION } from '../support/next-release.ts'
 
+const OLD_VERSION = SUPPORTED_PROTOCOL_VERSIONS.newest
+
 const folder = mkdtempSync(join(tmpdir(), 'catenary-next-release-'))
 let nextRelease = ''
 beforeAll(() => {
@@ -25,16 +27,16 @@ afterAll(() => rmSync(folder, { recursive: true, force: true }))
  * The next release is not bundled, so each of its processes may take half a minute to start on a busy
  * machine.
  */
-const timeout = 900_000
+const TIMEOUT_MS = 900_000
 
 test(
   'a rolling upgrade to a release whose messages and entries have one more field loses no write',
-  { timeout },
+  { timeout: TIMEOUT_MS },
   () =>
-    withCluster({ servers: 3, replication: 3 }, async (test) => {
-      const { cluster } = test
-      const load = await ClusterLoad.start(test, { timeoutMs: 60_000 })
-      const session = test.coordinator()
+    withCluster({ servers: 3, replication: 3 }, async (testing) => {
+      const { cluster } = testing
+      const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
+      const session = testing.coordinator()
       await load.progress()
 
       const isReady = async (name: string) =>
@@ -71,10 +73,11 @@ test(
       expect((await cluster.chain('c0'))?.members.at(-1)?.server).toBe('n3')
       expect(readersOf('hint')).toEqual(['n1', 'n2'])
       expect(readersOf('stamp')).toEqual([])
-      expect(await versionOfChain()).toBe(SUPPORTED_PROTOCOL_VERSIONS.newest)
+      expect(await versionOfChain()).toBe(OLD_VERSION)
 
+      // All servers are upgraded, but the chain's version changes only with `upgrade finish`.
       await upgrade('n3')
-      expect(await versionOfChain()).toBe(SUPPORTED_PROTOCOL_VERSIONS.newest)
+      expect(await versionOfChain()).toBe(OLD_VERSION)
       const env = { CATENARY_SERVERS: cluster.clientServers.join(',') }
       expect(await catenary(['upgrade', 'finish'], { env })).toMatchObject({ status: 0 })
       await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)

@@ -34,12 +34,14 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
       CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
       CATENARY_SERVERS: cluster.clientServers.join(),
     }
-    const run = (command: string) =>
+    const runWithSecret = (command: string) =>
       catenary([command, '--secret-file', join(cluster.options.directory, 'cluster.secret')], { env })
+    // Each edit restarts n2, so its count of repairs begins at 0 each time.
     const untilRepaired = async () => {
       await until('n2 is rebuilt', async () => (await cluster.serverStatus('n2'))?.damage?.repairs === 1)
       await cluster.untilWhole()
     }
+    // Save two rows of n2, and then overwrite their keys. The saved rows are now stale, with valid checksums.
     const client = await connect()
     await Promise.all(Array.from({ length: 1500 }, (_, i) => client.put(`key ${i}`, 'old')))
     const [oldRow, otherOldRow] = await editItems(cluster, (items) => {
@@ -47,39 +49,47 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
       return [rowOf('key 700'), rowOf('key 701')] as const
     })
     for (const key of ['key 700', 'key 701']) await client.put(key, 'new')
+
+    // A scrub needs the cluster's secret.
     expect(await catenary(['scrub'], { env })).toMatchObject({
       status: 1,
       stderr: expect.stringContaining('--secret-file'),
     })
 
+    // n2 gets a stale row. The two other members outvote it, and it is rebuilt.
     await editItems(cluster, (items) => items.putSync(rowKey('key 700'), oldRow))
-    expect(await run('scrub')).toMatchObject({
+    expect(await runWithSecret('scrub')).toMatchObject({
       status: 1,
       stdout: expect.stringMatching(/! n2 ha. damaged data of c0.* outvoted/),
       stderr: expect.stringContaining('100 % scrubbed'),
     })
     await untilRepaired()
-    const { stdout } = await run('health')
+    const { stdout } = await runWithSecret('health')
     expect(stdout).toMatch(/n2 had damaged data of c0, and was repaired.*the last scrub of c0 ended at/s)
 
+    // n2 gets the stale row again, and loses another row.
     await editItems(cluster, (items) => {
       items.putSync(rowKey('key 700'), oldRow)
       expect(items.removeSync(rowKey('key 3'))).toBe(true)
     })
-    await run('scrub')
+    await runWithSecret('scrub')
     await untilRepaired()
 
-    // This scrub skips n2. No further order is needed to find its row.
+    // n2 gets a stale row, and is stopped during the scrub. Its repair needs no second scrub.
     await editItems(
       cluster,
       (items) => items.putSync(rowKey('key 701'), otherOldRow),
       async () => {
-        expect((await run('scrub')).stdout).toContain('n2 does not answer, and was skipped')
+        expect((await runWithSecret('scrub')).stdout).toContain('n2 does not answer, and was skipped')
       },
     )
     await untilRepaired()
-    expect(await run('scrub')).toMatchObject({ status: 0, stdout: expect.stringContaining('no damage') })
-    // A row ends with its value, which has three bytes here.
+    expect(await runWithSecret('scrub')).toMatchObject({
+      status: 0,
+      stdout: expect.stringContaining('no damage'),
+    })
+
+    // The file of n2 has the right rows again. A row ends with its value, which has three bytes here.
     const rows = await editItems(cluster, (items) =>
       ['key 3', 'key 700'].map((key) => items.get(rowKey(key))?.subarray(-3).toString()),
     )
@@ -107,13 +117,15 @@ test(
       await client.put('flag', 'new')
       await client.delete('revoked')
       await client.put('granted', 'new')
-      // One row comes back and another one vanishes, so the count of n2 shows nothing.
+      // n2 loses all three writes. One row comes back and another vanishes, so its key count is right.
       await editItems(cluster, (items) => {
         for (const [key, row] of oldRows) items.putSync(key, row)
         items.removeSync(rowKey('granted'))
       })
       expect((await catenary(['scrub'], { env })).stdout).toContain('those keys are refused')
-      // This only restarts n2.
+
+      // This only restarts n2. The newer version of `flag` wins. A row and its absence cannot be compared, so
+      // the two other keys are refused. The reads are repeated, because either replica may answer one.
       await editItems(cluster, () => {})
       for (let i = 0; i < 10; i++) {
         expect(Buffer.from((await client.get('flag'))?.value ?? []).toString()).toBe('new')
@@ -121,6 +133,8 @@ test(
           await expect(client.get(key)).rejects.toMatchObject({ code: 'DAMAGED' })
       }
       expect(await backUp()).toMatchObject({ status: 1, stderr: expect.stringContaining('differ in a key') })
+
+      // New writes settle both keys.
       await client.put('granted', 'again')
       await client.delete('revoked')
       expect(await client.get('revoked')).toBeNull()

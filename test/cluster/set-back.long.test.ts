@@ -1,4 +1,7 @@
-/** A store returns from an older copy of its directory, and writes on until its epochs and seqs repeat. */
+/**
+ * A store is restarted from an older copy of its directory, and then uses the same epochs and seqs for other
+ * writes. A watch must not resume from a position that only the original had.
+ */
 import { cpSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -50,7 +53,7 @@ async function writeAndSave(client: Client, url: string) {
   return { positions: [whileHandlingChange, afterChange], eventId }
 }
 
-test('saved positions outlast a restart, and are refused in another history', async () => {
+test('a restored store resumes watches from before its copy was made, and refuses later positions', async () => {
   const root = mkdtempSync(join(tmpdir(), 'catenary-set-back-'))
   onTestFinished(() => rmSync(root, { recursive: true }))
   const [original, copy] = [join(root, 'original'), join(root, 'copy')]
@@ -72,6 +75,7 @@ test('saved positions outlast a restart, and are refused in another history', as
     const resumed = await Promise.all(
       savedBeforeCopy.positions.map((fromSeq) => client.watch('', { fromSeq }).next()),
     )
+    // The first position repeats the change that was being handled. The second one continues after it.
     expect(resumed.map(({ value }) => String(value))).toEqual(['seen', 'new'])
     expect(await resume(savedBeforeCopy.eventId)).toContain('"value":"new"')
   })

@@ -1,4 +1,4 @@
-/** The reader of a node's output goes away, or clients want all its descriptors. The node goes on. */
+/** A node keeps serving if its log cannot be written, or if clients try to use up its file descriptors. */
 import { execFileSync, spawnSync } from 'node:child_process'
 import { connect, type Socket } from 'node:net'
 import { join } from 'node:path'
@@ -25,10 +25,11 @@ async function droppedLines(): Promise<number> {
   return Number(/^catenary_log_lines_dropped_total (\d+)/m.exec(page)?.[1])
 }
 
+// The second column is a shell command that runs before the node. `:` does nothing.
 test.runIf(isLinux).each([
   ['its reader is gone', ':'],
   ['its disk is full', 'exec > /dev/full 2>&1'],
-])('a node serves, counts its log lines and stops cleanly if %s', async (_, setup) => {
+])('a node serves, counts its dropped log lines and stops cleanly if %s', async (_, setup) => {
   await init('a').status
   const a = node('a', { 'log-level': 'info' }, setup)
   for (const stream of [a.child.stdout, a.child.stderr]) stream?.destroy()
@@ -49,7 +50,7 @@ test('output for a reader that is stuck is dropped, and does not keep the proces
   const words = ['-c', `exec "$@" 1<> ${pipe}`, 'sh', process.execPath, '--input-type=module', '-e', script]
   const { status, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 })
   expect(status).toBe(0)
-  // The script has printed how many of its 5,000 lines were dropped.
+  // The script has printed how many of its 5,000 lines of 1 kB were dropped. About 1 MB may wait in buffers.
   expect(Number(stderr)).toBeGreaterThan(3000)
 })
 

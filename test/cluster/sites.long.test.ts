@@ -98,7 +98,8 @@ async function roundTrips(call: () => Promise<unknown>, before = async () => {})
   return { fastest: times[0] ?? Number.NaN, median: times[Math.floor(SAMPLES / 2)] ?? Number.NaN }
 }
 
-async function measure({ clientIn }: Story): Promise<void> {
+/** Checks how many round trips between the sites each kind of request needs. */
+async function checkLatencies({ clientIn }: Story): Promise<void> {
   const [near, far] = [await clientIn('a'), await clientIn('b')]
   let writing: Promise<unknown> = Promise.resolve()
   const beginWrite = async () => {
@@ -117,6 +118,7 @@ async function measure({ clientIn }: Story): Promise<void> {
   console.log(`median round trips of ${ROUND_TRIP_MS} ms: ${texts.join(', ')}`)
   // A busy machine makes every call slower. So check only that the quickest one saves a whole round trip.
   // A write must reach site b. The tail's answer then takes no time, because only servers' links are delayed.
+  // So a write takes at least the one way, which is half a round trip, less a margin for the timers.
   expect(costs.write.fastest).toBeGreaterThan(0.45)
   expect(costs.write.fastest).toBeLessThan(2)
   expect(costs['dirty read in a'].fastest).toBeLessThan(1.5)
@@ -133,8 +135,9 @@ test(
     withSites(TWO_SITES, async (story) => {
       const { cluster, expectChainSites, runCommands } = story
       await expectChainSites('aab')
-      await measure(story)
+      await checkLatencies(story)
 
+      // The length of the chain changes only together with its placement.
       const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
       const refused = await catenary(['scale', '--replicas', '4', ...ensemble])
       expect(refused.stderr).toContain('the placement a:2,b:1 is for 3 members in every chain, not for 4')
@@ -145,11 +148,13 @@ test(
       expect(await scale('3', 'a:2,b:1')).toMatchObject({ status: 0 })
       await expectChainSites('aab')
 
+      // The spare in site b replaces the head, but only until the head returns.
       await cluster.process('n1').stop()
       await expectChainSites('abb')
       cluster.process('n1').start()
       await expectChainSites('aab')
 
+      // The head moves within its site, and then to the other site.
       expect(await catenary(['chain', 'move-head', 'c0', '--to', 'n2', ...ensemble])).toMatchObject({
         status: 0,
       })
@@ -163,6 +168,7 @@ test('a cluster in two sites recovers from the loss of either', { timeout: 2 * S
   withSites(TWO_SITES, async ({ cluster, expectChainSites, runCommands, killSite }) => {
     await expectChainSites('aab')
 
+    // Site b has a minority of the coordinators, so the cluster goes on without an operator.
     const lost = await killSite('b')
     await expectChainSites('aa')
     const addressFlags = [
@@ -208,15 +214,15 @@ test(
       const { cluster, expectChainSites, killSite } = story
       await expectChainSites('abc')
       // Only the first site has a fixed position. The others stay in the order in which they have joined.
-      for (const [site, without, after] of [
-        ['a', 'bc', 'abc'],
-        ['b', 'ac', 'acb'],
-        ['c', 'ab', 'abc'],
-      ] as const) {
+      for (const { site, whileLost, afterReturn } of [
+        { site: 'a', whileLost: 'bc', afterReturn: 'abc' },
+        { site: 'b', whileLost: 'ac', afterReturn: 'acb' },
+        { site: 'c', whileLost: 'ab', afterReturn: 'abc' },
+      ]) {
         const lost = await killSite(site)
-        await expectChainSites(without)
+        await expectChainSites(whileLost)
         for (const name of lost) cluster.process(name).start()
-        await expectChainSites(after)
+        await expectChainSites(afterReturn)
       }
     }),
 )

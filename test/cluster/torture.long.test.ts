@@ -7,6 +7,7 @@ import { parseHistoryInAnyFormat } from '../../workbench/sim/checker/formats/par
 import { type Ended, eachOf } from '../cli/run-catenary.ts'
 import { builtEntry, until } from '../support/cluster.ts'
 
+/** The exit status of the torture test after a signal has ended it. */
 const INTERRUPTED_STATUS = 130
 
 const root = mkdtempSync(join(tmpdir(), 'catenary-torture-test-'))
@@ -46,6 +47,7 @@ describe('the torture test', () => {
     expect(status).toBe(0)
     const { model, operations } = parseHistoryInAnyFormat(readFileSync(join(out, 'history.ndjson'), 'utf8'))
     expect(model).toBe('transactions')
+    // An almost empty history would be linearizable, too.
     expect(operations.length).toBeGreaterThan(500)
   })
 
@@ -61,7 +63,7 @@ describe('the torture test', () => {
     ).toBe(true)
   })
 
-  test('ends cleanly when it is told to, and leaves nothing behind', async () => {
+  test('ends at SIGTERM, and leaves no process and no file behind', async () => {
     const temporary = mkdtempSync(join(root, 'tmp-'))
     const child = spawn(
       process.execPath,
@@ -77,6 +79,7 @@ describe('the torture test', () => {
     })
     const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
     await until('it is under way', () => / are up at /.test(text), 180_000)
+    // The cluster has at least three coordinators and three servers.
     expect(processesOf(temporary).length).toBeGreaterThan(5)
 
     child.kill('SIGTERM')

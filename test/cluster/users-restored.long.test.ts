@@ -39,12 +39,17 @@ test(
       await run('user', 'add', 'ann', 'write:users/', '--password-file', passwordFile)
       await run('backup', 'take', file)
 
+      // The only coordinator loses its disk. A backup now says that it lacks the users.
       await cluster.wipe('coordinator-1')
       const lost = await run('backup', 'take', join(folder, 'lost.backup'), '--allow-incomplete')
       expect(lost.stderr).toContain('users and znodes are left out')
+
+      // A recovery from the data servers brings back the chains, but not the users.
       cluster.process('coordinator-1').start()
       await run('coordinator', 'recover', '--from-servers', cluster.clientServers.join(','))
       expect((await run('user', 'list')).stdout).not.toContain('ann')
+
+      // The earlier backup brings back the user, with her password and her permission.
       await run('restore', file, '--tree')
       await until('ann may write again', async () => {
         try {
@@ -65,5 +70,6 @@ test('a restore with --overwrite does not replace the user who runs it', async (
   const restore = new Run(['restore', file, '--tree', '--overwrite', '--url', url])
   expect(await restore.status, restore.output).toBe(0)
   expect(restore.output).toContain('admin, who runs this command, keeps the present password')
+  // The password of the new cluster's admin still works.
   expect(await new Run(['user', 'list', '--url', url]).status).toBe(0)
 })

@@ -37,13 +37,13 @@ test(
     withApacheZooKeeper({ tickMs: TICK_MS }, (zookeeper) =>
       withCluster(
         { ensemble: zookeeper, sessionTimeoutMs: SESSION_TIMEOUT_MS, secret: SECRET },
-        async (test) => {
-          const { cluster } = test
+        async (testing) => {
+          const { cluster } = testing
           const countLeases = async () => {
             const statuses = await Promise.all(cluster.servers.map(({ name }) => cluster.serverStatus(name)))
             return statuses.filter((status) => status?.replicas[0]?.isLeaseValid === true).length
           }
-          const load = await ClusterLoad.start(test)
+          const load = await ClusterLoad.start(testing)
           await until('every lease is valid', async () => (await countLeases()) === 3)
           await load.progress()
           load.cut('undisturbed')
@@ -66,7 +66,7 @@ test(
           await until('every lease is valid', async () => (await countLeases()) === 3)
           await load.progress()
           load.cut('the leader of ZooKeeper is dead, the data server is back')
-          await fencedWrites(test)
+          await checkFencedWrites(testing)
           await load.verify()
           expect(load.errors).toEqual([])
         },
@@ -87,7 +87,7 @@ async function putFenced(store: Client, key: string, value: string, token: numbe
 }
 
 /** A client is paused until it has lost its lock. Its late write must be refused by the fencing token. */
-async function fencedWrites({ connect, coordinator: open }: TestCluster): Promise<void> {
+async function checkFencedWrites({ connect, coordinator: open }: TestCluster): Promise<void> {
   const [store, pausedClient, next] = [await connect(), open(), open()]
   const staleLock = await acquireLock(pausedClient, '/locks/report')
   const waiting = acquireLock(next, '/locks/report')
@@ -105,17 +105,26 @@ async function fencedWrites({ connect, coordinator: open }: TestCluster): Promis
 /** Checks that the recipes also work with Apache ZooKeeper as the ensemble. */
 async function checkRecipes(clients: readonly [CoordinatorClient, CoordinatorClient]): Promise<void> {
   const [one, other] = clients
+  // The double barrier lets both clients in and out.
   const inside = await Promise.all(clients.map((client) => enterBarrier(client, '/barrier', 2)))
   await Promise.all(inside.map((participant) => participant.leave()))
+
+  // The counter loses none of four concurrent additions, so the next one returns 5.
   await Promise.all(clients.flatMap((client) => [addTo(client, '/counter'), addTo(client, '/counter')]))
   expect(await addTo(one, '/counter')).toBe(5)
+
+  // The queue passes an item from one client to the other.
   await enqueue(one, '/queue', 'item')
   const item = await dequeue(other, '/queue')
   expect(await item.done()).toBe(true)
+
+  // The other client reads a published configuration whole.
   await publishAtOnce(one, '/configuration', { a: '1', b: '1' })
-  // This sync is weaker than ours, so the servers must renew their leases by writes.
+  // Apache ZooKeeper has no linearizable sync, and the recipe must work without it.
   expect(await tryLinearizableSync(other)).toBe(false)
   expect([...(await readAtOnce(other, '/configuration')).keys()]).toEqual(['a', 'b'])
+
+  // The simple lock is granted and released.
   const simple = await acquireSimpleLock(other, '/simple')
   await simple.release()
 }
@@ -138,10 +147,10 @@ test(
   () =>
     withApacheZooKeeper({ tickMs: TICK_MS }, async ({ addresses, leader }) => {
       const leaderIndex = await leader()
-      const witness = coordinator({ servers: addresses })
+      const one = coordinator({ servers: addresses })
       const other = coordinator({ servers: addresses })
-      await checkRecipes([witness, other])
-      await Promise.all([witness, other].map((client) => client.close()))
+      await checkRecipes([one, other])
+      await Promise.all([one, other].map((client) => client.close()))
       expect(await shortestSessionMs(addresses[leaderIndex] ?? ''), 'at least two ticks').toBe(2 * TICK_MS)
     }),
 )
@@ -157,6 +166,8 @@ test(
         expect(client.session.timeoutMs).toBe(negotiateSessionTimeout(askedMs, sessionTimeoutBounds({})))
         await client.close()
       }
+
+      // Only a client with the cluster's secret may change the quota.
       const access = deriveZnodeAuthAndAcl({ coordinatorPassword: SECRET })
       const [unauthenticated, operator] = [
         coordinator({ servers: addresses }),

@@ -48,10 +48,11 @@ class Writes {
 async function replaceVoters(coordinators: Coordinators): Promise<void> {
   const { cluster } = coordinators
   const { client } = coordinators.client({ sessionTimeoutMs: 6000 })
+  // coordinator-3 is replaced first, so the commands do not use its address.
   const names = [1, 2, 4, 5].map((number) => `coordinator-${number}`)
-  const through = ['--coordinator', names.map((name) => cluster.address(name)).join(',')]
+  const addressFlags = ['--coordinator', names.map((name) => cluster.address(name)).join(',')]
   const command = async (...words: string[]) => {
-    const { status, stdout, stderr } = await catenary(['coordinator', ...words, ...through])
+    const { status, stdout, stderr } = await catenary(['coordinator', ...words, ...addressFlags])
     expect(status, stderr).toBe(0)
     return stdout
   }
@@ -74,6 +75,7 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
   await command('remove', leader)
   await cluster.process(leader).kill()
 
+  // Writes go on in the new ensemble, which has three voters again.
   const before = writes.count
   await expect.poll(() => writes.count).toBeGreaterThan(before + 50)
   await writes.end()

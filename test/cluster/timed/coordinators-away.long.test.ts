@@ -24,28 +24,29 @@ async function statuses({ cluster }: TestCluster): Promise<DataServerStatus[]> {
 }
 
 /** Counts the servers that have a lease, and so could answer a strong read locally. */
-const countLeases = async (test: TestCluster) =>
-  (await statuses(test)).filter(({ replicas }) => replicas[0]?.isLeaseValid).length
+const countLeases = async (testing: TestCluster) =>
+  (await statuses(testing)).filter(({ replicas }) => replicas[0]?.isLeaseValid).length
 
-const countBarrierReads = async (test: TestCluster) =>
-  (await statuses(test)).reduce((sum, { replicas }) => sum + (replicas[0]?.counters.barrierReads ?? 0), 0)
+/** Counts the strong reads that servers without a lease have answered, after a barrier through the chain. */
+const countBarrierReads = async (testing: TestCluster) =>
+  (await statuses(testing)).reduce((sum, { replicas }) => sum + (replicas[0]?.counters.barrierReads ?? 0), 0)
 
 test(
   'all coordinators are away for longer than any lease: reads and writes go on (docs/internals/leases.md)',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {
-      const { cluster } = test
-      const load = await ClusterLoad.start(test)
+    withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (testing) => {
+      const { cluster } = testing
+      const load = await ClusterLoad.start(testing)
       await load.progress()
       load.cut('undisturbed')
 
       await Promise.all(cluster.coordinators.map((process) => process.kill()))
       const epoch = (await cluster.chain())?.epoch
-      await until('no lease is valid', async () => (await countLeases(test)) === 0)
-      const before = await countBarrierReads(test)
+      await until('no lease is valid', async () => (await countLeases(testing)) === 0)
+      const before = await countBarrierReads(testing)
       await load.progress(300)
-      expect(await countBarrierReads(test)).toBeGreaterThan(before)
+      expect(await countBarrierReads(testing)).toBeGreaterThan(before)
       // `cut` returns the longest stall of each kind of request since the previous call, in ms.
       const away = load.cut('without coordinators')
       expect(away.reads).toBeLessThan(STALL_MAX_MS)
@@ -54,7 +55,7 @@ test(
       expect((await cluster.chain())?.epoch).toBe(epoch)
 
       for (const process of cluster.coordinators) process.start()
-      await until('every lease is valid', async () => (await countLeases(test)) === 3)
+      await until('every lease is valid', async () => (await countLeases(testing)) === 3)
       await cluster.untilWhole()
       await load.progress()
       load.cut('coordinators are back')
@@ -71,10 +72,10 @@ test(
  *    joined again. It must refuse them or return the new value, although its own state still says that it is
  *    a member and that the key is clean.
  */
-async function pauseMember(test: TestCluster, position: Position): Promise<void> {
-  const { cluster } = test
+async function pauseMember(testing: TestCluster, position: Position): Promise<void> {
+  const { cluster } = testing
   const victim = await memberAt(cluster, position)
-  const client = await test.connect()
+  const client = await testing.connect()
   const direct = await DirectServer.open(cluster, victim)
   const key = `paused/${victim}`
   const first = await client.put(key, 'old')
@@ -88,7 +89,7 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
   if (!overwrite.applied) throw new Error('a put without a condition was not applied')
 
   const waiting = Array.from({ length: WAITING_READS }, () => direct.get([key]))
-  const late = direct.put(`late/${victim}`, 'by a former member')
+  const lateWrite = direct.put(`late/${victim}`, 'by a former member')
   cluster.process(victim).signal('SIGCONT')
 
   let refused = 0
@@ -96,23 +97,24 @@ async function pauseMember(test: TestCluster, position: Position): Promise<void>
   const checkRead = (read: Awaited<(typeof waiting)[number]>) => {
     if (read.ok) {
       answered++
-      expect(read.values[0]?.version, `${victim} showed what was overwritten`).toBeGreaterThanOrEqual(
+      expect(read.values[0]?.version, `${victim} returned an overwritten value`).toBeGreaterThanOrEqual(
         overwrite.version,
       )
     } else refused++
   }
   for (const read of await Promise.all(waiting)) checkRead(read)
   const countsAtWakeUp = { refused, answered }
+  // Keep reading until the server has joined again and answers.
   while (answered === countsAtWakeUp.answered) {
     checkRead(await direct.get([key]))
     if (performance.now() - began > REJOIN_TIMEOUT_MS) throw new Error(`${victim} did not serve again`)
   }
 
   // The result is a version if the write was acknowledged. Then the chain must have it.
-  const written = await late
+  const written = await lateWrite
   if (typeof written === 'number') {
     const found = await client.get(`late/${victim}`)
-    expect(found?.version, 'acknowledged by a deposed head, and gone').toBe(written)
+    expect(found?.version, 'a write that a former member acknowledged').toBe(written)
   }
   console.log(
     `${position} ${victim} paused: of ${WAITING_READS} waiting reads ${countsAtWakeUp.refused} were refused; a write: ${written}; ` +
@@ -126,12 +128,12 @@ test(
   'a server that wakes after its session has expired serves no stale value (docs/internals/PROTOCOL.md, trap 2)',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (test) => {
-      const load = await ClusterLoad.start(test)
+    withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, async (testing) => {
+      const load = await ClusterLoad.start(testing)
       for (const position of ['tail', 'head'] as const) {
         await load.progress()
         load.cut('awake')
-        await pauseMember(test, position)
+        await pauseMember(testing, position)
         await load.progress()
         load.cut(`${position} slept`)
       }

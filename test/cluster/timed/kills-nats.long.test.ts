@@ -3,6 +3,10 @@ import { STORY_TIMEOUT_MS, withCluster } from '../../support/cluster.ts'
 import { startNatsServer } from '../../support/nats-server.ts'
 import { killEachMember, SESSION_TIMEOUT_MS } from './kill-story.ts'
 
+/** The longest allowed stall of writes at a restart of the broker. It is generous, for a busy machine. */
+const WRITE_STALL_MAX_MS = 15_000
+
+// `killEachMember` kills each member under load and verifies the load. Its callback adds one more fault.
 test('over NATS, the deaths of servers and of the broker lose nothing', {
   timeout: STORY_TIMEOUT_MS,
 }, async () => {
@@ -12,8 +16,8 @@ test('over NATS, the deaths of servers and of the broker lose nothing', {
       killEachMember(cluster, async (load) => {
         await nats.restart()
         await load.progress()
-        const { writes } = load.cut('broker restarted')
-        expect(writes).toBeLessThan(15_000)
+        const { writes: writeStallMs } = load.cut('broker restarted')
+        expect(writeStallMs).toBeLessThan(WRITE_STALL_MAX_MS)
       }),
     )
   } finally {

@@ -56,7 +56,7 @@ const FAULT_CASES: readonly FaultCase[] = [
       Promise.all([cluster.process(victim).kill(), cluster.process(leader).kill()]),
   },
   {
-    name: 'runs 10 ms of 200',
+    name: 'runs for only 10 ms of every 200 ms',
     inject: ({ cluster, faults, victim }) =>
       faults.throttle(cluster.process(victim), { runMs: 10, everyMs: 200 }),
   },
@@ -133,21 +133,23 @@ function figuresOf(writtenAtMs: readonly number[], moments: Moments): string[] {
   ]
 }
 
-async function runCase(faultCase: FaultCase, position: Position, test: TestCluster, faults: MemberFaults) {
-  const { cluster } = test
-  const seen = followChain(test)
-  const load = await ClusterLoad.start(test)
+/** Injects a fault under load, checks that only its victim leaves, and returns the case's row of the table. */
+async function runCase(faultCase: FaultCase, position: Position, testing: TestCluster, faults: MemberFaults) {
+  const { cluster } = testing
+  const configurations = followChain(testing)
+  const load = await ClusterLoad.start(testing)
   try {
     await sleep(WARM_UP_MS)
     const victim = await memberAt(cluster, position)
     const members = await membersOf(cluster)
     const leader = (await cluster.leader()) ?? expect.fail('the coordinators have no leader')
     const context = { cluster, faults, victim, members, leader }
+    // The usual rate of writes is measured in this window.
     await sleep(WINDOW_MS)
 
     const faultMs = performance.now()
     await faultCase.inject(context)
-    const configsSinceFault = () => seen.filter(({ atMs }) => atMs > faultMs)
+    const configsSinceFault = () => configurations.filter(({ atMs }) => atMs > faultMs)
     const dropped = () =>
       configsSinceFault().find(({ config }) => config.members.every((one) => one.server !== victim))
     await until(`${victim} is dropped`, () => dropped() !== undefined, REPAIR_TIMEOUT_MS)
@@ -159,6 +161,7 @@ async function runCase(faultCase: FaultCase, position: Position, test: TestClust
     )
 
     await load.progress()
+    // The final rate of writes is measured during this wait.
     await sleep(Math.max(WINDOW_MS, faultMs + SETTLE_MS + 2 * WINDOW_MS - performance.now()))
     const droppedMs = dropped()?.atMs ?? Number.NaN
     const figures = figuresOf(load.writtenAtMs, { faultMs, droppedMs, endMs: performance.now() })
@@ -179,7 +182,7 @@ async function runCase(faultCase: FaultCase, position: Position, test: TestClust
   }
 }
 
-describe('one member', () => {
+describe('only the faulty member leaves, and a spare replaces it', () => {
   const table: string[][] = []
   afterAll(() => {
     const head = ['dropped after', 'no write for', 'a second with 60 % of the writes by']
@@ -198,8 +201,11 @@ describe('one member', () => {
         sessionTimeoutMs: SESSION_TIMEOUT_MS,
         silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
       }
-      await withCluster({ ...shape, env: faults.env }, async (test) => {
-        table.push([`${faultCase.name}: ${position}`, ...(await runCase(faultCase, position, test, faults))])
+      await withCluster({ ...shape, env: faults.env }, async (testing) => {
+        table.push([
+          `${faultCase.name}: ${position}`,
+          ...(await runCase(faultCase, position, testing, faults)),
+        ])
       }).finally(() => faults.close())
     })
   }

@@ -12,9 +12,9 @@ const SATURATED_MS = 600_000
 test('no healthy member leaves while all cores are saturated', { timeout: SATURATED_MS + 120_000 }, () =>
   withCluster(
     { servers: 4, sessionTimeoutMs: SESSION_TIMEOUT_MS, silenceMs: DEFAULT_SERVER_SILENCE_TIMEOUT_MS },
-    async (test) => {
-      const configurations = followChain(test)
-      const load = await ClusterLoad.start(test)
+    async (testing) => {
+      const configurations = followChain(testing)
+      const load = await ClusterLoad.start(testing)
       await until('the chain is known', () => configurations.length > 0)
 
       // Each of these processes ends by itself, also if the test is killed.

@@ -66,11 +66,11 @@ async function fetchProbe(network: NamespaceNetwork, name: string, path: string)
 }
 
 test.for([
-  ['head', 'a'],
-  ['tail', 'c'],
+  { position: 'head', isolated: 'a' },
+  { position: 'tail', isolated: 'c' },
 ] as const)(
-  'a %s that is cut off fails its pending requests, and disconnects its Redis clients',
-  async ([, isolated]) => {
+  'a $position that is cut off fails its pending requests, and disconnects its Redis clients',
+  async ({ isolated }) => {
     const network = await openNetwork()
     await startIn(network)
     const others = NODES.filter((name) => name !== isolated)
@@ -79,7 +79,7 @@ test.for([
     await native.put('kept', 'v')
     await Promise.all([writer.incr('n'), reader.ping()])
 
-    // At first, the clients are on the side of that node.
+    // Cut the node off, with the clients on its side. Each cut returns the function that heals it.
     const nodeHeals = []
     const clientHeals = []
     for (const other of others)
@@ -96,6 +96,8 @@ test.for([
       expect(readUntilError()).rejects.toThrow(/^TRYAGAIN n\d is cut off/),
     ])
     await closed
+
+    // The node is alive but not ready, and answers only eventual reads.
     for (const path of ['/readyz', '/syncedz'])
       expect(await fetchProbe(network, isolated, path)).toMatch(/^503 .*cut off/)
     expect(await fetchProbe(network, isolated, '/healthz')).toBe('200 ok')
@@ -111,6 +113,7 @@ test.for([
     expect(await redisAt(network, 'b').set('other', 'v')).toBe('OK')
     expect(await native.put('native', 'v')).toBeDefined()
 
+    // The node reaches the others again.
     for (const heal of nodeHeals) await heal()
     await expect.poll(() => fetchProbe(network, isolated, '/syncedz'), RECOVERY_TIMEOUT).toBe('200 ok')
     // The client has reconnected by itself, and has not repeated the uncertain write.

@@ -35,7 +35,7 @@ let writer: Client
 let traffic: Traffic
 const instances: Instance[] = []
 
-test('twenty instances with OpenFeature and casbin outlive five faults, and give no stale answer unasked', async () => {
+test('twenty instances with OpenFeature and casbin survive five faults, and give no staler answer than configured', async () => {
   await startCluster()
   while (instances.length < INSTANCES) instances.push(...(await startInstances('old', instances.length)))
   await traffic.start()
@@ -63,6 +63,7 @@ async function deployWithoutClose(): Promise<void> {
   }
 }
 
+/** Keeps one instance so busy that it delays writes. The instance, `health` and `top` must each report that. */
 async function keepOneBusy(): Promise<void> {
   const busy = instances[0] ?? expect.unreachable()
   await busy.ask('setBusy', true)
@@ -96,7 +97,7 @@ async function outgrowTheLimit(): Promise<void> {
   await writer.view('flags/').put('ballast', flagWith(ballast))
   await writer.view('rules/').put('ballast', ['g', ballast, 'nobody'])
   await untilAllHaveStatus({ rules: 'no-copy' })
-  // Users are revoked during this wait, of which no listener of a mirror hears.
+  // Users are revoked during this wait. The instances have no copy of the rules, so they get no event for that.
   await untilAllServe(['flags'])
   for (const instance of instances) expect(await instance.ask('mayEdit', ['editor'])).toEqual([false])
   await writer.delete('flags/ballast')
