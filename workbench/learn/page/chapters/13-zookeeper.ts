@@ -1,3 +1,4 @@
+import { masterAndWorkersSlideshow, testAndSetSlideshow } from '../znode-slideshow/applications.ts'
 import { znodeCounterSlideshow } from '../znode-slideshow/counter.ts'
 import {
   crashedLockHolderSlideshow,
@@ -96,6 +97,21 @@ export const ZOOKEEPER_CHAPTER: Chapter = {
       outcome: 'Bob gets the lock, and finds the new /a beside the old /b.',
       frames: crashedLockHolderSlideshow,
       watch: ['What is deleted with Ann’s session, and what stays?'],
+    }),
+    createSlideshowScenario({
+      id: 'test-and-set',
+      title: 'Test-and-set: who takes over?',
+      outcome: 'Both read that /active is absent, but only the primary can create it. The backup stops.',
+      frames: testAndSetSlideshow,
+      watch: ['What does the backup’s read say, and what does its write say?'],
+    }),
+    createSlideshowScenario({
+      id: 'master',
+      title: 'A master and its workers',
+      outcome:
+        'The task moves from the dead worker to Dan. Bob replaces the dead master, and finds that out.',
+      frames: masterAndWorkersSlideshow,
+      watch: ['Which znodes end with a session, and which stay?'],
     }),
   ],
 }

@@ -3,24 +3,13 @@
  * (ZooKeeper §2.4).
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import { ScriptedEnsemble, type ScriptedEnsembleReply, ZK_REQUESTS } from './scripted-ensemble.ts'
+import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
 const CLIENTS = ['Ann', 'Bob', 'Cy', 'Dan'] as const
 const CITES = 'ZooKeeper §2.4'
 
 function createEnsemble(): ScriptedEnsemble {
   return new ScriptedEnsemble({ members: ['Z1'], clients: CLIENTS })
-}
-
-/** Sends a request, lets the leader apply it, and returns the reply. */
-function sendAndApply(
-  ensemble: ScriptedEnsemble,
-  client: string,
-  request: Parameters<ScriptedEnsemble['send']>[1],
-): ScriptedEnsembleReply | undefined {
-  ensemble.send(client, request)
-  ensemble.apply('Z1')
-  return ensemble.takeReplies(client).at(-1)
 }
 
 interface LockSlideshow {
@@ -37,7 +26,7 @@ export function lockWithHerdEffectSlideshow(): LockSlideshow {
   const compete = () => {
     for (const client of waiting) {
       const hasLock =
-        sendAndApply(ensemble, client, ZK_REQUESTS.create('/lock', '', 'ephemeral'))?.isError === false
+        ensemble.sendAndApply(client, ZK_REQUESTS.create('/lock', '', 'ephemeral'))?.isError === false
       if (hasLock) holder = client
       ensemble.note(client, [hasLock ? 'has the lock' : 'has no lock'])
     }
@@ -45,12 +34,12 @@ export function lockWithHerdEffectSlideshow(): LockSlideshow {
   }
   const watch = () => {
     for (const client of waiting) {
-      sendAndApply(ensemble, client, ZK_REQUESTS.exists('/lock', { watch: true }))
+      ensemble.sendAndApply(client, ZK_REQUESTS.exists('/lock', { watch: true }))
       ensemble.note(client, ['watches /lock'])
     }
   }
   const release = () => {
-    sendAndApply(ensemble, holder, ZK_REQUESTS.remove('/lock'))
+    ensemble.sendAndApply(holder, ZK_REQUESTS.remove('/lock'))
     ensemble.note(holder, ['done'])
     for (const client of waiting)
       if (ensemble.takeEvents(client).length > 0) ensemble.note(client, ['wakes up'])
@@ -94,18 +83,18 @@ export function lockWithHerdEffectSlideshow(): LockSlideshow {
  */
 export function lockWithoutHerdEffectSlideshow(): LockSlideshow {
   const ensemble = createEnsemble()
-  sendAndApply(ensemble, 'Ann', ZK_REQUESTS.create('/lock'))
+  ensemble.sendAndApply('Ann', ZK_REQUESTS.create('/lock'))
   ensemble.forgetArrows()
   const paths = new Map<string, string>()
   for (const client of CLIENTS) {
-    const reply = sendAndApply(ensemble, client, ZK_REQUESTS.create('/lock/n-', '', 'ephemeral-sequential'))
+    const reply = ensemble.sendAndApply(client, ZK_REQUESTS.create('/lock/n-', '', 'ephemeral-sequential'))
     if (reply?.response?.type === 'create') paths.set(client, reply.response.path)
   }
   ensemble.draw('Each client creates an ephemeral znode with a sequence number.', { cites: CITES })
 
   for (const [i, client] of CLIENTS.entries()) {
     const before = paths.get(CLIENTS[i - 1] ?? '')
-    if (before !== undefined) sendAndApply(ensemble, client, ZK_REQUESTS.exists(before, { watch: true }))
+    if (before !== undefined) ensemble.sendAndApply(client, ZK_REQUESTS.exists(before, { watch: true }))
     ensemble.note(client, [before === undefined ? 'has the lock' : `waits for ${CLIENTS[i - 1]}`])
   }
   ensemble.draw(
@@ -116,7 +105,7 @@ export function lockWithoutHerdEffectSlideshow(): LockSlideshow {
   for (const [i, client] of CLIENTS.entries()) {
     const next = CLIENTS[i + 1]
     if (next === undefined) break
-    sendAndApply(ensemble, client, ZK_REQUESTS.remove(paths.get(client) ?? ''))
+    ensemble.sendAndApply(client, ZK_REQUESTS.remove(paths.get(client) ?? ''))
     const woken = CLIENTS.filter((each) => ensemble.takeEvents(each).length > 0)
     ensemble.note(client, ['done'])
     ensemble.note(next, ['has the lock'])
@@ -136,15 +125,15 @@ export function lockWithoutHerdEffectSlideshow(): LockSlideshow {
 export function crashedLockHolderSlideshow(): readonly SlideshowFrame[] {
   const { create, exists, get, set } = ZK_REQUESTS
   const ensemble = new ScriptedEnsemble({ members: ['Z1'], clients: ['Ann', 'Bob'] })
-  for (const path of ['/a', '/b']) sendAndApply(ensemble, 'Ann', create(path, 'old'))
+  for (const path of ['/a', '/b']) ensemble.sendAndApply('Ann', create(path, 'old'))
   ensemble.forgetArrows()
-  sendAndApply(ensemble, 'Ann', create('/lock', '', 'ephemeral'))
-  sendAndApply(ensemble, 'Bob', exists('/lock', { watch: true }))
+  ensemble.sendAndApply('Ann', create('/lock', '', 'ephemeral'))
+  ensemble.sendAndApply('Bob', exists('/lock', { watch: true }))
   ensemble.note('Ann', ['has the lock'])
   ensemble.note('Bob', ['waits'])
   ensemble.draw('/a and /b belong together. Ann takes the lock to change both, and Bob waits for it.')
 
-  sendAndApply(ensemble, 'Ann', set('/a', 'new'))
+  ensemble.sendAndApply('Ann', set('/a', 'new'))
   ensemble.draw('Ann changes /a.')
 
   ensemble.crash('Ann')
@@ -155,8 +144,8 @@ export function crashedLockHolderSlideshow(): readonly SlideshowFrame[] {
   ensemble.note('Ann', [])
   ensemble.draw('Her session times out. Its ephemeral znode is deleted, and Bob is told.', { cites: CITES })
 
-  sendAndApply(ensemble, 'Bob', create('/lock', '', 'ephemeral'))
-  const [a, b] = ['/a', '/b'].map((path) => sendAndApply(ensemble, 'Bob', get(path))?.text)
+  ensemble.sendAndApply('Bob', create('/lock', '', 'ephemeral'))
+  const [a, b] = ['/a', '/b'].map((path) => ensemble.sendAndApply('Bob', get(path))?.text)
   ensemble.note('Bob', ['has the lock', `a = ${a}`, `b = ${b}`])
   ensemble.draw(
     `Bob has the lock, and finds a = ${a} and b = ${b}. The lock has not undone Ann’s half-done work. Bob must detect it and repair it.`,

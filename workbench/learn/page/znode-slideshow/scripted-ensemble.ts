@@ -126,6 +126,13 @@ export class ScriptedEnsemble {
     })
   }
 
+  /** Sends a request, lets the client's member apply the whole log, and returns the reply. */
+  sendAndApply(client: string, request: ZkRequest): ScriptedEnsembleReply | undefined {
+    this.send(client, request)
+    this.apply(this.#client(client).member.name)
+    return this.takeReplies(client).at(-1)
+  }
+
   /** The named member applies the next `count` entries of the log, by default all of them. */
   apply(name: string, count = Number.POSITIVE_INFINITY): void {
     const member = this.#member(name)
@@ -270,7 +277,7 @@ export class ScriptedEnsemble {
     return paths.sort().flatMap((path) => {
       const node = tree.nodes.get(path)
       const watchers = clients
-        .filter(({ connection }) => watches.has(WATCHER_TYPES.data, path, connection))
+        .filter(({ connection }) => watches.has(WATCHER_TYPES.any, path, connection))
         .map(({ name }) => name)
       if (node === undefined && watchers.length === 0 && !drawn.includes(path)) return []
       return {
@@ -383,6 +390,6 @@ export const ZK_REQUESTS = {
   }),
   get: (path: string, { watch = false } = {}): ZkRequest => ({ type: 'getData', path, watch }),
   exists: (path: string, { watch = false } = {}): ZkRequest => ({ type: 'exists', path, watch }),
-  children: (path: string): ZkRequest => ({ type: 'getChildren', path, watch: false }),
+  children: (path: string, { watch = false } = {}): ZkRequest => ({ type: 'getChildren', path, watch }),
   sync: (path: string): ZkRequest => ({ type: 'sync', path }),
 } as const

@@ -4,6 +4,10 @@
 import { expect, test } from 'vitest'
 import { ZOOKEEPER_CHAPTER } from '../../../../../workbench/learn/page/chapters/13-zookeeper.ts'
 import type { SlideshowFrame, SlideshowNode } from '../../../../../workbench/learn/page/slideshow/frame.ts'
+import {
+  masterAndWorkersSlideshow,
+  testAndSetSlideshow,
+} from '../../../../../workbench/learn/page/znode-slideshow/applications.ts'
 import { znodeCounterSlideshow } from '../../../../../workbench/learn/page/znode-slideshow/counter.ts'
 import {
   crashedLockHolderSlideshow,
@@ -82,6 +86,26 @@ test('the lock of a dead holder ends with its session, and its half-done work st
   expect(received(frames, 'Bob').slice(3)).toEqual([
     ['watch: /lock deleted'],
     ['created /lock', 'new', 'old'],
+  ])
+})
+
+test('of two clients that both read that a znode is absent, only one can create it', () => {
+  const frames = testAndSetSlideshow()
+  expect(received(frames, 'primary')).toEqual([[], ['NoNode'], ['created /active'], [], []])
+  expect(received(frames, 'backup')).toEqual([[], ['NoNode'], [], ['NoNode'], ['NodeExists']])
+  expect(nodesShowing(frames, '/active = ')).toEqual(['', '', 'Z1', 'Z1', 'Z1 Z2'])
+  expect(nodesShowing(frames, 'stops').at(-1)).toBe('backup')
+})
+
+test('a master learns of a dead worker, and its successor finds the assignment of the task', () => {
+  const frames = masterAndWorkersSlideshow()
+  expect(nodesShowing(frames, 'master')).toEqual(['Ann', 'Ann', 'Ann', 'Ann', 'Ann', '', 'Bob'])
+  expect(nodesShowing(frames, 'does the task')).toEqual(['', '', 'Cy', '', 'Dan', 'Dan', 'Dan'])
+  expect(nodesShowing(frames, 'Ann watches /workers')).toEqual(['', 'Z1', 'Z1', '', 'Z1', '', ''])
+  expect(received(frames, 'Ann')[3]).toEqual(['watch: /workers has other children'])
+  expect(received(frames, 'Bob').slice(5)).toEqual([
+    ['watch: /master deleted'],
+    ['created /master', 'Dan', 'Dan'],
   ])
 })
 
