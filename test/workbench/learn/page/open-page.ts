@@ -13,6 +13,7 @@ export interface PageOptions {
   readonly width?: number
   readonly height?: number
   readonly dark?: boolean
+  readonly hasTouch?: boolean
   /**
    * True turns off animations, as most tests do. A click then need not wait for an element to stop moving.
    */
@@ -50,12 +51,14 @@ export function pagesFromDisk() {
     width = 1280,
     height = 800,
     dark = false,
+    hasTouch = false,
     reducedMotion = true,
     details = false,
   }: PageOptions) => {
     if (browser === null) throw new Error('the browser is not there yet')
     const context = await browser.newContext({
       viewport: { width, height },
+      hasTouch,
       colorScheme: dark ? 'dark' : 'light',
       reducedMotion: reducedMotion ? 'reduce' : 'no-preference',
     })

@@ -5,18 +5,23 @@ import { pagesFromDisk, press } from './open-page.ts'
 
 const { open } = pagesFromDisk()
 
-const sentenceOf = async (page: Page) => (await page.locator('.sentence').textContent()) ?? ''
+const textOf = async (page: Page, selector: string) =>
+  (await page.locator(selector).textContent())?.trim() ?? ''
+const sentenceOf = (page: Page) => textOf(page, '.what-happened')
 const countServers = (page: Page, server: RegExp) => page.getByRole('group', { name: server }).count()
 
 async function stepUntil(page: Page, holds: () => Promise<boolean>): Promise<void> {
   for (let steps = 0; !(await holds()); steps++) {
     expect(steps, await sentenceOf(page)).toBeLessThan(60)
-    await press(page, 'Step')
+    await press(page, 'step')
   }
 }
 
 const untilSentence = (page: Page, words: RegExp) =>
   stepUntil(page, async () => words.test(await sentenceOf(page)))
+
+const untilTask = (page: Page, words: RegExp) =>
+  stepUntil(page, async () => words.test(await textOf(page, '.task')))
 
 /** Returns the terms in a server's log, as they are drawn. */
 const logOf = async (page: Page, server: string) =>
@@ -27,39 +32,91 @@ const logOf = async (page: Page, server: string) =>
 test('a command is committed, and outlives its leader', async () => {
   const page = await open({ hash: '#12/live' })
   await press(page, 'Submit a command')
-  await untilSentence(page, /S1 leads term 1, and has committed 2 of 2/)
+  await untilSentence(page, /S1 commits entry 2/)
   await page.getByRole('button', { name: 'choose S1' }).click()
   await page.getByRole('button', { name: 'Stop S1' }).click()
-  expect(await sentenceOf(page)).toContain('Nobody leads')
-  await untilSentence(page, /S[2-5] leads term \d, and has committed 3 of 3/)
+  expect(await sentenceOf(page)).toContain('You stop the leader S1')
+  await untilSentence(page, /S[2-5] commits entr.* 3:/)
+})
+
+test('Back and a clicker step through an election, and only its start and the key n leave it', async () => {
+  const page = await open({ hash: '#12/live' })
+  const shown = async () => [await sentenceOf(page), await textOf(page, '.drawing')]
+  const steps = [await shown()]
+  for (const names of [['choose S1', 'Stop S1'], ['step'], ['step'], ['step']]) {
+    await press(page, ...names)
+    steps.push(await shown())
+  }
+  expect(await sentenceOf(page)).toMatch(/^S\d wins term 2/)
+
+  await page.getByRole('button', { name: 'back' }).click()
+  expect(await shown()).toEqual(steps[3])
+  expect(await countServers(page, /, leader,/)).toBe(0)
+  const keys = [
+    ['PageUp', 2],
+    ['ArrowLeft', 1],
+    ['PageUp', 0],
+    ['PageDown', 1],
+    ['ArrowRight', 2],
+  ] as const
+  for (const [key, at] of keys) {
+    await page.keyboard.press(key)
+    expect(await shown(), key).toEqual(steps[at])
+  }
+
+  await press(page, 'back', 'back', 'back')
+  await page.waitForURL(/#12\/pre-vote\/6$/)
+  await page.keyboard.press('PageDown')
+  await page.waitForURL(/#12\/live$/)
+  await page.keyboard.press('n')
+  await page.waitForURL(/#12\/live-pre-vote$/)
+  await press(page, 'Next: Challenge: two leaders »')
+  await page.waitForURL(/#12\/two-leaders$/)
+})
+
+test('one message is dropped by the keyboard and one by a finger, and nextIndex goes back', async () => {
+  const page = await open({ hash: '#12/live', width: 390, height: 844, hasTouch: true })
+  await page.getByRole('checkbox', { name: 'Show nextIndex' }).tap()
+  await press(page, 'Submit a command')
+  await page.getByRole('button', { name: 'S1 to S2: append 1' }).press('Enter')
+  await page.keyboard.press('Enter')
+  expect(await sentenceOf(page)).toBe('You drop entry 2 of S1 on its way to S2.')
+  await page.getByRole('button', { name: 'S1 to S3: append 1' }).tap()
+  await page.getByRole('button', { name: 'Drop' }).tap()
+  await press(page, 'step')
+  expect(await sentenceOf(page)).toBe('S4 and S5 store entry 2 of S1.')
+
+  await untilSentence(page, /nextIndex for S2 and S3 back from 3 to 2/)
+  const nextIndexes = await page.locator('.logs text', { hasText: 'nextIndex' }).allTextContents()
+  expect(nextIndexes.map((text) => text.at(-1))).toEqual(['2', '2', '3', '3'])
 })
 
 test('with motion, the servers run by themselves', async () => {
   const page = await open({ hash: '#12/live', reducedMotion: false })
   await press(page, 'Submit a command')
-  await page.getByText('has committed 2 of 2').waitFor()
+  await page.locator('.logs').getByText('commit 2').first().waitFor()
 })
 
 test('two servers lead at once', async () => {
   const page = await open({ hash: '#12/two-leaders' })
   await press(page, 'choose S1', 'Cut the link to S2', 'choose S1', 'Cut the link to S3')
   await press(page, 'choose S2', 'Let its timer run out')
-  expect(await sentenceOf(page)).not.toContain('Solved')
-  await untilSentence(page, /^Solved/)
+  expect(await textOf(page, '.task')).not.toContain('Solved')
+  await untilTask(page, /^Solved/)
   expect(await countServers(page, /, leader,/)).toBe(2)
 })
 
 test('an entry on a majority is lost, unless an entry of the leader’s own term follows it', async () => {
   const page = await open({ hash: '#12/figure-8', width: 390, height: 844 })
   await press(page, 'choose S1', 'Let its timer run out')
-  await untilSentence(page, /safe for ever/)
+  await untilTask(page, /safe for ever/)
 
   await press(page, 'Start again', 'choose S1', 'Let its timer run out')
   await stepUntil(page, async () => (await logOf(page, 'S3')) === '1 2')
   await press(page, 'choose S1', 'Stop S1', 'choose S5', 'Start S5')
-  await press(page, 'choose S5', 'Let its timer run out', 'Step', 'Step')
+  await press(page, 'choose S5', 'Let its timer run out', 'step', 'step')
   expect(await countServers(page, /S5, candidate/)).toBe(1)
   await press(page, 'choose S5', 'Let its timer run out')
-  await untilSentence(page, /^Solved/)
+  await untilTask(page, /^Solved/)
   expect(await logOf(page, 'S3')).toBe('1 3 5')
 })

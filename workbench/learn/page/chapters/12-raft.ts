@@ -1,12 +1,14 @@
 import { simulateElectionPerCandidate } from '../raft-board/elections.ts'
+import { LiveRaftCluster } from '../raft-board/live-raft-cluster.ts'
 import {
   FREE_PLAY,
-  LiveRaftCluster,
+  FREE_PLAY_WITH_PRE_VOTES,
   type LiveRaftSetup,
   LOST_MAJORITY_ENTRY,
   TWO_LEADERS,
-} from '../raft-board/live-raft-cluster.ts'
+} from '../raft-board/live-setups.ts'
 import {
+  consistencyCheckSlideshow,
   fastLogBacktrackingSlideshow,
   firstElectionSlideshow,
   forgottenVoteSlideshow,
@@ -14,6 +16,7 @@ import {
   leaderCrashSlideshow,
   longestLogMustNotWinSlideshow,
   preVoteSlideshow,
+  volatileStateSlideshow,
 } from '../raft-board/slideshows.ts'
 import type { Chapter } from './chapter.ts'
 import { createSlideshowScenario } from './create-scenario.ts'
@@ -30,7 +33,10 @@ const liveScenario = (id: string, title: string, live: LiveRaftSetup) => ({
     id,
     title,
     outcome: live.challenge?.lesson ?? 'Commands are committed whenever a majority can reach each other.',
-    frames: () => [new LiveRaftCluster(live).frame],
+    frames: () => {
+      const { frame } = new LiveRaftCluster(live).firstStep
+      return [{ ...frame, caption: `${frame.caption} ${live.challenge?.task ?? ''}`.trim() }]
+    },
     watch: ['Each message carries one entry. Time stands still while a menu is open.'],
   }),
   live,
@@ -97,6 +103,13 @@ export const RAFT_CHAPTER: Chapter = {
       logs: { initial: LOGS, frames: simulateElectionPerCandidate },
     },
     createSlideshowScenario({
+      id: 'consistency-check',
+      title: 'The consistency check',
+      outcome: 'The leader goes back by one entry after each refusal: once for S2, and twice for S1.',
+      frames: consistencyCheckSlideshow,
+      watch: ['The nextIndex of each follower.', 'Which entry does each message name before its own?'],
+    }),
+    createSlideshowScenario({
       id: 'backup-lacks',
       title: 'Fast backup: the leader lacks XTerm',
       outcome: 'After one refusal, the leader continues from XIndex, which is 2.',
@@ -132,6 +145,13 @@ export const RAFT_CHAPTER: Chapter = {
       watch: ['What does S2 know after its restart?'],
     }),
     createSlideshowScenario({
+      id: 'no-disk',
+      title: 'What needs no disk',
+      outcome: 'All servers forget commitIndex, lastApplied and x. The next leader brings all three back.',
+      frames: volatileStateSlideshow,
+      watch: ['Which numbers become 0, and where do they come from afterwards?'],
+    }),
+    createSlideshowScenario({
       id: 'snapshot',
       title: 'A late snapshot',
       outcome: 'S3 takes the snapshot. A copy of it that arrives later changes nothing.',
@@ -146,6 +166,7 @@ export const RAFT_CHAPTER: Chapter = {
       watch: ['The term of S3 while it is cut off.'],
     }),
     liveScenario('live', 'Your own ensemble', FREE_PLAY),
+    liveScenario('live-pre-vote', 'Your own ensemble, with pre-votes', FREE_PLAY_WITH_PRE_VOTES),
     liveScenario('two-leaders', 'Challenge: two leaders', TWO_LEADERS),
     liveScenario('figure-8', 'Challenge: lose an entry that a majority has', LOST_MAJORITY_ENTRY),
   ],

@@ -8,7 +8,7 @@
  */
 import type { GuidedRunScript } from '../board/guided-run.ts'
 import type { RaceConditions, RaceProtocolName } from '../race/conditions.ts'
-import type { LiveRaftSetup } from '../raft-board/live-raft-cluster.ts'
+import type { LiveRaftSetup } from '../raft-board/live-setups.ts'
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import type { OperationTimeBar } from './bars.ts'
 

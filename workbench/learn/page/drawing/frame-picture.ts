@@ -74,7 +74,7 @@ export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Pic
   return {
     layout: isRing ? 'ring' : rowLayout,
     machines: nodes.map((node) =>
-      isRing ? raftMachine(node, share * (wave?.ticks[node.id] ?? 0)) : plainMachine(node),
+      isRing ? raftMachine(node, share * (wave?.ticks[node.id] ?? 0), frame) : plainMachine(node),
     ),
     links: [...links, ...ways.filter((way) => isRing || !isLinked(way))],
     messages,
@@ -156,8 +156,8 @@ function znodeRow({ path, value, version, owner, watchers }: SlideshowZnode): Ro
 }
 
 /** @param ticks - the time that has passed since the state of `node`. */
-function raftMachine(node: SlideshowNode, ticks: number): Machine {
-  const { id, role, state, term, log, dropped, notes, timer } = node
+function raftMachine(node: SlideshowNode, ticks: number, { showsNextIndex }: SlideshowFrame): Machine {
+  const { id, role, state, term, log, dropped, notes, timer, nextIndexes = [] } = node
   const tone = toneOfTerm(term ?? 0)
   const roleText = role === 'leader' ? boldText(role) : plainText(role)
   const title = state === 'down' ? boldText('dead', 'bad') : roleText
@@ -167,6 +167,9 @@ function raftMachine(node: SlideshowNode, ticks: number): Machine {
     dropped.length === 0
       ? []
       : [plainText(' deleted', 'bad'), ...dropped.map((entry) => logEntryItem(entry, 'dropped'))]
+  const nextIndexItems = (showsNextIndex ? nextIndexes : []).map(({ leader, index }) =>
+    plainText(`${leader}’s nextIndex: ${index}`, 'plain'),
+  )
   return {
     name: id,
     kind: 'server',
@@ -177,7 +180,7 @@ function raftMachine(node: SlideshowNode, ticks: number): Machine {
     ...(timer && { timer: Math.max(0, 1 - (timer.elapsed + ticks) / timer.timeout) }),
     rows: [[boldText(id)], [title], [plainText(`term ${term}`, term === 0 ? 'soft' : tone)]],
     beside: [
-      [boldText(id), ...logItems, ...deleted],
+      [boldText(id), ...logItems, ...deleted, ...nextIndexItems],
       notes.map((note, i) =>
         plainText(i < notes.length - 1 ? `${note},` : note, note.startsWith('stopped') ? 'bad' : 'soft'),
       ),

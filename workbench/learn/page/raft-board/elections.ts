@@ -1,5 +1,6 @@
 /** Shows which servers can win an election with the logs that the reader has entered. */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
+import { joinWithAnd } from './narration/facts.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 const SERVERS_MIN = 2
@@ -46,8 +47,6 @@ export function simulateElectionPerCandidate(
   )
   return [...initialCluster.frames.slice(0, 1), ...electionFrames, ...initialCluster.frames.slice(1)]
 }
-
-const joinWithAnd = (names: readonly string[]): string => names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
 
 function parseTerms(id: string, text: string): readonly number[] {
   const words = text.trim() === '' ? [] : text.trim().split(/[\s,]+/)

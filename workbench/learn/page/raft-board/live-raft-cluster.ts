@@ -1,117 +1,135 @@
-/**
- * Raft servers that the reader drives, and two challenges for them. A step delivers all messages in flight,
- * and lets one tick pass. test/workbench/learn/page/raft.full.test.ts solves each challenge as its hint says.
- */
+/** Raft servers that the reader drives. Each action yields one step, with its picture and its sentences. */
+import { quorumSize } from '../../../../coordinator/raft/state.ts'
+import { unreachable } from '../../../../protocol/invariants.ts'
 import type { SlideshowFrame } from '../slideshow/frame.ts'
+import type { LiveRaftSetup } from './live-setups.ts'
+import { countEntries, type Narration, news } from './narration/facts.ts'
+import { RaftNarrator } from './narration/narrator.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
-export interface LiveRaftSetup {
-  /** The terms of each log's entries at the start. */
-  readonly logs: Readonly<Record<string, readonly number[]>>
-  readonly prepare?: (cluster: ScriptedRaftCluster) => void
-  readonly challenge?: RaftChallenge
-}
+export type LiveRaftAction =
+  /** Delivers all messages in flight, and lets one tick pass. Without messages, it waits for the next timer. */
+  | { readonly type: 'advance' }
+  | { readonly type: 'stop' | 'start' | 'time-out' | 'submit'; readonly server: string }
+  | { readonly type: 'cut' | 'mend'; readonly server: string; readonly other: string }
+  /** Drops the message with this index in the arrows of the current frame. */
+  | { readonly type: 'drop'; readonly index: number }
 
-export interface RaftChallenge {
-  readonly task: string
-  readonly hint: string
-  /** The sentence that appears when it is solved. */
-  readonly lesson: string
-  /** The conditions that must hold one after the other. */
-  readonly goals: readonly ((cluster: ScriptedRaftCluster) => boolean)[]
-  /** Returns why it can no longer be solved, or null. */
-  readonly whyFailed?: (cluster: ScriptedRaftCluster) => string | null
+export interface LiveRaftStep extends Narration {
+  /** The state after the step. Its caption is all the sentences. */
+  readonly frame: SlideshowFrame
+  /** The leader with the highest term, or null. */
+  readonly leader: string | null
+  /** False if no server is up, so that time changes nothing. */
+  readonly canAdvance: boolean
+  readonly isSolved: boolean
+  /** The reason why the challenge can no longer be solved, or null. */
+  readonly failure: string | null
 }
 
 export class LiveRaftCluster {
-  readonly cluster: ScriptedRaftCluster
-  readonly #challenge: RaftChallenge | undefined
+  readonly firstStep: LiveRaftStep
+  readonly #cluster: ScriptedRaftCluster
+  readonly #narrator = new RaftNarrator()
+  readonly #challenge: LiveRaftSetup['challenge']
   #reachedGoalCount = 0
 
-  constructor({ logs, prepare, challenge }: LiveRaftSetup) {
+  constructor({ logs, preVotes = false, opening, prepare, challenge }: LiveRaftSetup) {
     // Each message carries one entry, as in the lecture, so that the reader can stop a leader between two.
-    this.cluster = new ScriptedRaftCluster({ logs, timeouts: 'random', batchEntriesMax: 1 })
+    const options = { logs, preVotes, timeouts: 'random', batchEntriesMax: 1 } as const
+    this.#cluster = new ScriptedRaftCluster({ ...options, observer: this.#narrator })
     this.#challenge = challenge
-    prepare?.(this.cluster)
+    prepare?.(this.#cluster)
+    this.#narrator.takeNarration() // The opening replaces the sentences of the preparation.
+    this.firstStep = this.#currentStep({ sentences: [opening], rules: [] })
   }
 
-  /** Changes the cluster, and notes the goals that it reaches. */
-  act(change: (cluster: ScriptedRaftCluster) => void): void {
-    change(this.cluster)
-    while (this.#challenge?.goals[this.#reachedGoalCount]?.(this.cluster)) this.#reachedGoalCount++
+  /** Performs an action. The same actions from the same setup always give the same steps. */
+  perform(action: LiveRaftAction): LiveRaftStep {
+    this.#apply(action)
+    this.#narrator.addDefeats(this.#cluster)
+    while (this.#challenge?.goals[this.#reachedGoalCount]?.(this.#cluster)) this.#reachedGoalCount++
+    return this.#currentStep(this.#narrator.takeNarration())
   }
 
-  /** The leader with the highest term, or null. */
-  get leader(): string | null {
-    const { cluster } = this
-    return cluster.leaders.toSorted((a, b) => cluster.raft(b).term - cluster.raft(a).term)[0] ?? null
+  #apply(action: LiveRaftAction): void {
+    const cluster = this.#cluster
+    switch (action.type) {
+      case 'advance':
+        return this.#advance()
+      case 'stop':
+        return this.#stop(action.server)
+      case 'start':
+        return this.#start(action.server)
+      case 'time-out':
+        return cluster.timeOut(action.server)
+      case 'submit':
+        return cluster.propose(action.server, 'a command')
+      case 'cut':
+        this.#narrator.add(
+          news(action.server, `You cut the link between {who} and ${action.other}.`, 'silentFailure'),
+        )
+        return cluster.cut(action.server, action.other)
+      case 'mend':
+        this.#narrator.add(
+          news(action.server, `You mend the link between {who} and ${action.other}.`, 'retry'),
+        )
+        return cluster.healLink(action.server, action.other)
+      case 'drop':
+        return cluster.drop(action.index)
+      default:
+        return unreachable(action)
+    }
   }
 
-  get frame(): SlideshowFrame {
-    const challenge = this.#challenge
-    if (challenge === undefined) return this.cluster.currentFrame(this.#situation(), 'plain')
-    if (this.#reachedGoalCount === challenge.goals.length)
-      return this.cluster.currentFrame(`Solved. ${challenge.lesson}`, 'good')
-    const failure = challenge.whyFailed?.(this.cluster) ?? null
-    return this.cluster.currentFrame(failure ?? challenge.task, failure === null ? 'plain' : 'bad')
+  #advance(): void {
+    const cluster = this.#cluster
+    const tickCount = this.#ticksOfNextAdvance()
+    if (cluster.leaders.length === 0 && tickCount > 1)
+      this.#narrator.add(news('', `${tickCount} ticks pass without a message.`, 'randomTimeout'))
+    cluster.beginLiveStep()
+    cluster.deliver(1)
+    // A defeat is told before the tick, in which the loser's timer may begin its next election.
+    this.#narrator.addDefeats(cluster)
+    cluster.tick(tickCount)
   }
 
-  #situation(): string {
-    const { cluster, leader } = this
-    const advice = 'Press a server to stop it, to cut one of its links, or to let its timer run out.'
-    if (leader === null) return `Nobody leads. A candidate needs the votes of a majority. ${advice}`
-    const { term, commit, log } = cluster.raft(leader)
-    return `${leader} leads term ${term}, and has committed ${commit} of ${log.last} entries. ${advice}`
+  #ticksOfNextAdvance(): number {
+    return this.#cluster.inFlight.length > 0 ? 1 : this.#cluster.ticksUntilNextTimer
   }
-}
 
-function electS1(cluster: ScriptedRaftCluster): void {
-  cluster.timeOut('S1')
-  cluster.settle()
-}
+  #stop(server: string): void {
+    const cluster = this.#cluster
+    const raft = cluster.raft(server)
+    this.#narrator.add(news(server, `You stop the ${raft.role.type} {who}.`, 'silentFailure'))
+    cluster.crash(server)
+    const upCount = cluster.runningServers.length
+    if (upCount >= quorumSize(raft)) return
+    const template =
+      upCount === 0
+        ? 'No server is up, so nothing happens until you start one.'
+        : `That leaves ${upCount} of ${raft.voters.length} servers, which is no majority.`
+    this.#narrator.add(news(server, template, 'majority'))
+  }
 
-export const FREE_PLAY: LiveRaftSetup = {
-  logs: { S1: [], S2: [], S3: [], S4: [], S5: [] },
-  prepare: electS1,
-}
+  #start(server: string): void {
+    this.#cluster.restart(server)
+    const { term, votedFor, log } = this.#cluster.raft(server)
+    const vote = votedFor === null ? 'no vote' : `a vote for ${votedFor}`
+    const template = `{who} starts as a follower. Its disk has term ${term}, ${vote} and ${countEntries(log.last)}, and its commit index is 0.`
+    this.#narrator.add(news(server, template, 'persistence'))
+  }
 
-export const TWO_LEADERS: LiveRaftSetup = {
-  logs: { S1: [], S2: [], S3: [] },
-  prepare: electS1,
-  challenge: {
-    task: 'Make two servers believe that they lead, at the same moment. Press a server to see what you can do.',
-    hint: 'Cut both links of S1. Let the timer of S2 run out, and step until it is elected.',
-    lesson: 'Their terms differ, and the old leader has no majority, so it can commit nothing.',
-    goals: [({ leaders }) => leaders.length > 1],
-  },
-}
-
-const FIGURE_8_SERVERS = ['S1', 'S2', 'S3', 'S4', 'S5']
-const serversWithTerm2Entry = (cluster: ScriptedRaftCluster) =>
-  FIGURE_8_SERVERS.filter((id) => cluster.termsOf(id)[1] === 2)
-const hasCommittedSecond = (cluster: ScriptedRaftCluster, id: string) => cluster.raft(id).commit >= 2
-
-/** The state after step (b) of the Raft paper's figure 8. */
-export const LOST_MAJORITY_ENTRY: LiveRaftSetup = {
-  logs: { S1: [1, 2], S2: [1, 2], S3: [1], S4: [1], S5: [1, 3] },
-  prepare: (cluster) => cluster.crash('S5'),
-  challenge: {
-    task: 'Get the entry of term 2 onto a majority of the disks, and then make Raft replace it all the same.',
-    hint: 'Let S1 time out, and step until S3 has the 2, but no 4. Stop S1, and start S5. Let S5 time out, again if it loses, and go on.',
-    lesson: 'That is why a leader counts copies only for entries of its own term (Raft §5.4.2, Figure 8).',
-    goals: [
-      (cluster) => serversWithTerm2Entry(cluster).length >= 3,
-      (cluster) =>
-        FIGURE_8_SERVERS.some(
-          (id) => hasCommittedSecond(cluster, id) && !serversWithTerm2Entry(cluster).includes(id),
-        ),
-    ],
-    whyFailed: (cluster) => {
-      const committed = FIGURE_8_SERVERS.find((id) => hasCommittedSecond(cluster, id))
-      if (committed === undefined) return null
-      return serversWithTerm2Entry(cluster).includes(committed)
-        ? 'A later entry has committed the entry of term 2, so it is safe for ever. Start again.'
-        : 'The entry of term 2 was replaced before a majority had it. Start again.'
-    },
-  },
+  #currentStep(narration: Narration): LiveRaftStep {
+    const cluster = this.#cluster
+    const isSolved = this.#reachedGoalCount === this.#challenge?.goals.length
+    return {
+      ...narration,
+      frame: cluster.currentFrame(narration.sentences.join(' '), this.#ticksOfNextAdvance()),
+      leader: cluster.leaders.toSorted((a, b) => cluster.raft(b).term - cluster.raft(a).term)[0] ?? null,
+      canAdvance: cluster.runningServers.length > 0,
+      isSolved,
+      failure: isSolved ? null : (this.#challenge?.whyFailed?.(cluster) ?? null),
+    }
+  }
 }

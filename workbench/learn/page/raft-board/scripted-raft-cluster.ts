@@ -16,9 +16,8 @@ import type { RaftNodeState } from '../../../../coordinator/raft/state.ts'
 import { InvariantViolation } from '../../../../protocol/invariants.ts'
 import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
 import { Rng } from '../../../sim/kernel/rng.ts'
-import { EMPTY_RAFT_DISK_CONTENT, type RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
+import { EMPTY_RAFT_DISK_CONTENT, type RaftEffect, RaftEffects, RaftNode } from '../../../sim/raft-node.ts'
 import type {
-  GoodBadOrPlainTone,
   SlideshowFrame,
   SlideshowFrameOptions,
   SlideshowLogEntry,
@@ -32,6 +31,7 @@ import {
   raftMessageLook,
   raftMessageTooltipLines,
 } from './labels.ts'
+import { copyRaftState, type LossCause, type RaftObserver } from './observations.ts'
 
 interface ScriptedRaftOptions {
   /** The terms of each log's entries, from index 1. */
@@ -45,6 +45,13 @@ interface ScriptedRaftOptions {
   readonly batchEntriesMax?: number
   /** Switches off the rule that a higher last term wins against a longer log (Raft §5.4.1). */
   readonly longestLogWins?: boolean
+  /** Makes a leader go back by one entry after each refusal, as in Figure 2 of the paper. */
+  readonly backsUpByOneEntry?: boolean
+  /** Whether the frames show each leader's nextIndex. */
+  readonly showsNextIndex?: boolean
+  /** Whether the frames show lastApplied, and a state machine in which each command adds 1 to x. */
+  readonly showsStateMachine?: boolean
+  readonly observer?: RaftObserver
 }
 
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
@@ -65,13 +72,15 @@ export class ScriptedRaftCluster {
   #inFlight: RaftMessageInFlight[] = []
   #lastDrawnLogs = new Map<string, readonly SlideshowLogEntry[]>()
   #lastProposalId = 0
-  readonly #hasPreVotes: boolean
+  /** The entries that each server's core has passed to its state machine since the server started. */
+  readonly #appliedEntries = new Map<string, readonly LogEntry[]>()
+  readonly #options: ScriptedRaftOptions
   /** The waves that lead to the next frame. */
   readonly #waves: SlideshowWave[] = []
 
-  constructor(setup: ScriptedRaftOptions) {
-    const { logs, timeouts, longestLogWins = false, batchEntriesMax = LIMITS.batchEntriesMax } = setup
-    this.#hasPreVotes = setup.preVotes ?? false
+  constructor(options: ScriptedRaftOptions) {
+    const { logs, timeouts, longestLogWins = false, batchEntriesMax = LIMITS.batchEntriesMax } = options
+    this.#options = options
     const highestTerm = Math.max(0, ...Object.values(logs).flat())
     for (const [id, terms] of Object.entries(logs)) {
       const server = new RaftNode({
@@ -85,7 +94,7 @@ export class ScriptedRaftCluster {
           entries: entriesOf(terms),
         },
         send: (to, message) => {
-          if (this.#hasPreVotes || message.type !== 'pre-vote-request')
+          if (options.preVotes || message.type !== 'pre-vote-request')
             this.#inFlight.push({ from: id, to, message })
         },
         ...(longestLogWins ? { broken: BREAKABLE_RAFT_RULES['longest-log'].raft } : {}),
@@ -115,9 +124,30 @@ export class ScriptedRaftCluster {
     return [...this.#servers].flatMap(([id, { up, raft }]) => (up && raft.role.type === 'leader' ? [id] : []))
   }
 
+  get runningServers(): readonly string[] {
+    return [...this.#servers].flatMap(([id, { up }]) => (up ? [id] : []))
+  }
+
+  /** The messages that the next wave delivers, in that order. */
+  get inFlight(): readonly RaftMessageInFlight[] {
+    return this.#inFlight
+  }
+
+  /** Stops a server. The messages that it has in flight are lost. */
   crash(id: string): void {
     this.#server(id).crash()
-    this.#inFlight = this.#inFlight.filter(({ from }) => from !== id)
+    this.#lose(({ from }) => from === id, 'sender-down')
+  }
+
+  /** Drops the message with this index in `inFlight`. */
+  drop(index: number): void {
+    this.#lose((_, i) => i === index, 'dropped')
+  }
+
+  #lose(isLost: (sent: RaftMessageInFlight, index: number) => boolean, cause: LossCause): void {
+    const lost = this.#inFlight.filter(isLost)
+    this.#inFlight = this.#inFlight.filter((sent) => !lost.includes(sent))
+    for (const sent of lost) this.#options.observer?.onLost(sent, cause)
   }
 
   /**
@@ -129,6 +159,7 @@ export class ScriptedRaftCluster {
     const forgotten = { term: server.raft.log.lastTerm, votedFor: null }
     if (forgetful) server.disk = { ...server.disk, hardState: forgotten }
     server.start()
+    this.#appliedEntries.delete(id)
   }
 
   /** Cuts the link between two servers. */
@@ -236,23 +267,32 @@ export class ScriptedRaftCluster {
   }
 
   /**
-   * Delivers the messages in flight, and lets one tick pass. Deleted entries are drawn until the server knows
-   * that its whole log is committed.
+   * Begins a step of a live run, which keeps no waves. Deleted entries are drawn until the server knows that
+   * its whole log is committed.
    */
-  advance(): void {
+  beginLiveStep(): void {
+    this.#waves.length = 0
     for (const id of this.#servers.keys())
       if (this.#node(id).dropped.length === 0 || this.raft(id).commit === this.raft(id).log.last)
         this.#lastDrawnLogs.set(id, this.#logEntries(id))
-    this.deliver(1)
-    this.tick(1)
-    this.#waves.length = 0
   }
 
-  /** Returns the frame of this moment. Its one wave is the step that `advance` will take. */
-  currentFrame(caption: string, tone: GoodBadOrPlainTone): SlideshowFrame {
+  /** The ticks until a server next sends a heartbeat or times out, or 0 if no server is up. */
+  get ticksUntilNextTimer(): number {
+    const ticksLeft = this.runningServers.map((id) => {
+      const { role, electionTimeout, electionElapsed } = this.raft(id)
+      return role.type === 'leader'
+        ? LIMITS.heartbeatTicks - role.heartbeatElapsed
+        : electionTimeout - electionElapsed
+    })
+    return ticksLeft.length === 0 ? 0 : Math.min(...ticksLeft)
+  }
+
+  /** Returns the frame of this moment. In its one wave, the messages in flight travel and these ticks pass. */
+  currentFrame(caption: string, tickCount: number): SlideshowFrame {
     const arrows = this.#inFlight.map((each) => this.#arrowOf(each))
-    const ticks = Object.fromEntries([...this.#servers.keys()].map((id) => [id, 1]))
-    return this.#frame([{ nodes: this.#nodes(), arrows, ticks }], { caption, tone, cites: null })
+    const ticks = Object.fromEntries([...this.#servers.keys()].map((id) => [id, tickCount]))
+    return this.#frame([{ nodes: this.#nodes(), arrows, ticks }], { caption, tone: 'plain', cites: null })
   }
 
   #frame(waves: SlideshowWave[], text: Pick<SlideshowFrame, 'caption' | 'tone' | 'cites'>): SlideshowFrame {
@@ -261,37 +301,53 @@ export class ScriptedRaftCluster {
       const [from = '', to = ''] = pair.split(' ')
       return from < to ? [{ from, to, isCut: true }] : []
     })
-    return { ...text, nodes: this.#nodes(), arrows, links, waves, operations: [] }
+    const { showsNextIndex = false } = this.#options
+    return { ...text, nodes: this.#nodes(), arrows, links, waves, operations: [], showsNextIndex }
   }
 
-  #arrowOf({ from, to, message }: RaftMessageInFlight): SlideshowMessageArrow {
-    const content = { label: raftMessageLabel(message), fields: raftMessageTooltipLines(message) }
-    const isLost = !this.#server(to).up || this.#cutDirections.has(`${from} ${to}`)
+  #arrowOf(sent: RaftMessageInFlight): SlideshowMessageArrow {
+    const { from, to, message } = sent
+    const isHint = (field: string) => /^x(Term|Index|Len):/.test(field)
+    const fields = raftMessageTooltipLines(message).filter(
+      (field) => !this.#options.backsUpByOneEntry || !isHint(field),
+    )
     const outcomeOnArrival = isRefusal(message) ? 'refused' : 'delivered'
-    const outcome = isLost ? 'lost' : outcomeOnArrival
-    return { from, to, ...content, ...raftMessageLook(message), outcome }
+    const outcome = this.#whyUndeliverable(sent) === null ? outcomeOnArrival : 'lost'
+    return { from, to, label: raftMessageLabel(message), fields, ...raftMessageLook(message), outcome }
+  }
+
+  #whyUndeliverable({ from, to }: RaftMessageInFlight): LossCause | null {
+    if (!this.#server(to).up) return 'receiver-down'
+    return this.#cutDirections.has(`${from} ${to}`) ? 'link-cut' : null
   }
 
   #deliver(sent: RaftMessageInFlight): SlideshowMessageArrow {
+    const { preVotes, backsUpByOneEntry, observer } = this.#options
     const arrow = this.#arrowOf(sent)
+    const cause = this.#whyUndeliverable(sent)
+    let { message } = sent
     // A server that hears its leader ignores a request for a vote, unless it is part of a transfer.
-    const isForced = !this.#hasPreVotes && sent.message.type === 'vote-request'
-    const message = isForced ? { ...sent.message, transfer: true } : sent.message
-    if (arrow.outcome !== 'lost')
-      this.#step(sent.to, { type: 'message', from: asRaftMemberId(sent.from), message })
+    if (!preVotes && message.type === 'vote-request') message = { ...message, transfer: true }
+    if (backsUpByOneEntry) message = withoutBackupHints(message)
+    if (cause === null) this.#step(sent.to, { type: 'message', from: asRaftMemberId(sent.from), message })
+    else observer?.onLost(sent, cause)
     return arrow
   }
 
   /** Passes an event to a server, followed by the completions of the disk writes that it causes. */
   #step(id: string, event: RaftEvent): void {
     const server = this.#server(id)
+    if (!server.up) return
+    const before = copyRaftState(server.raft)
+    const allEffects: RaftEffect[] = []
     const completeDiskWork = (effects: RaftEffects) => {
+      allEffects.push(...effects.all)
       for (const wanted of effects.of('read-snapshot')) completeDiskWork(server.readSnapshot(wanted))
       if (server.pending.length > 0) completeDiskWork(server.sync())
     }
     try {
       completeDiskWork(server.step(event))
-      for (const from of this.#hasPreVotes ? [] : server.raft.voters) {
+      for (const from of this.#options.preVotes ? [] : server.raft.voters) {
         const { role, term } = server.raft
         const message = { type: 'pre-vote-reply', term, forTerm: term, granted: true } as const
         if (role.type === 'pre-candidate' && from !== id)
@@ -301,7 +357,12 @@ export class ScriptedRaftCluster {
       if (!(error instanceof InvariantViolation)) throw error
       this.#violations.set(id, error.invariant)
       server.crash()
+      return
     }
+    const effects = new RaftEffects(allEffects)
+    for (const { entries } of effects.of('commit'))
+      this.#appliedEntries.set(id, [...(this.#appliedEntries.get(id) ?? []), ...entries])
+    this.#options.observer?.onHandled({ event, before, after: server.raft, effects })
   }
 
   #logEntries(id: string): readonly SlideshowLogEntry[] {
@@ -332,6 +393,11 @@ export class ScriptedRaftCluster {
         ({ index, text, mark }) => index === entry.index && (text === entry.text || mark === 'snapshot'),
       )
     const notes = [`commit ${raft.commit}`]
+    if (this.#options.showsStateMachine) {
+      const applied = this.#appliedEntries.get(id) ?? []
+      const commandCount = applied.filter(({ command }) => command !== null).length
+      notes.push(`lastApplied ${applied.at(-1)?.index ?? 0}`, `x = ${commandCount}`)
+    }
     if (raft.votedFor !== null) notes.push(`voted for ${raft.votedFor} in term ${raft.term}`)
     if (raft.log.snapshot.lastIndex > 0) notes.push(`snapshot up to ${raft.log.snapshot.lastIndex}`)
     if (this.#violations.has(id)) notes.push(`stopped: ${this.#violations.get(id)}`)
@@ -344,6 +410,10 @@ export class ScriptedRaftCluster {
       dropped: before.filter((entry) => !isStillInLog(entry)),
       values: [],
       notes,
+      nextIndexes: this.leaders.flatMap((leader) => {
+        const progress = copyRaftState(this.raft(leader)).followers.get(id)
+        return progress === undefined ? [] : [{ leader, index: progress.next }]
+      }),
       ...(up &&
         raft.role.type !== 'leader' && {
           timer: { elapsed: raft.electionElapsed, timeout: raft.electionTimeout },
@@ -357,6 +427,16 @@ export class ScriptedRaftCluster {
  */
 const entriesOf = (terms: readonly number[]): readonly LogEntry[] =>
   terms.map((term, i) => ({ term: asTerm(term), index: asLogIndex(i + 1), command: bytesOf(`${term}`) }))
+
+/**
+ * Takes the hints out of a refusal. Our core always uses them, so the refusal must look like that of a log
+ * which ends just before the refused index. The leader then goes back by exactly one entry.
+ */
+function withoutBackupHints(message: RaftMessage): RaftMessage {
+  if (message.type !== 'append-reply' || message.outcome.type !== 'conflict') return message
+  const xLen = asLogIndex(message.outcome.prevIndex - 1)
+  return { ...message, outcome: { ...message.outcome, xTerm: null, xIndex: null, xLen } }
+}
 
 const isRefusal = (message: RaftMessage): boolean =>
   ((message.type === 'vote-reply' || message.type === 'pre-vote-reply') && !message.granted) ||

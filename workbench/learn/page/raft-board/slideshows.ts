@@ -186,6 +186,50 @@ export function longestLogMustNotWinSlideshow({
 }
 
 /**
+ * Shows the consistency check, with a leader that goes back by one entry after each refusal. The logs are
+ * those of the 6.824 lecture.
+ */
+export function consistencyCheckSlideshow(): readonly SlideshowFrame[] {
+  const logs = { S1: [3], S2: [3, 3, 4], S3: [3, 3, 5] }
+  const cluster = new ScriptedRaftCluster({ logs, backsUpByOneEntry: true, showsNextIndex: true })
+  cluster.elect('S3')
+  cluster.draw(
+    'S3 is elected in term 6, and appends entry 4. For each follower it keeps nextIndex, the next entry to send. It guesses that both lack only entry 4.',
+  )
+
+  cluster.deliver(1)
+  cluster.draw(
+    'Entry 4 comes with the index and the term of the entry before it: term 5 at index 3. A follower takes it only if it has that entry. This is the consistency check.',
+    { cites: 'Raft §5.3' },
+  )
+
+  cluster.deliver(1)
+  cluster.draw(
+    'Both refuse: S2 has term 4 at index 3, and S1 has nothing there. So S3 sets each nextIndex back by one, to 3.',
+  )
+
+  cluster.deliver(1)
+  cluster.draw(
+    'S3 sends entries 3 and 4, and names term 3 at index 2. S2 has that entry, so the logs agree up to there. S2 replaces its entry of term 4.',
+  )
+
+  cluster.deliver(1)
+  cluster.draw(
+    'S2 confirms, and its nextIndex becomes 5. S1 has no entry at index 2 either, so its nextIndex goes back to 2.',
+  )
+
+  cluster.deliver(1)
+  cluster.draw('S3 names term 3 at index 1. S1 has that entry, and takes the three after it.')
+
+  cluster.deliver(1)
+  cluster.draw(
+    'All logs agree, but each entry back took a round trip. Our leader is faster, because a refusal carries hints. We hid them for this run, and the next three show them.',
+    { tone: 'good' },
+  )
+  return cluster.frames
+}
+
+/**
  * The three cases of fast log backtracking: the follower's log, its refusal, and what the leader concludes.
  */
 const BACKTRACKING_CASES = {
@@ -211,7 +255,10 @@ export function fastLogBacktrackingSlideshow(
   which: keyof typeof BACKTRACKING_CASES,
 ): readonly SlideshowFrame[] {
   const { log, refusal, conclusion } = BACKTRACKING_CASES[which]
-  const cluster = new ScriptedRaftCluster({ logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] } })
+  const cluster = new ScriptedRaftCluster({
+    logs: { S1: log, S2: [4, 6, 6], S3: [4, 6, 6] },
+    showsNextIndex: true,
+  })
   cluster.crash('S1')
   cluster.draw(`S1 is down, with the log ${log.join(' ')}. It has missed both entries of term 6.`)
 
@@ -296,6 +343,51 @@ export function forgottenVoteSlideshow({
     tone: 'good',
     cites: 'Raft §5.1',
   })
+  return cluster.frames
+}
+
+/** All servers restart, and rebuild commitIndex, lastApplied and the state machine from their logs. */
+export function volatileStateSlideshow(): readonly SlideshowFrame[] {
+  const logs = { S1: [], S2: [], S3: [] }
+  const cluster = new ScriptedRaftCluster({ logs, showsStateMachine: true })
+  cluster.elect('S1')
+  for (let i = 0; i < 2; i++) cluster.propose('S1', 'add 1')
+  cluster.settle()
+  cluster.draw(
+    'After the empty entry of S1, two commands have each added 1 to x. All know that three entries are committed (commitIndex), and have applied them (lastApplied).',
+  )
+
+  for (const id of Object.keys(logs)) {
+    cluster.crash(id)
+    cluster.restart(id)
+  }
+  cluster.draw(
+    'The power fails, and all three restart. The term, the vote and the log were on the disk. commitIndex, lastApplied and x were in memory, and are 0 again.',
+    { cites: 'Raft, Figure 2' },
+  )
+
+  cluster.startElection('S2')
+  cluster.deliver(2)
+  cluster.draw(
+    'S2 is elected. Nobody knows what is committed, but no vote depends on that: voters compare logs, so the winner has every committed entry.',
+    { cites: 'Raft §5.4.1' },
+  )
+
+  cluster.deliver(2)
+  cluster.draw(
+    'A majority stores the empty entry of S2, which commits all before it. So S2 has found commitIndex again. It applies its log from the start, and x is 2.',
+    { cites: 'Raft §8' },
+  )
+
+  cluster.deliver(1)
+  cluster.draw('The next message carries commitIndex to the followers, and they apply their logs, too.', {
+    tone: 'good',
+  })
+
+  cluster.draw(
+    'lastApplied says what x contains, so it must be lost together with x. Had it stayed 3, both commands would be skipped. A snapshot therefore stores the two together.',
+    { tone: 'good', cites: 'Raft §7' },
+  )
   return cluster.frames
 }
 

@@ -16,6 +16,8 @@ export interface SlideshowFrame {
   readonly links: readonly SlideshowLink[]
   /** The waves that lead to this frame, if the scenario knows the state before each of them. */
   readonly waves?: readonly SlideshowWave[]
+  /** Whether the `nextIndexes` of the nodes are drawn. Default: false. */
+  readonly showsNextIndex?: boolean
   /** Whether the frame shows a failure (`bad`), its fix (`good`), or neither. */
   readonly tone: GoodBadOrPlainTone
   /**
@@ -62,6 +64,8 @@ export interface SlideshowNode {
   readonly notes: readonly string[]
   /** The election timer of a Raft server that does not lead, in ticks. */
   readonly timer?: { readonly elapsed: number; readonly timeout: number }
+  /** For each Raft leader, the index of the next entry that it will send to this node. */
+  readonly nextIndexes?: readonly { readonly leader: string; readonly index: number }[]
   /** The tree of a coordinator, sorted by path. */
   readonly znodes?: readonly SlideshowZnode[]
 }

@@ -14,16 +14,18 @@ const termsOf = (log: readonly SlideshowLogEntry[]) => `[${log.map(({ text }) =>
  * - `S2 is leader in term 1`: the role and the term of S2.
  * - `S2 has log [- 1 2]`: the term of each entry. A snapshot has replaced the entries marked `-`.
  * - `S2 to S1: heartbeat`: the label or a field of a message from S2 to S1.
+ * - `S2 has nextIndex 3 at S1`: the leader S1 will send entry 3 to S2 next.
  * - `2 messages`: the number of messages in the frame.
  */
 const factsOf = ({ nodes, arrows, operations }: SlideshowFrame): readonly string[] => [
-  ...nodes.flatMap(({ id, role, term, log, dropped, notes, timer, values }) =>
+  ...nodes.flatMap(({ id, role, term, log, dropped, notes, timer, values, nextIndexes = [] }) =>
     [
       `is ${role} in term ${term}`,
       `has log ${termsOf(log)}`,
       `drops ${termsOf(dropped)}`,
       `timer ${timer?.elapsed} of ${timer?.timeout}`,
       ...values.map(({ value, note }) => `x = ${value}, ${note}`),
+      ...nextIndexes.map(({ leader, index }) => `has nextIndex ${index} at ${leader}`),
       ...notes,
     ].map((fact) => `${id} ${fact}`),
   ),
@@ -164,6 +166,9 @@ const SECOND_READ: ExpectedFrame = {
   facts: ['Bob to n2: get x', 'n2 to n3: your tag?', '2 messages'],
 }
 
+const atAllThree = (...facts: readonly string[]) =>
+  ['S1', 'S2', 'S3'].flatMap((id) => facts.map((fact) => `${id} ${fact}`))
+
 const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFrame[]>> = {
   'first-election': [
     {
@@ -298,6 +303,65 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
       facts: ['S1 has log [5 6 7]', 'S2 has log [5 8]', 'S3 has log [5 8]'],
     },
   ],
+  'consistency-check': [
+    {
+      captionPart: 'both lack only entry 4',
+      facts: [
+        'S3 is leader in term 6',
+        'S3 has log [3 3 5 6]',
+        'S1 has nextIndex 4 at S3',
+        'S2 has nextIndex 4 at S3',
+      ],
+    },
+    {
+      captionPart: 'term 5 at index 3',
+      facts: [
+        'S3 to S1: append 6',
+        'S3 to S1: prevIndex: 3',
+        'S3 to S2: prevTerm: 5',
+        'S1 has log [3]',
+        'S2 has log [3 3 4]',
+      ],
+    },
+    {
+      captionPart: 'back by one, to 3',
+      facts: [
+        'S1 to S3: does not fit',
+        'S2 to S3: does not fit',
+        'S1 has nextIndex 3 at S3',
+        'S2 has nextIndex 3 at S3',
+      ],
+    },
+    {
+      captionPart: 'term 3 at index 2',
+      facts: [
+        'S3 to S2: append 5 6',
+        'S3 to S2: prevIndex: 2',
+        'S3 to S2: prevTerm: 3',
+        'S2 drops [4]',
+        'S2 has log [3 3 5 6]',
+      ],
+    },
+    {
+      captionPart: 'goes back to 2',
+      facts: [
+        'S2 to S3: have 4',
+        'S2 has nextIndex 5 at S3',
+        'S1 to S3: does not fit',
+        'S1 has nextIndex 2 at S3',
+      ],
+    },
+    {
+      captionPart: 'term 3 at index 1',
+      facts: [
+        'S3 to S1: prevIndex: 1',
+        'S3 to S1: prevTerm: 3',
+        'S3 to S1: append 3 5 6',
+        'S1 has log [3 3 5 6]',
+      ],
+    },
+    { captionPart: 'All logs agree', facts: ['S1 to S3: have 4', 'S1 has nextIndex 5 at S3'] },
+  ],
   'backup-lacks': logBacktrackingFrames({
     log: '4 5 5',
     refusal: {
@@ -349,6 +413,29 @@ const EXPECTED_FRAMES_BY_SLIDESHOW: Readonly<Record<string, readonly ExpectedFra
       facts: ['S3 is leader in term 2', 'S1 is leader in term 1', 'S1 commit 0'],
     },
     { captionPart: 'becomes a follower', facts: ['S3 to S1: term: 2', 'S1 is follower in term 2'] },
+  ],
+  'no-disk': [
+    {
+      captionPart: 'three entries are committed',
+      facts: atAllThree('has log [1 1 1]', 'commit 3', 'lastApplied 3', 'x = 2'),
+    },
+    {
+      captionPart: 'are 0 again',
+      facts: atAllThree('has log [1 1 1]', 'voted for S1 in term 1', 'commit 0', 'lastApplied 0', 'x = 0'),
+    },
+    {
+      captionPart: 'Nobody knows what is committed',
+      facts: ['S2 is leader in term 2', 'S2 has log [1 1 1 2]', ...atAllThree('commit 0')],
+    },
+    {
+      captionPart: 'found commitIndex again',
+      facts: ['S1 to S2: have 4', 'S2 commit 4', 'S2 lastApplied 4', 'S2 x = 2', 'S1 x = 0'],
+    },
+    {
+      captionPart: 'to the followers',
+      facts: ['S2 to S1: commit: 4', ...atAllThree('lastApplied 4', 'x = 2')],
+    },
+    { captionPart: 'lost together with x', facts: ['0 messages'] },
   ],
   snapshot: [
     { captionPart: 'only the first entry', facts: ['S3 is down in term 1', 'S3 has log [1]'] },

@@ -2,127 +2,143 @@
 import { useState } from 'preact/hooks'
 import { framePicture } from '../../drawing/frame-picture.ts'
 import type { Layout } from '../../drawing/layout.ts'
-import type { Machine } from '../../drawing/picture.ts'
-import { LiveRaftCluster, type LiveRaftSetup } from '../../raft-board/live-raft-cluster.ts'
-import type { ScriptedRaftCluster } from '../../raft-board/scripted-raft-cluster.ts'
-import type { SlideshowFrame } from '../../slideshow/frame.ts'
-import { Figure, Popover } from '../figure/figure.tsx'
+import type { Control } from '../../drawing/picture.ts'
+import type { LiveRaftAction, LiveRaftStep } from '../../raft-board/live-raft-cluster.ts'
+import { LIVE_STEPS_MAX, LiveRaftRun } from '../../raft-board/live-raft-run.ts'
+import type { LiveRaftSetup } from '../../raft-board/live-setups.ts'
+import { Figure } from '../figure/figure.tsx'
 import { prefersReducedMotion, useAnimationFrames } from '../parts/animation.ts'
+import { ChallengeTask } from '../parts/challenge-task.tsx'
+import { Checkbox } from '../parts/checkbox.tsx'
+import { LiveRaftMenu, type MenuSubject } from './live-raft-menu.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 
-type Change = (cluster: ScriptedRaftCluster) => void
-
-/** The real time of one step. While time stands still, the messages rest at this share of their way. */
-const STEP_MS = 800
+/** While the run plays, a step takes this long, and longer for each character that there is to read. */
+const STEP_MS = 600
+const CHARACTER_MS = 25
+/** While time stands still, the messages rest at this share of their way. */
 const RESTING_SHARE = 0.4
-
-const submitAt = (id: string) => (cluster: ScriptedRaftCluster) => cluster.propose(id, 'a command')
 
 export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; readonly title: string }) {
   const { challenge } = setup
-  const [liveCluster, setLiveCluster] = useState(() => new LiveRaftCluster(setup))
-  const [isPlaying, setPlaying] = useState(challenge === undefined && !prefersReducedMotion())
+  const [run, setRun] = useState(() => new LiveRaftRun(setup))
+  const [wantsToPlay, setWantsToPlay] = useState(challenge === undefined && !prefersReducedMotion())
   // Each change sets a new object, so the figure is drawn again.
   const [{ share }, setMotion] = useState({ share: RESTING_SHARE })
-  const [menuServer, setMenuServer] = useState<string | null>(null)
-  const [showsHint, setShowsHint] = useState(false)
-  const act = (change: Change, next = share) => {
-    liveCluster.act(change)
-    setMotion({ share: next })
+  const [menuSubject, setMenuSubject] = useState<MenuSubject | null>(null)
+  const [showsNextIndex, setShowsNextIndex] = useState(false)
+  const { step, at, canGoForward, isFull } = run
+  const { frame, leader } = step
+  const isPlaying = wantsToPlay && canGoForward
+  const togglePlaying = () => setWantsToPlay(!isPlaying)
+  const showCurrentStep = () => {
+    setMenuSubject(null)
+    setMotion({ share: RESTING_SHARE })
   }
-  useAnimationFrames(isPlaying && menuServer === null, (realMs) => {
-    const next = share + realMs / STEP_MS
-    if (next < 1) setMotion({ share: next })
-    else act((cluster) => cluster.advance(), 0)
-  })
-  const step = () => {
-    setPlaying(false)
-    act((cluster) => cluster.advance(), RESTING_SHARE)
+  const perform = (action: LiveRaftAction) => {
+    run.perform(action)
+    showCurrentStep()
+  }
+  const go = (to: number) => {
+    setWantsToPlay(false)
+    if (to < at) run.goBack()
+    else run.goForward()
+    showCurrentStep()
   }
   const restart = () => {
-    setLiveCluster(new LiveRaftCluster(setup))
-    setMenuServer(null)
-    if (challenge !== undefined) setPlaying(false)
+    setRun(new LiveRaftRun(setup))
+    showCurrentStep()
+    if (challenge !== undefined) setWantsToPlay(false)
   }
-  const { frame, leader } = liveCluster
-  const picture = framePicture(frame, share)
-  const withMenu = (machine: Machine): Machine => {
-    const { name } = machine
-    const press = () => setMenuServer(menuServer === name ? null : name)
-    return { ...machine, control: { label: `choose ${name}`, isOn: menuServer === name, press } }
+  useAnimationFrames(isPlaying && menuSubject === null, (realMs) => {
+    const next = share + realMs / (STEP_MS + CHARACTER_MS * frame.caption.length)
+    if (next >= 1) run.goForward()
+    setMotion({ share: next >= 1 ? 0 : next })
+  })
+
+  const menuControl = (label: string, subject: MenuSubject): Control => {
+    const isOn = menuSubject?.from === subject.from && menuSubject.to === subject.to
+    return { label, isOn, isDisabled: isFull, press: () => setMenuSubject(isOn ? null : subject) }
   }
-  const choose = (change: Change) => {
-    setMenuServer(null)
-    act(change)
-  }
-  const renderOverlay = (layout: Layout) => {
-    const box = layout.boxes.get(menuServer ?? '')
-    if (menuServer === null || box === undefined) return null
-    return (
-      <Popover
-        class="menu-panel"
-        label={`actions of ${menuServer}`}
-        at={{ x: box.x, y: box.y + 20 }}
+  // Without messages, a step lets many ticks pass. The timers must not run ahead while the run stands still.
+  const picture = framePicture({ ...frame, showsNextIndex }, isPlaying || frame.arrows.length > 0 ? share : 0)
+  const machines = picture.machines.map((machine) => ({
+    ...machine,
+    control: menuControl(`choose ${machine.name}`, { from: machine.name, to: null }),
+  }))
+  const messages = picture.messages.map((message, i) => {
+    const { from, to } = message
+    return { ...message, control: menuControl(`${from} to ${to}: ${frame.arrows[i]?.label}`, { from, to }) }
+  })
+  const renderMenu = (layout: Layout) =>
+    menuSubject !== null && (
+      <LiveRaftMenu
+        key={`${menuSubject.from} ${menuSubject.to}`}
+        subject={menuSubject}
+        frame={frame}
         layout={layout}
-      >
-        {choicesFor(menuServer, frame).map(([text, change]) => (
-          <button key={text} type="button" class="choice" onClick={() => choose(change)}>
-            {text}
-          </button>
-        ))}
-      </Popover>
+        onChoose={perform}
+        onClose={() => setMenuSubject(null)}
+      />
     )
-  }
-  const isUnsolved = challenge !== undefined && frame.tone === 'plain'
   return (
     <section class="stage live-raft">
+      <Task challenge={challenge} step={step} isFull={isFull} />
       <div class="scene">
-        <Figure
-          picture={{ ...picture, machines: picture.machines.map(withMenu) }}
-          label={title}
-          renderOverlay={renderOverlay}
-        />
+        <Figure picture={{ ...picture, machines, messages }} label={title} renderOverlay={renderMenu} />
       </div>
       <div class="pills">
-        <button type="button" disabled={leader === null} onClick={() => act(submitAt(leader ?? ''))}>
-          Submit a command
-        </button>
-        <button type="button" onClick={() => setPlaying(!isPlaying)}>
+        {challenge === undefined && (
+          <button
+            type="button"
+            disabled={leader === null || isFull}
+            onClick={() => leader !== null && perform({ type: 'submit', server: leader })}
+          >
+            Submit a command
+          </button>
+        )}
+        <button type="button" disabled={!canGoForward} onClick={togglePlaying}>
           {isPlaying ? 'Pause' : 'Go on'}
-        </button>
-        <button type="button" onClick={step}>
-          Step
         </button>
         <button type="button" onClick={restart}>
           Start again
         </button>
+        <Checkbox text="Show nextIndex" on={showsNextIndex} onChange={setShowsNextIndex} />
       </div>
-      <NarrationBar tone={frame.tone} onPlay={() => setPlaying(!isPlaying)}>
-        {isUnsolved && showsHint ? challenge.hint : frame.caption}{' '}
-        {isUnsolved && (
-          <button type="button" class="link" onClick={() => setShowsHint(!showsHint)}>
-            {showsHint ? 'Show the task' : 'Show a hint'}
-          </button>
-        )}
+      <NarrationBar isOpenEnded at={at} count={at + (canGoForward ? 2 : 1)} onGo={go} onPlay={togglePlaying}>
+        <span class="what-happened">
+          {step.sentences.map((sentence) => (
+            <span key={sentence}>{sentence} </span>
+          ))}
+        </span>
+        {step.rules.map(({ text, cites }) => (
+          <span key={text} class="rule">
+            {text} <cite>({cites})</cite>
+          </span>
+        ))}
       </NarrationBar>
     </section>
   )
 }
 
-function choicesFor(id: string, { nodes, links }: SlideshowFrame): (readonly [string, Change])[] {
-  const { state, role } = nodes.find((node) => node.id === id) ?? {}
-  if (state === 'down') return [[`Start ${id}`, (cluster) => cluster.restart(id)]]
-  const isCut = (other: string) =>
-    links.some(({ from, to }) => [from, to].includes(id) && [from, to].includes(other))
-  const linkChoice = (other: string): readonly [string, Change] =>
-    isCut(other)
-      ? [`Mend the link to ${other}`, (cluster) => cluster.healLink(id, other)]
-      : [`Cut the link to ${other}`, (cluster) => cluster.cut(id, other)]
-  return [
-    [`Stop ${id}`, (cluster) => cluster.crash(id)],
-    role === 'leader'
-      ? ['Submit a command here', submitAt(id)]
-      : ['Let its timer run out', (cluster) => cluster.timeOut(id)],
-    ...nodes.filter((node) => node.id !== id).map((node) => linkChoice(node.id)),
-  ]
+/** Says what the reader can do, or why nothing is left to do. */
+function Task(props: {
+  readonly challenge: LiveRaftSetup['challenge']
+  readonly step: LiveRaftStep
+  readonly isFull: boolean
+}) {
+  const { challenge, step, isFull } = props
+  const obstacle = isFull
+    ? `A run ends after ${LIVE_STEPS_MAX} steps. Go back, or start again.`
+    : step.failure
+  if (obstacle !== null)
+    return (
+      <p class="task is-bad" role="status">
+        {obstacle}
+      </p>
+    )
+  if (challenge !== undefined) return <ChallengeTask challenge={challenge} isSolved={step.isSolved} />
+  return (
+    <p class="task">Press a server to stop it, cut a link or end its timer. Press a message to drop it.</p>
+  )
 }

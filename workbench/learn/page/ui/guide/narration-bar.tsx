@@ -14,6 +14,11 @@ interface NarrationBarProps {
    */
   readonly at?: number
   readonly count?: number
+  /**
+   * Whether the reader makes the stops, so that there is no last one. The main button then only steps, and a
+   * second button leads to the next slide.
+   */
+  readonly isOpenEnded?: boolean
   readonly onGo?: (to: number) => void
   /** Plays to the next stop. Without it, Next jumps there. */
   readonly onAdvance?: () => void
@@ -53,6 +58,7 @@ export function NarrationBar(props: NarrationBarProps) {
   const {
     at = 0,
     count = 1,
+    isOpenEnded = false,
     onGo,
     onAdvance,
     onSkip,
@@ -66,18 +72,22 @@ export function NarrationBar(props: NarrationBarProps) {
   const previousSlide = slidePositionAdjacentToCurrent(page, -1)
   const nextSlide = slidePositionAdjacentToCurrent(page, 1)
   const isLast = at >= count - 1
+  const openSlide = (slide: GuidePosition | null) => {
+    if (slide !== null) void openGuidePosition(page, slide)
+  }
+  const openNextSlide = () => openSlide(nextSlide)
   const move = (by: -1 | 1) => {
     const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
-    const slide = by > 0 ? nextSlide : previousSlide
     if (by > 0 && onSkip?.()) return
     if (by > 0 && to < count && onAdvance !== undefined && !playing && !prefersReducedMotion()) onAdvance()
     else if (to >= 0 && to < count) onGo?.(to)
-    else if (slide !== null) void openGuidePosition(page, slide)
+    else if (by < 0) openSlide(previousSlide)
+    else if (!isOpenEnded) openNextSlide()
   }
   usePrerecordedSlide(at >= (count - 1) / 2 && !playing ? nextSlide?.slide : undefined)
   usePrerecordedSlide(at <= (count - 1) / 2 && !playing ? previousSlide?.slide : undefined)
   useLayoutEffect(() => {
-    page.playbackKeys = { move, toggle: onPlay ?? null }
+    page.playbackKeys = { move, openNextSlide, toggle: onPlay ?? null }
     return () => {
       if (page.playbackKeys?.move === move) page.playbackKeys = null
     }
@@ -99,20 +109,24 @@ export function NarrationBar(props: NarrationBarProps) {
         >
           ‹ Back
         </button>
-        {count > 1 && (
+        {count > 1 && !isOpenEnded && (
           <span class="position">
             {Math.floor(at) + 1} of {count}
           </span>
         )}
-        <button
-          type="button"
-          class="primary next"
-          title="next (→)"
-          disabled={isLast && nextSlide === null}
-          onClick={() => move(1)}
-        >
-          {isLast && nextSlide !== null ? nextSlideLabel(nextSlide, page.state) : 'Next'} ›
-        </button>
+        {isOpenEnded ? (
+          <OpenEndedButtons at={at} canStep={!isLast} onStep={() => move(1)} nextSlide={nextSlide} />
+        ) : (
+          <button
+            type="button"
+            class="primary next"
+            title="next (→)"
+            disabled={isLast && nextSlide === null}
+            onClick={() => move(1)}
+          >
+            {isLast && nextSlide !== null ? nextSlideLabel(nextSlide, page.state) : 'Next'} ›
+          </button>
+        )}
         {details !== undefined && <DetailsButton title={details} />}
       </div>
       {page.state.details && details !== undefined && (
@@ -126,6 +140,42 @@ export function NarrationBar(props: NarrationBarProps) {
         </div>
       )}
     </section>
+  )
+}
+
+/** The number of the step, and one button each for the next step and the next slide. */
+function OpenEndedButtons(props: {
+  readonly at: number
+  readonly canStep: boolean
+  readonly onStep: () => void
+  readonly nextSlide: GuidePosition | null
+}) {
+  const { at, canStep, onStep, nextSlide } = props
+  const page = usePageStore()
+  return (
+    <>
+      <span class="position">step {at}</span>
+      <button
+        type="button"
+        class="primary"
+        aria-label="step"
+        title="step (→)"
+        disabled={!canStep}
+        onClick={onStep}
+      >
+        Step ›
+      </button>
+      {nextSlide !== null && (
+        <button
+          type="button"
+          class="next"
+          title="the next slide (n)"
+          onClick={() => void openGuidePosition(page, nextSlide)}
+        >
+          {nextSlideLabel(nextSlide, page.state)} »
+        </button>
+      )}
+    </>
   )
 }
 

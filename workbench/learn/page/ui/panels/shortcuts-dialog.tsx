@@ -3,6 +3,7 @@ import { Dialog } from '../parts/dialog.tsx'
 const KEYS: readonly (readonly [string, string])[] = [
   ['→, Page Down', 'play to the next stop (press again to jump there); after the last one, the next slide'],
   ['←, Page Up', 'the stop before'],
+  ['n', 'the next slide, also from a live run of Raft, which has no last stop'],
   ['Space', 'play to the next stop, or pause; after Tab, use the selected control'],
   ['.', 'step: the next event that matters'],
   ['[ and ]', 'slower and faster'],

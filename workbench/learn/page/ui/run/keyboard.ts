@@ -41,6 +41,7 @@ function handleKey(page: PageStore, key: string): boolean {
   else if (state.embed) return false
   else if (by === 1 && state.lecture && state.chapter === null)
     void openChapter(page, CHAPTERS[0]?.id ?? null)
+  else if (key === 'n' && playbackKeys !== null) playbackKeys.openNextSlide()
   else if (key === 'f') setLectureMode(page, !state.lecture)
   else if (key === 'i') page.set({ details: !state.details })
   else if (key === '?') page.set({ dialog: 'keys' })

@@ -84,11 +84,12 @@ export const showsBoard = ({ route, quiz, scenario }: PageState): boolean =>
 export class PageStore {
   readonly player = new SimulationPlayer()
   state: PageState = INITIAL_STATE
-  /**
-   * The handlers of the keyboard shortcuts for playback. `NarrationBar` sets this
-   * field.
-   */
-  playbackKeys: { move(by: -1 | 1): void; readonly toggle: (() => void) | null } | null = null
+  /** The handlers of the keyboard shortcuts for playback. `NarrationBar` sets this field. */
+  playbackKeys: {
+    move(by: -1 | 1): void
+    openNextSlide(): void
+    readonly toggle: (() => void) | null
+  } | null = null
   readonly #listeners = new Set<() => void>()
 
   set(change: Partial<PageState>): void {

@@ -14,6 +14,7 @@ import { CHAIN_VARIANTS, QUORUM_VARIANTS, startOf, type Variant } from '../../to
 import { isPhone } from '../figure/figure.tsx'
 import { RunFigure } from '../figure/run-figure.tsx'
 import { VerdictLine } from '../panels/verdict.tsx'
+import { ChallengeTask } from '../parts/challenge-task.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page-store.ts'
 import type { SimulationPlayer } from '../run/simulation-player.ts'
@@ -58,7 +59,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
         />
       </div>
       {activeChallenge !== null && (
-        <Task
+        <ChallengeTask
           key={activeChallenge.title}
           challenge={activeChallenge}
           isSolved={!player.loading && activeChallenge.isSolved(view, verdict)}
@@ -94,26 +95,6 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
         ))}
       </div>
     </div>
-  )
-}
-
-function Task({ challenge, isSolved }: { readonly challenge: Challenge; readonly isSolved: boolean }) {
-  const [showsHint, setShowsHint] = useState(false)
-  return (
-    <p class={`task ${isSolved ? 'is-good' : ''}`} role="status">
-      {isSolved ? (
-        <>
-          <b>Solved.</b> {challenge.lesson}
-        </>
-      ) : (
-        <>
-          {showsHint ? challenge.hint : challenge.task}{' '}
-          <button type="button" class="link" onClick={() => setShowsHint(!showsHint)}>
-            {showsHint ? 'Show the task' : 'Show a hint'}
-          </button>
-        </>
-      )}
-    </p>
   )
 }
 

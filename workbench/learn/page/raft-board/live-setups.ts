@@ -1,0 +1,89 @@
+/**
+ * The beginnings of the live runs of chapter 12, two of them with a challenge.
+ * test/workbench/learn/page/raft.full.test.ts solves each challenge as its hint says.
+ */
+import type { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
+
+export interface LiveRaftSetup {
+  /** The terms of each log's entries at the start. */
+  readonly logs: Readonly<Record<string, readonly number[]>>
+  /** Whether the servers hold pre-votes, as our coordinators do. Default: the elections of the paper. */
+  readonly preVotes?: boolean
+  /** The sentence of the first step. */
+  readonly opening: string
+  readonly prepare?: (cluster: ScriptedRaftCluster) => void
+  readonly challenge?: RaftChallenge
+}
+
+interface RaftChallenge {
+  readonly task: string
+  readonly hint: string
+  /** The sentence that appears when it is solved. */
+  readonly lesson: string
+  /** The conditions that must hold one after the other. */
+  readonly goals: readonly ((cluster: ScriptedRaftCluster) => boolean)[]
+  /** Returns why it can no longer be solved, or null. */
+  readonly whyFailed?: (cluster: ScriptedRaftCluster) => string | null
+}
+
+function electS1(cluster: ScriptedRaftCluster): void {
+  cluster.timeOut('S1')
+  cluster.settle()
+}
+
+export const FREE_PLAY: LiveRaftSetup = {
+  logs: { S1: [], S2: [], S3: [], S4: [], S5: [] },
+  opening: 'S1 leads term 1, and all five servers have its first entry.',
+  prepare: electS1,
+}
+
+export const FREE_PLAY_WITH_PRE_VOTES: LiveRaftSetup = {
+  ...FREE_PLAY,
+  preVotes: true,
+  opening:
+    'S1 leads term 1. Like our coordinators, these servers ask for pre-votes before they begin a new term.',
+}
+
+export const TWO_LEADERS: LiveRaftSetup = {
+  logs: { S1: [], S2: [], S3: [] },
+  opening: 'S1 leads term 1, and S2 and S3 follow it.',
+  prepare: electS1,
+  challenge: {
+    task: 'Make two servers believe that they lead, at the same moment. Press a server to see what you can do.',
+    hint: 'Cut both links of S1. Let the timer of S2 run out, and step until it is elected.',
+    lesson: 'Their terms differ, and the old leader has no majority, so it can commit nothing.',
+    goals: [({ leaders }) => leaders.length > 1],
+  },
+}
+
+const FIGURE_8_SERVERS = ['S1', 'S2', 'S3', 'S4', 'S5']
+const serversWithTerm2Entry = (cluster: ScriptedRaftCluster) =>
+  FIGURE_8_SERVERS.filter((id) => cluster.termsOf(id)[1] === 2)
+const hasCommittedSecond = (cluster: ScriptedRaftCluster, id: string) => cluster.raft(id).commit >= 2
+
+/** The state after step (b) of the Raft paper's figure 8. */
+export const LOST_MAJORITY_ENTRY: LiveRaftSetup = {
+  logs: { S1: [1, 2], S2: [1, 2], S3: [1], S4: [1], S5: [1, 3] },
+  opening:
+    'Nobody leads. S1 and S2 have an entry of term 2. S5 has one of term 3 at the same index, and is down.',
+  prepare: (cluster) => cluster.crash('S5'),
+  challenge: {
+    task: 'Get the entry of term 2 onto a majority of the disks, and then make Raft replace it all the same.',
+    hint: 'Let S1 time out, and step until S3 has the 2, but no 4. Stop S1, and start S5. Let S5 time out, again if it loses, and go on.',
+    lesson: 'That is why a leader counts copies only for entries of its own term (Raft §5.4.2, Figure 8).',
+    goals: [
+      (cluster) => serversWithTerm2Entry(cluster).length >= 3,
+      (cluster) =>
+        FIGURE_8_SERVERS.some(
+          (id) => hasCommittedSecond(cluster, id) && !serversWithTerm2Entry(cluster).includes(id),
+        ),
+    ],
+    whyFailed: (cluster) => {
+      const committed = FIGURE_8_SERVERS.find((id) => hasCommittedSecond(cluster, id))
+      if (committed === undefined) return null
+      return serversWithTerm2Entry(cluster).includes(committed)
+        ? 'A later entry has committed the entry of term 2, so it is safe for ever. Go back, or start again.'
+        : 'The entry of term 2 was replaced before a majority had it. Go back, or start again.'
+    },
+  },
+}

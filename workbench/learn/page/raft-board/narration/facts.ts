@@ -1,0 +1,73 @@
+/** Turns the facts of one step into sentences. Servers that did the same thing share a sentence. */
+import { RAFT_RULES, type RaftRule, type RaftRuleName } from './rules.ts'
+
+/**
+ * A `routine` fact, such as a heartbeat, is told only if the step has no other. The rules of `decisive` facts
+ * are named before those of `news`.
+ */
+type Importance = 'decisive' | 'news' | 'routine'
+
+/** A statement about one server, in a form that also fits several: `{who} {votes|vote} for S3.` */
+interface Statement {
+  readonly who: string
+  readonly template: string
+}
+
+export interface Fact extends Statement {
+  readonly rule: RaftRule
+  readonly importance: Importance
+}
+
+export interface Narration {
+  readonly sentences: readonly string[]
+  /** The rules by which the most important of these things happened. */
+  readonly rules: readonly RaftRule[]
+}
+
+const RULES_MAX = 2
+
+const factCreator =
+  (importance: Importance) =>
+  (who: string, template: string, rule: RaftRuleName): Fact => ({
+    who,
+    template,
+    rule: RAFT_RULES[rule],
+    importance,
+  })
+
+export const decisive = factCreator('decisive')
+export const news = factCreator('news')
+export const routine = factCreator('routine')
+
+/** @param previous - the facts of the step before. A routine fact is not repeated if there is another. */
+export function narrate(facts: readonly Fact[], previous: readonly Fact[]): Narration {
+  const notable = facts.filter(({ importance }) => importance !== 'routine')
+  const fresh = facts.filter(({ template }) => !previous.some((fact) => fact.template === template))
+  const told = [notable, fresh].find(({ length }) => length > 0) ?? facts
+  const ranked = [...told.filter(({ importance }) => importance === 'decisive'), ...told]
+  return {
+    sentences: mergeStatements(told),
+    rules: [...new Set(ranked.map(({ rule }) => rule))].slice(0, RULES_MAX),
+  }
+}
+
+/**
+ * Returns one text for each template, in the order of their last use. So "S3 and S4 vote" follows "S4 becomes
+ * a follower", although S3 has voted before that.
+ */
+export function mergeStatements(statements: readonly Statement[]): string[] {
+  const templates = statements.map(({ template }) => template)
+  return templates
+    .filter((template, i) => i === templates.lastIndexOf(template))
+    .map((template) => {
+      const names = new Set(statements.filter((each) => each.template === template).map(({ who }) => who))
+      return template
+        .replaceAll('{who}', joinWithAnd([...names].sort()))
+        .replace(/\{([^|}]*)\|([^}]*)\}/g, names.size === 1 ? '$1' : '$2')
+    })
+}
+
+export const joinWithAnd = (names: readonly string[]): string =>
+  names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
+
+export const countEntries = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)

@@ -1,0 +1,81 @@
+/** Finds out why a server has not given its vote or its pre-vote. */
+import { hasLiveLeader, isCandidateLogUpToDate } from '../../../../../coordinator/raft/election.ts'
+import type { PreVoteRequest, VoteRequest } from '../../../../../coordinator/raft/messages.ts'
+import type { RaftNodeState } from '../../../../../coordinator/raft/state.ts'
+import { countEntries } from './facts.ts'
+import type { RaftRuleName } from './rules.ts'
+
+/** Both texts are templates about the voter, as in a `Statement`. */
+export interface Refusal {
+  /** The reason, for the step in which the voter refuses. */
+  readonly reason: string
+  /** The reason in a few words, for the step in which the candidate has lost. */
+  readonly summary: string
+  readonly rule: RaftRuleName
+  /** The other candidate that has the voter's vote, if that is the reason. */
+  readonly rival?: string
+}
+
+/**
+ * Returns the first rule that stands against the request, in the order in which the core checks them
+ * (coordinator/raft/election.ts).
+ *
+ * @param voter - the state after the request. A refusal changes it only by taking over a higher term.
+ * @throws {Error} no rule stands against it, so the core has a rule that this function lacks.
+ */
+export function explainRefusal(voter: RaftNodeState, request: VoteRequest | PreVoteRequest): Refusal {
+  const { term, votedFor, leader, self } = voter
+  if (request.term < term)
+    return {
+      reason: `{it is|they are} in term ${term} already, and the candidate is only in term ${request.term}`,
+      summary: `{who} {is|are} in the higher term ${term}`,
+      rule: 'staleTerm',
+    }
+  // The core looks at its leader in a pre-vote, and before it takes over the term of a real election.
+  const asksAboutLeader = request.type === 'pre-vote-request' || request.term > term
+  if (asksAboutLeader && hasLiveLeader(voter)) {
+    const rule = 'liveLeader'
+    if (leader === self) return { reason: `it still leads term ${term}`, summary: '{who} still leads', rule }
+    return {
+      reason: `{it has|they have} recently heard from the leader ${leader}`,
+      summary: `{who} {has|have} recently heard from the leader ${leader}`,
+      rule,
+    }
+  }
+  if (request.type === 'vote-request' && votedFor !== null) {
+    const chosen = votedFor === self ? '{itself|themselves}' : votedFor
+    return {
+      reason: `{it has|they have} already voted for ${chosen} in term ${term}`,
+      summary: `{who} voted for ${chosen}`,
+      rule: 'oneVote',
+      rival: votedFor,
+    }
+  }
+  if (request.type === 'vote-request' && leader !== null)
+    return {
+      reason: `{it knows|they know} that ${leader} has won term ${term}`,
+      summary: `{who} {follows|follow} ${leader}`,
+      rule: 'oneLeader',
+    }
+  if (isCandidateLogUpToDate(request, voter.log)) throw new Error(`${self} has refused for an unknown reason`)
+  return explainStaleLog(voter, request)
+}
+
+function explainStaleLog(
+  { log }: RaftNodeState,
+  { lastTerm, lastIndex }: VoteRequest | PreVoteRequest,
+): Refusal {
+  const rule = 'upToDate'
+  if (lastTerm === log.lastTerm)
+    return {
+      reason: `the last terms are equal, but {it has|they have} ${countEntries(log.last)}, and the candidate has only ${lastIndex}`,
+      summary: '{who} {has a longer log|have longer logs}',
+      rule,
+    }
+  const candidateLog = lastIndex === 0 ? 'log is empty' : `has term ${lastTerm}`
+  return {
+    reason: `{its|their} last entry has term ${log.lastTerm}, and the candidate’s ${candidateLog}`,
+    summary: '{who} {has a log that ends|have logs that end} in a higher term',
+    rule,
+  }
+}

@@ -1,0 +1,116 @@
+/** Tells what a leader and its followers do with entries and heartbeats (Raft §5.3). */
+
+import { asLogIndex } from '../../../../../coordinator/raft/ids.ts'
+import type { AppendEntries, AppendReply } from '../../../../../coordinator/raft/messages.ts'
+import { quorumSize, type RaftNodeState } from '../../../../../coordinator/raft/state.ts'
+import { copyRaftState, type HandledEvent } from '../observations.ts'
+import { decisive, type Fact, joinWithAnd, news, routine } from './facts.ts'
+
+export function replicationFacts(handled: HandledEvent): Fact[] {
+  const { event, after, effects } = handled
+  if (event.type === 'propose')
+    return effects
+      .of('proposed')
+      .map(({ index }) => news(after.self, `{who} appends the command as entry ${index}.`, 'leaderAppends'))
+  if (event.type === 'tick') {
+    const sent = effects.of('send')[0]?.message
+    return sent?.type === 'append-entries'
+      ? [routine(after.self, `{who} {sends|send} ${appendName(sent)}.`, 'heartbeat')]
+      : []
+  }
+  if (event.type !== 'message') return []
+  const { from, message } = event
+  if (message.type === 'append-entries') return factsOfAppend(handled, from, message)
+  return message.type === 'append-reply' ? [factOfReply(handled, from, message)] : []
+}
+
+/** Names an AppendEntries message, such as `entry 3` or `heartbeat 7`. */
+export function appendName({ prevIndex, entries, round }: AppendEntries): string {
+  return entries.length === 0 ? `heartbeat ${round}` : entriesName(prevIndex + 1, prevIndex + entries.length)
+}
+
+const entriesName = (first: number, last: number): string =>
+  first === last ? `entry ${first}` : `entries ${first} to ${last}`
+
+function factsOfAppend(
+  { before, after, effects }: HandledEvent,
+  leader: string,
+  append: AppendEntries,
+): Fact[] {
+  const who = after.self
+  const name = `${appendName(append)} of ${leader}`
+  if (append.term < before.term) {
+    const template = `{who} {refuses|refuse} ${name}: {it is|they are} in term ${before.term} already, and ${leader} sent it in term ${append.term}.`
+    return [decisive(who, template, 'staleTerm')]
+  }
+  const reply = effects.of('send').find(({ to }) => to === leader)?.message
+  if (reply?.type !== 'append-reply')
+    return [
+      news(
+        who,
+        `{who} {ignores|ignore} ${name}: that leader has committed nothing for a long time.`,
+        'stalledLeader',
+      ),
+    ]
+  if (reply.outcome.type === 'conflict') {
+    const { prevIndex, xTerm } = reply.outcome
+    const found = xTerm === null ? 'no entry' : `term ${xTerm}`
+    const template = `{who} {refuses|refuse} ${name}: {it has|they have} ${found} at index ${prevIndex}, where the leader has term ${append.prevTerm}.`
+    return [decisive(who, template, 'consistencyCheck')]
+  }
+  const facts: Fact[] = []
+  for (const { record } of effects.of('persist')) {
+    if (record.truncateFrom !== undefined) {
+      const template = `{who} {deletes its log|delete their logs} from index ${record.truncateFrom} on, where ${leader} has another term.`
+      facts.push(decisive(who, template, 'leaderLogWins'))
+    }
+    const [first] = record.entries ?? []
+    if (first === undefined) continue
+    const template = `{who} {stores|store} ${entriesName(first.index, after.log.last)} of ${leader}.`
+    facts.push(news(who, template, 'consistencyCheck'))
+  }
+  if (after.commit > before.commit) {
+    const template = `{who} {learns|learn} from ${leader} that the log is committed up to entry ${after.commit}.`
+    facts.push(news(who, template, 'leaderCommit'))
+  }
+  return [
+    ...facts,
+    routine(who, `{who} {gets|get} ${name}, and {restarts its timer|restart their timers}.`, 'timerRestart'),
+  ]
+}
+
+function factOfReply({ before, after }: HandledEvent, who: string, reply: AppendReply): Fact {
+  const { self: leader, commit, term } = after
+  const known = before.followers.get(who)
+  const now = copyRaftState(after).followers.get(who)
+  const replies = 'the {reply|replies} of {who}'
+  if (reply.term < term)
+    return routine(who, `${leader} ignores ${replies} from term ${reply.term}.`, 'staleTerm')
+  if (known === undefined || now === undefined)
+    return routine(who, `${leader} no longer leads, and ignores ${replies}.`, 'matchIndex')
+  if (now.next < known.next) {
+    const template = `${leader} sets its nextIndex for {who} back from ${known.next} to ${now.next}, and sends from there.`
+    return news(who, template, 'backUp')
+  }
+  if (commit > before.commit) {
+    const template = `{who} commits ${entriesName(before.commit + 1, commit)}: ${joinWithAnd(holdersOf(after, commit))} have entry ${commit}, and are a majority.`
+    return decisive(leader, template, 'commit')
+  }
+  if (now.match === known.match) return routine(who, `${leader} gets ${replies}.`, 'matchIndex')
+  if (now.match > commit && holdersOf(after, now.match).length === quorumSize(after)) {
+    const entryTerm = after.log.termAt(asLogIndex(now.match))
+    const template = `A majority has entry ${now.match}, but {who} does not commit it: it is from term ${entryTerm}, and {who} leads term ${term}.`
+    return decisive(leader, template, 'olderTerm')
+  }
+  return routine(
+    who,
+    `${leader} learns that {who} {has|have} its log up to entry ${now.match}.`,
+    'matchIndex',
+  )
+}
+
+/** Returns the servers that have a leader's entry, as far as the leader knows. */
+function holdersOf(leader: RaftNodeState, index: number): readonly string[] {
+  const { followers } = copyRaftState(leader)
+  return leader.voters.filter((id) => id === leader.self || (followers.get(id)?.match ?? 0) >= index)
+}

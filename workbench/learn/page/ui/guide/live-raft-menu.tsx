@@ -1,0 +1,83 @@
+import type { Layout } from '../../drawing/layout.ts'
+import type { LiveRaftAction } from '../../raft-board/live-raft-cluster.ts'
+import type { SlideshowFrame } from '../../slideshow/frame.ts'
+import { Popover } from '../figure/figure.tsx'
+import { MenuItem, MenuPanel } from '../parts/menu.tsx'
+
+/**
+ * The server `from` if `to` is null, and otherwise its messages to that server. They cover each other in the
+ * figure, so they share a menu.
+ */
+export interface MenuSubject {
+  readonly from: string
+  readonly to: string | null
+}
+
+interface Choice {
+  readonly text: string
+  readonly detail?: string
+  readonly action: LiveRaftAction
+}
+
+interface LiveRaftMenuProps {
+  readonly subject: MenuSubject
+  readonly frame: SlideshowFrame
+  readonly layout: Layout
+  readonly onChoose: (action: LiveRaftAction) => void
+  readonly onClose: () => void
+}
+
+/** The distance from the middle of a server, or of a link, down to its menu. */
+const MENU_OFFSET = 20
+
+/** Offers what the reader can do to a server or a message of a live Raft cluster. */
+export function LiveRaftMenu({ subject, frame, layout, onChoose, onClose }: LiveRaftMenuProps) {
+  const { from, to } = subject
+  const start = layout.boxes.get(from)
+  const end = layout.boxes.get(to ?? from)
+  if (start === undefined || end === undefined) return null
+  const choices = to === null ? serverChoices(from, frame) : messageChoices(subject, frame)
+  return (
+    <Popover
+      class="live-raft-menu"
+      label={to === null ? `actions of ${from}` : `messages from ${from} to ${to}`}
+      at={{ x: (start.x + end.x) / 2, y: (start.y + end.y) / 2 + MENU_OFFSET }}
+      layout={layout}
+    >
+      <MenuPanel onClose={onClose}>
+        {choices.map(({ text, detail, action }, i) => (
+          <MenuItem key={i} onChoose={() => onChoose(action)}>
+            {text}
+            {detail !== undefined && <small>{detail}</small>}
+          </MenuItem>
+        ))}
+      </MenuPanel>
+    </Popover>
+  )
+}
+
+function serverChoices(server: string, { nodes, links }: SlideshowFrame): Choice[] {
+  const { state, role } = nodes.find(({ id }) => id === server) ?? {}
+  if (state === 'down') return [{ text: `Start ${server}`, action: { type: 'start', server } }]
+  const isCut = (other: string) =>
+    links.some(({ from, to }) => [from, to].includes(server) && [from, to].includes(other))
+  const linkChoice = (other: string): Choice =>
+    isCut(other)
+      ? { text: `Mend the link to ${other}`, action: { type: 'mend', server, other } }
+      : { text: `Cut the link to ${other}`, action: { type: 'cut', server, other } }
+  return [
+    { text: `Stop ${server}`, action: { type: 'stop', server } },
+    role === 'leader'
+      ? { text: 'Submit a command here', action: { type: 'submit', server } }
+      : { text: 'Let its timer run out', action: { type: 'time-out', server } },
+    ...nodes.filter(({ id }) => id !== server).map(({ id }) => linkChoice(id)),
+  ]
+}
+
+function messageChoices(subject: MenuSubject, { arrows }: SlideshowFrame): Choice[] {
+  return arrows.flatMap(({ from, to, label, fields }, index): Choice[] =>
+    from === subject.from && to === subject.to
+      ? [{ text: `Drop “${label}” to ${to}`, detail: fields.join(', '), action: { type: 'drop', index } }]
+      : [],
+  )
+}

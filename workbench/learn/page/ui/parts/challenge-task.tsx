@@ -1,0 +1,27 @@
+import { useState } from 'preact/hooks'
+
+interface ChallengeTaskProps {
+  readonly challenge: { readonly task: string; readonly hint: string; readonly lesson: string }
+  readonly isSolved: boolean
+}
+
+/** Shows the task of a challenge or, on request, its hint. Once it is solved, it shows the lesson. */
+export function ChallengeTask({ challenge, isSolved }: ChallengeTaskProps) {
+  const [showsHint, setShowsHint] = useState(false)
+  return (
+    <p class={`task ${isSolved ? 'is-good' : ''}`} role="status">
+      {isSolved ? (
+        <>
+          <b>Solved.</b> {challenge.lesson}
+        </>
+      ) : (
+        <>
+          {showsHint ? challenge.hint : challenge.task}{' '}
+          <button type="button" class="link" onClick={() => setShowsHint(!showsHint)}>
+            {showsHint ? 'Show the task' : 'Show a hint'}
+          </button>
+        </>
+      )}
+    </p>
+  )
+}
