@@ -58,10 +58,13 @@ function read(words: readonly string[], commands: readonly Command[]): Reading {
   }
   const command = commandThatRuns(path)
   const known = ['config', 'help', 'version', ...(command?.optionNames ?? [])]
+  const surplus = rest.slice(command?.argumentsMax ?? 0)
+  // `backup FILE` is valid, but the first word of `backup save FILE` was meant as a subcommand.
+  const isSubcommandUnknown = surplus.length > 0 && command !== path.at(-1)
   return {
     path,
     isCommandAfterOption: followsOption(commandIndex),
-    unknownWords: rest.slice(command?.argumentsMax ?? 0),
+    unknownWords: isSubcommandUnknown ? rest : surplus,
     unknownOptions: words
       .filter(isOption)
       .map((word) => word.replace(/=.*/s, ''))

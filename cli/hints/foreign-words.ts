@@ -29,8 +29,12 @@ export const FOREIGN_WORDS: readonly ForeignWords[] = [
   { typed: ['mget', 'kv get', 'cat', 'read'], hint: '`catenary get KEY OTHER` reads one key or several.' },
   { typed: ['exists'], hint: '`catenary get KEY` ends with status 1 if the key is missing.' },
   {
-    typed: ['ttl', 'pttl', 'expiretime', 'type', 'lease timetolive', 'get --detailed'],
-    hint: '`catenary get KEY --json` shows the version of a key, and when it expires. `catenary scan KEY` shows the type of a collection.',
+    typed: ['ttl', 'pttl', 'expiretime', 'lease timetolive', 'get --detailed'],
+    hint: '`catenary get KEY --json` shows the version of a key, and when it expires.',
+  },
+  {
+    typed: ['select', '-n'],
+    hint: 'A database of Redis is a prefix here: `catenary scan redis-db-1/` lists database 1.',
   },
   { typed: ['--print-value-only'], hint: '`catenary get KEY --raw` prints only the bytes of the value.' },
   { typed: ['--stale'], hint: '`catenary get KEY --consistency eventual` accepts an old value.' },
@@ -101,7 +105,7 @@ export const FOREIGN_WORDS: readonly ForeignWords[] = [
     typed: ['snapshot', 'save', 'bgsave', '--rdb', 'backup save'],
     hint: '`catenary backup FILE` saves the whole store.',
   },
-  { typed: ['snapshot restore'], hint: '`catenary restore FILE` restores a backup.' },
+  { typed: ['snapshot restore', 'backup restore'], hint: '`catenary restore FILE` restores a backup.' },
   { typed: ['snapshot status', 'snapshot inspect'], hint: '`catenary backup verify FILE` checks a backup.' },
   { typed: ['kv export'], hint: '`catenary export FILE --prefix PREFIX` writes keys as JSON lines.' },
   {

@@ -14,7 +14,8 @@ const explain = (line: string) => explainUnknownWords(line.split(' '), commands)
 /** Returns why yargs refuses a command line, or null if it accepts it. The command does not run. */
 async function whyRefused(line: string): Promise<string | null> {
   const accepted = new Error('accepted')
-  const parser = yargs(escapeDashArguments(line.split(' ')))
+  const words = escapeDashArguments(line.split(' '))
+  const parser = yargs()
     .command(commands)
     .strict()
     .exitProcess(false)
@@ -23,12 +24,20 @@ async function whyRefused(line: string): Promise<string | null> {
       throw accepted
     })
   try {
-    await parser.parseAsync()
+    await parser.parseAsync(words, {}, () => {}) // the callback keeps `--version` from printing
     return null
   } catch (error) {
     return error === accepted ? null : (error as Error).message
   }
 }
+
+/** Completes an entry of the table, so that nothing but its foreign word is wrong. */
+const withArguments = (entry: string): string =>
+  entry
+    .replace(/^-/, 'get -')
+    .replace(/^(get|delete|scan|put) /, '$1 KEY ')
+    .replace(/^put KEY/, '$& VALUE')
+    .replace(/^backup .*/, '$& FILE')
 
 test('every command, option and page that a hint names exists', async () => {
   expect(await whyRefused('get KEY --no-such-option')).toMatch(/Unknown argument/)
@@ -46,11 +55,8 @@ test('every command, option and page that a hint names exists', async () => {
 })
 
 test('every word of the table is refused, and gets its hint', async () => {
-  const ARGUMENTS: Record<string, string> = { get: 'k', delete: 'k', put: 'k v', scan: 'k', backup: 'x' }
   for (const { typed, hint } of FOREIGN_WORDS) {
-    for (const entry of typed) {
-      const [first = '', ...others] = (entry.startsWith('-') ? `get ${entry}` : entry).split(' ')
-      const line = [first, ARGUMENTS[first] ?? [], ...others].flat().join(' ')
+    for (const line of typed.map(withArguments)) {
       expect(await whyRefused(line), line).not.toBeNull()
       expect(await explain(line), line).toContain(hint)
     }
@@ -72,6 +78,7 @@ test.each<[line: string, expected: RegExp]>([
   ['HSET h f v', /redis-cli -h HOST -p 6379 hset/],
   ['GET k', /Did you mean get\?$/],
   ['stauts', /Did you mean status\?$/],
+  ['backup verfy x.backup', /Did you mean verify\?$/],
   ['user lst', /Did you mean list\?$/],
   ['user get ann', /^catenary user has no command "get".\nUse add, passwd, .* or list.$/],
   ['stop', /^catenary has no command "stop".$/],

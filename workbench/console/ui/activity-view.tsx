@@ -19,12 +19,14 @@ export function ActivityView() {
   return (
     <section class="live-activity" aria-label="clients and mirrors">
       {activity.unanswered.length > 0 && (
-        <ul class="notice">
-          {activity.unanswered.map((sentence) => (
-            <li key={sentence}>{sentence}</li>
-          ))}
-          <li>Their clients are missing below.</li>
-        </ul>
+        <div class="notice">
+          The clients of these processes are missing below:
+          <ul>
+            {activity.unanswered.map((sentence) => (
+              <li key={sentence}>{sentence}</li>
+            ))}
+          </ul>
+        </div>
       )}
       {activity.tables.map(({ title, head, rows, isCut }) => (
         <div key={title}>
@@ -38,7 +40,8 @@ export function ActivityView() {
         </div>
       ))}
       <p class="hint">
-        <code>catenary top</code> also shows the hottest keys and the slow requests.
+        The cluster’s own processes are among the clients of the port zookeeper. <code>catenary top</code>{' '}
+        also shows the hottest keys and the slow requests.
       </p>
     </section>
   )

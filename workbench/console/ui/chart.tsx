@@ -68,7 +68,8 @@ const timeText = (seconds: number) => formatTimeOfDay(seconds * 1000)
 
 function plotOptions(element: HTMLElement, unit: string, lines: readonly ChartLine[]): uPlot.Options {
   const style = getComputedStyle(element)
-  const colour = (name: string) => style.getPropertyValue(name).trim()
+  // uPlot calls these functions at each redraw, so the chart follows a change between light and dark.
+  const colour = (name: string) => () => style.getPropertyValue(name).trim()
   const axis = {
     stroke: colour('--soft'),
     grid: { stroke: colour('--line'), width: 1 },

@@ -81,14 +81,15 @@ function toPlainText(bytes: string): string | null {
 /** Returns the browser's reason why a text is not JSON, or null if it is JSON. */
 export function whyNotJson(text: string): string | null {
   try {
-    JSON.parse(withoutMark(text))
+    JSON.parse(text)
     return null
   } catch (error) {
     return (error as Error).message
   }
 }
 
-export const isJsonText = (text: string): boolean => whyNotJson(text) === null
+/** Whether a stored text is JSON. Unlike an edited text, it may begin with a byte order mark. */
+export const isJsonText = (text: string): boolean => whyNotJson(withoutMark(text)) === null
 
 /** Lays out valid JSON, or its beginning, with one member in each line. It changes only white space. */
 function indentJson(json: string): string {
