@@ -17,6 +17,8 @@ const options = {
 
 type Arguments = InferredOptionTypes<typeof options>
 
+const SEARCH_EVERY_MS = 10_000
+
 export const topCommand = defineCommand({
   command: 'top',
   describe: 'Show the busiest clients, the hottest keys and the latest slow requests',
@@ -48,7 +50,7 @@ async function printOnce(args: Arguments): Promise<void> {
 
 async function refreshForever(args: Arguments): Promise<never> {
   const target = resolveClusterTarget(args)
-  const reader = new ActivityReader()
+  const reader = new ActivityReader(SEARCH_EVERY_MS)
   for (;;) {
     const [activity] = await Promise.all([reader.read(target), sleep(ACTIVITY_LIMITS.windowMs)])
     const { columns, rows } = process.stdout

@@ -11,11 +11,14 @@ interface Cluster {
   readonly foundAtMs: number
 }
 
-/** Looking for new processes costs each server a login, so it is not done for every read. */
-const SEARCH_EVERY_MS = 10_000
-
 export class ActivityReader {
+  readonly #searchEveryMs: number
   #cluster: Cluster | null = null
+
+  /** @param searchEveryMs - how often it looks for new processes, which costs a login at each server. */
+  constructor(searchEveryMs = Number.POSITIVE_INFINITY) {
+    this.#searchEveryMs = searchEveryMs
+  }
 
   /**
    * Asks all processes, which count for two seconds before they answer.
@@ -33,7 +36,7 @@ export class ActivityReader {
 
   async #findCluster(given: ClusterTarget): Promise<Cluster> {
     const known = this.#cluster
-    if (known !== null && performance.now() < known.foundAtMs + SEARCH_EVERY_MS) return known
+    if (known !== null && performance.now() < known.foundAtMs + this.#searchEveryMs) return known
     try {
       const target = await discoverCluster(given)
       return { target, sources: await findReportSources(target), foundAtMs: performance.now() }

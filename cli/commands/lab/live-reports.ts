@@ -9,11 +9,14 @@ import { clientSection, describeUnanswered, holderSection } from '../../top/form
 import type { ClusterActivity } from '../../top/merge-reports.ts'
 import { collectHealthForLiveView } from '../health.ts'
 
+/** The logins of a search delay the polls of the same process, and can leave a gap in the page's charts. */
+const SEARCH_EVERY_MS = 60_000
+
 /** @param targetAt - returns the cluster and its login, given the addresses that its processes report now. */
 export function createLiveReports(
   targetAt: (addresses: ClientListenerAddresses) => ClusterTarget,
 ): Required<Pick<LabServerOptions, 'health' | 'activity'>> {
-  const reader = new ActivityReader()
+  const reader = new ActivityReader(SEARCH_EVERY_MS)
   return {
     health: (addresses) => collectHealthForLiveView(targetAt(addresses)),
     activity: async (addresses) => toLiveActivity(await reader.read(targetAt(addresses))),

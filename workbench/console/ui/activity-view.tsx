@@ -40,8 +40,8 @@ export function ActivityView() {
         </div>
       ))}
       <p class="hint">
-        The cluster’s own processes are among the clients of the port zookeeper. <code>catenary top</code>{' '}
-        also shows the hottest keys and the slow requests.
+        The cluster’s own processes are zookeeper clients. <code>catenary top</code> also shows the hottest
+        keys and the slow requests.
       </p>
     </section>
   )

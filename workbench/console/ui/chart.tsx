@@ -80,7 +80,12 @@ function plotOptions(element: HTMLElement, unit: string, lines: readonly ChartLi
     height: HEIGHT,
     cursor: { drag: { x: false, y: false } },
     // Series 0 is the time, so the lines begin at 1.
-    legend: { markers: { dash: (_, series) => (lines[series - 1]?.dashed === true ? 'dashed' : 'solid') } },
+    legend: {
+      markers: {
+        stroke: (_, series) => `var(${lines[series - 1]?.colour})`,
+        dash: (_, series) => (lines[series - 1]?.dashed === true ? 'dashed' : 'solid'),
+      },
+    },
     scales: { y: { range: (_, __, max) => [0, Math.max(1, (max ?? 0) * 1.1)] } },
     axes: [
       { ...axis, incrs: TIME_LABEL_STEPS, space: 70, values: (_, splits) => splits.map(timeText) },

@@ -20,7 +20,6 @@ export function KeysView({ route, navigate }: KeysViewProps) {
   const name = panel?.type === 'key' ? panel.name : null
   const paging = usePaging(prefix)
   const { page, content, changes, isLive, refresh } = useLiveKeys({ prefix, after: paging.after, name })
-  const { entries = [], hasMore = false } = page.value ?? {}
   const chooseKey = (key: string) => navigate(routeToKey(key, prefix))
   const routeToPrefix = (next: string) => ({
     ...route,
@@ -54,41 +53,13 @@ export function KeysView({ route, navigate }: KeysViewProps) {
         </button>
       </div>
       <UnsavedNotice route={route} navigate={navigate} />
-      <section class="keys-page" aria-label="keys">
-        {page.error !== undefined && (
-          <p class="notice" role="alert">
-            {page.error}
-          </p>
-        )}
-        {page.value !== undefined && entries.length === 0 && (
-          <p class="hint">{prefix === '' ? 'The store is empty.' : 'No key begins with this prefix.'}</p>
-        )}
-        <ul>
-          {entries.map((entry) => (
-            <li key={entry.name}>
-              <EntryButton
-                entry={entry}
-                isChosen={entry.name === name}
-                onPress={() => (isGroup(entry) ? browse(entry.name) : chooseKey(entry.name))}
-              />
-            </li>
-          ))}
-        </ul>
-        {(hasMore || paging.after !== null) && (
-          <p class="keys-tools">
-            <button type="button" disabled={paging.after === null} onClick={paging.goBack}>
-              Previous
-            </button>
-            <button
-              type="button"
-              disabled={!hasMore}
-              onClick={() => paging.goPast(entries.at(-1)?.name ?? '')}
-            >
-              Next
-            </button>
-          </p>
-        )}
-      </section>
+      <KeyList
+        prefix={prefix}
+        page={page}
+        paging={paging}
+        openKey={name}
+        onChoose={(entry) => (isGroup(entry) ? browse(entry.name) : chooseKey(entry.name))}
+      />
       <div class="keys-side">
         {name !== null ? (
           <KeyDetail
@@ -110,6 +81,47 @@ export function KeysView({ route, navigate }: KeysViewProps) {
         <Changes changes={changes} isLive={isLive} onChoose={chooseKey} />
       </div>
     </div>
+  )
+}
+
+interface KeyListProps {
+  readonly prefix: string
+  readonly page: ReturnType<typeof useLiveKeys>['page']
+  readonly paging: ReturnType<typeof usePaging>
+  readonly openKey: string | null
+  onChoose(entry: ListEntry): void
+}
+
+function KeyList({ prefix, page, paging, openKey, onChoose }: KeyListProps) {
+  const { entries = [], hasMore = false } = page.value ?? {}
+  return (
+    <section class="keys-page" aria-label="keys">
+      {page.error !== undefined && (
+        <p class="notice" role="alert">
+          {page.error}
+        </p>
+      )}
+      {page.value !== undefined && entries.length === 0 && (
+        <p class="hint">{prefix === '' ? 'The store is empty.' : 'No key begins with this prefix.'}</p>
+      )}
+      <ul>
+        {entries.map((entry) => (
+          <li key={entry.name}>
+            <EntryButton entry={entry} isChosen={entry.name === openKey} onPress={() => onChoose(entry)} />
+          </li>
+        ))}
+      </ul>
+      {(hasMore || paging.after !== null) && (
+        <p class="keys-tools">
+          <button type="button" disabled={paging.after === null} onClick={paging.goBack}>
+            Previous
+          </button>
+          <button type="button" disabled={!hasMore} onClick={() => paging.goPast(entries.at(-1)?.name ?? '')}>
+            Next
+          </button>
+        </p>
+      )}
+    </section>
   )
 }
 
