@@ -158,15 +158,15 @@ const Gain = () => (
     <h2>More writes, less gain</h2>
     <p>
       CRAQ also saves time, because a reader can ask the nearest server. Here, a message takes{' '}
-      {GAIN_DELAYS_MS.head} ms to the head, and {GAIN_DELAYS_MS.tail} ms to the tail, which is in another
-      city. In a plain chain, every <Read>read</Read> travels to the tail. In CRAQ, the head{' '}
+      {GAIN_DELAYS_MS.head}&nbsp;ms to the head, and {GAIN_DELAYS_MS.tail}&nbsp;ms to the tail, which is in
+      another city. In a plain chain, every <Read>read</Read> travels to the tail. In CRAQ, the head{' '}
       <Query>asks the tail</Query> only while its value is <Dirty>dirty</Dirty>. Move the slider to{' '}
       <Write>write</Write> the value more often.
     </p>
     <GainFigure />
     <p>
       This is CRAQ’s central trade: the more often a value is written, the less its reads gain. A real store
-      has many values, and each is clean or dirty by itself. So CRAQ suits data whose most read values are
+      has many values, and each is clean or dirty by itself. So CRAQ suits data whose popular values are
       seldom written.
     </p>
   </section>
@@ -226,14 +226,17 @@ const Quorum = () => (
       Many replicated stores use a <em>quorum</em> instead, for example by a set of rules (a protocol) called
       Raft. One server, the <em>leader</em>, sends each <Write>write</Write> to its <em>followers</em>, and
       waits only for a majority: two servers of three, itself included. Any two majorities share a server, but
-      that alone is not enough: Raft also lets only a server become the leader that has every committed write.
+      that alone is not enough: in Raft, a server can become the leader only if it has every committed write.
       Usually the leader also answers all <Read>reads</Read>. Both protocols get the same requests here. Guess
       the winner first.
     </p>
     <LoadFigure loads={CRAQ_VERSUS_RAFT_LOADS} />
+    <details>
+      <summary>The result, for after your guesses</summary>
+      <p>A chain suits many reads on healthy servers, and a quorum suits writes that must not wait.</p>
+    </details>
     <p>
-      So a chain suits many reads on healthy servers, and a quorum suits writes that must not wait. Raft can
-      share its reads, too, but then its followers have to ask the leader before they answer.{' '}
+      Raft can share its reads, too, but then its followers have to ask the leader before they answer.{' '}
       <a href="#15/reads">The full race</a> shows that, and <a href="#15/map">the map</a> estimates the winner
       for your own regions and workload.
     </p>
