@@ -15,6 +15,7 @@ import { awaitUnlessAborted } from '../abort.ts'
 import type { CoordinatorClient, MultiStep, Stop, WatchCallback, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
 import { checkCoordinatorOptionFields } from '../coordinator/option-fields.ts'
+import { crashOnBug } from '../crash-on-bug.ts'
 import {
   checkOptionsAndGetSignal,
   type RecipeOptions,
@@ -138,7 +139,11 @@ export function watchConfiguration(
       const configuration = await retryOnConnectionLoss(() => tryReadWithReady(client, path), stopping.signal)
       if (configuration !== null && !stopping.signal.aborted) deliver(configuration)
     }
-    readAndDeliver().catch(() => {}) // The watch was stopped, or the session has ended.
+    readAndDeliver().catch((error: unknown) => {
+      // A read may fail, as in `watchData`, for example because the session has ended.
+      const wasStopped = stopping.signal.aborted && error === stopping.signal.reason
+      if (!wasStopped && !isCoordinatorError(error)) crashOnBug(error)
+    })
   })
   return () => {
     stopping.abort()

@@ -136,6 +136,20 @@ test('a watcher gets the configuration although a read of its parts loses the co
   expect(getChildren.mock.settledResults[0]?.type).toBe('rejected')
 })
 
+test('an error of a watcher’s callback becomes an unhandled rejection', async () => {
+  await publishWithReady(writer, '/throwing', parts('one'))
+  const onRejection = vi.fn()
+  process.on('unhandledRejection', onRejection)
+  onTestFinished(() => void process.off('unhandledRejection', onRejection))
+  const error = new Error('in a callback')
+  const throwError = () => {
+    throw error
+  }
+  onTestFinished(watchConfiguration(writer, '/throwing', throwError))
+  await eventually('the rejection', () => onRejection.mock.calls.length > 0)
+  expect(onRejection.mock.calls[0]?.[0]).toBe(error)
+})
+
 // This test kills the leader, so it must run last. The clients of the tests above know only one coordinator
 // each, and could not move to another.
 test('a waiting reader gets the next whole configuration, although the leader dies', async () => {
