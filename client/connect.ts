@@ -214,6 +214,7 @@ interface SurveyResult {
   /** Maps of one cluster, which servers have sent. */
   readonly maps: readonly ClusterMap[]
   readonly refusals?: Refusals
+  /** When `connect` began. The survey's time counts against its timeout. */
   readonly beganMs: number
 }
 
@@ -238,6 +239,9 @@ function checkOptions(options: Partial<ConnectOptions>): void {
 /**
  * Returns a function that opens the configured transport, each time under a new random client id. These
  * transports share their credentials, so that the key is derived from the password only once.
+ *
+ * @param isPatientWithAliases - whether the transport waits for a slow login at an address in `servers`,
+ * instead of dialling again. Such an address is an alias of a server whose id is not known yet.
  * @internal
  */
 export function createTransportOpener(
@@ -284,9 +288,10 @@ export async function connectOverTransport(
 export async function startClientEngine(
   options: ConnectOptions,
   open = createTransportOpener(options),
-  { maps, beganMs, ...survey }: SurveyResult = { maps: [], beganMs: nodeEventLoop.timers.nowMs() },
+  survey: SurveyResult = { maps: [], beganMs: nodeEventLoop.timers.nowMs() },
 ): Promise<ClientEngine> {
   const { signal } = options
+  const { maps, beganMs } = survey
   throwIfAborted('connect', signal)
   const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
   const addresses = usesTcp(options) ? addressesOf(options.servers) : new Map<string, Address>()

@@ -46,21 +46,24 @@ export function runTracedOperation<Result>(
 }
 
 async function publish<Result>(message: OperationMessage, run: () => Promise<Result>): Promise<Result> {
-  const results: Result[] = []
+  let result: Result | undefined
   // Node.js publishes what this function returns. So it returns nothing, because the result may hold values.
   await channel.tracePromise(async () => {
     try {
-      const result = await run()
-      results.push(result)
-      message.outcome = Object(result).applied === false ? 'not-applied' : 'ok'
+      result = await run()
+      message.outcome = hasConditionFailed(result) ? 'not-applied' : 'ok'
     } catch (error) {
       message.outcome =
         error instanceof StoreError && error.outcome === 'indefinite' ? 'indefinite' : 'failed'
       throw error
     }
   }, message)
-  return results[0] as Result
+  return result as Result
 }
+
+/** Whether a result is that of a conditional write or a transaction that was not applied. */
+const hasConditionFailed = (result: unknown): boolean =>
+  typeof result === 'object' && result !== null && 'applied' in result && result.applied === false
 
 function textOf(key: unknown): string | null {
   if (typeof key === 'string') return key

@@ -223,14 +223,17 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   /** Adopts the newer parts of a map that the caller got from another source. */
   learnMap(map: ClusterMap): void {
+    // No request has the call 0 and no peer has an empty name, so this counts as a map that nobody asked for.
     const message = { type: 'map-reply', call: 0, map } as const
     this.#fastPath.step({ type: 'message', nowMs: this.nowMs(), from: '', message })
   }
 
+  /** Returns the seq at which the changes of a removed chain end, or null if the chain was not removed. */
   endOf(chain: ChainId): number | null {
     return this.#state.routing.endOf(chain)
   }
 
+  /** Returns the id of the last move of keys to or from this chain. */
   lastMoveOf(chain: ChainId): number {
     return this.#state.routing.lastMoveOf(chain)
   }
@@ -396,8 +399,12 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
    * next message to it connects again.
    */
   release(peer: string): void {
-    const address = this.#bootstrap.get(peer)
-    if (address === undefined) return // the nats transport reaches servers by id, not by address
+    this.#disconnect(peer, this.#bootstrap.get(peer))
+  }
+
+  /** A transport closes a connection when it loses the peer's address. Over nats there are no addresses. */
+  #disconnect(peer: string, address: Address | undefined): void {
+    if (address === undefined) return
     this.#transport?.setAddress(peer, null)
     this.#transport?.setAddress(peer, address)
   }
@@ -479,11 +486,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
    * new connection.
    */
   #dropLink(peer: string, error: CodecError): void {
-    const address = this.#addresses.get(peer) ?? this.#bootstrap.get(peer)
-    if (address !== undefined) {
-      this.#transport?.setAddress(peer, null)
-      this.#transport?.setAddress(peer, address)
-    }
+    this.#disconnect(peer, this.#addresses.get(peer) ?? this.#bootstrap.get(peer))
     this.#onDown(peer, `it does not speak this protocol: ${error.message}`)
   }
 

@@ -1,4 +1,7 @@
-/** Implements `view.mirror`: all keys of a view in the application's own memory. */
+/**
+ * Implements `view.mirror`: all keys of a view in the application's own memory. The core stores each key
+ * under its *name*: its bytes without the prefix, one in each character. The application sees UTF-8 text.
+ */
 import { EventEmitter } from 'node:events'
 import { decodeCollectionRoot } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
@@ -139,6 +142,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #hits = 0
   #misses = 0
   readonly #tracker: MirrorStatusTracker
+  /** The last result of `keys`, and the names from which it was made. */
   #keys: { readonly names: readonly string[]; readonly texts: readonly string[] } | null = null
   /** The last result of `entries`, its names, and the names that have changed since. */
   #listed: { entries: MirrorEntries<Value>; names: readonly string[]; changed: Set<string> } | null = null
@@ -147,6 +151,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #isEmitting = false
   /** Whether the listeners know the present copy, so that `change` events keep them up to date. */
   #areListenersInStep = false
+  /** Whether the application has ever called `sync`. That decides how keys expire in an outage (see `peek`). */
   #hasSynced = false
   /** The calls with `ageMsMax` that wait for a chain. Each function tells one of them of an outage. */
   readonly #outageWaiters = new Set<() => void>()
@@ -354,14 +359,11 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     const old = this.#listed
     if (old?.changed.size === 0) return old.entries
     const { names } = this.#state.items
-    const toEntry = (name: string) =>
-      Object.freeze([nameToText(name), this.#valueByName(name) as MirrorValue<Value>] as const)
-    const entries =
-      old?.names === names
-        ? names.map(
-            (name, index) => (old.changed.has(name) ? undefined : old.entries[index]) ?? toEntry(name),
-          )
-        : names.map(toEntry)
+    const reusable = old?.names === names ? old : null
+    const entries = names.map((name, index) => {
+      const unchanged = reusable?.changed.has(name) === false ? reusable.entries[index] : undefined
+      return unchanged ?? this.#entryOf(name)
+    })
     this.#listed = { entries: Object.freeze(entries), names, changed: new Set() }
     return entries
   }
@@ -444,7 +446,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     this.#throwIfNoCopy()
   }
 
-  /** Returns the bytes of a key without the prefix. */
+  /** Returns the name of a key that the application has given. */
   #nameOf(key: string): string {
     if (typeof key !== 'string') throw badArgumentError(`a key must be a string, not ${typeof key}`)
     const { length } = this.#state.handle.prefix
@@ -454,6 +456,10 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
 
   #textOf(key: Key): string {
     return nameToText(this.#state.items.nameOf(key))
+  }
+
+  #entryOf(name: string): MirrorEntries<Value>[number] {
+    return Object.freeze([nameToText(name), this.#valueByName(name) as MirrorValue<Value>] as const)
   }
 
   #valueByName(name: string): MirrorValue<Value> | null {

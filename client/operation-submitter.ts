@@ -42,6 +42,8 @@ import { StoredValue } from './stored-value.ts'
 import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
 
 const NO_OPTIONS: GetOptions = {}
+/** The version of Redis's protocol in which replies are wanted. `redis-replies.ts` parses it. */
+const RESP_VERSION = 3
 
 type Failed = (error: Error) => void
 
@@ -246,7 +248,11 @@ export class OperationSubmitter {
   ): Promise<readonly Uint8Array[]> {
     checkTotalKeyBytes('script', keys)
     if (keys.length > 0) this.checkOneChain(keys)
-    const command = encodeProgram(requests.map(packRedisArguments), { keys, protocol: 3, watched: new Map() })
+    const command = encodeProgram(requests.map(packRedisArguments), {
+      keys,
+      protocol: RESP_VERSION,
+      watched: new Map(),
+    })
     const answer = await (options.writes
       ? new Promise<ProgramAnswer>((resolve, reject) =>
           this.#submitWrite(command, options, new PendingWrite(programAnswerFromResult, resolve, reject)),

@@ -32,7 +32,9 @@ export function toScriptValue(reply: Uint8Array): ScriptValue {
 }
 
 /**
- * Parses one reply.
+ * Parses one complete reply of our own servers, so it does not validate the syntax. An error reply is
+ * returned as a `RedisErrorReply`, and not thrown.
+ *
  * @param toBulk - converts the bytes of a string to the value to return.
  */
 export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer) => Bulk) {
@@ -57,30 +59,30 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
     const type = String.fromCharCode(bytes[at++] ?? 0)
     const header = readLine()
     switch (type) {
-      case '+':
+      case '+': // simple string
         return toBulk(Buffer.from(header))
-      case '$':
+      case '$': // bulk string
         return header === '-1' ? null : toBulk(readBulk(Number(header)))
       case '=': // verbatim string: skip its three-letter format and the colon
         return toBulk(readBulk(Number(header)).subarray(4))
-      case ':':
-      case '(':
+      case ':': // integer
+      case '(': // big number
         return Number.isSafeInteger(Number(header)) ? Number(header) : BigInt(header)
-      case ',':
+      case ',': // double
         return toNumber(header)
-      case '#':
+      case '#': // boolean
         return header === 't'
-      case '*':
+      case '*': // array
         return header === '-1' ? null : readList(Number(header))
-      case '~':
+      case '~': // set
         return new Set(readList(Number(header)))
-      case '%':
+      case '%': // map
         return new Map(Array.from({ length: Number(header) }, () => [readValue(), readValue()] as const))
-      case '-':
+      case '-': // simple error
         return new RedisErrorReply(header)
-      case '!':
+      case '!': // bulk error
         return new RedisErrorReply(readBulk(Number(header)).toString('utf8'))
-      default:
+      default: // `_`, which is null
         return null
     }
   }

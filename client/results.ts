@@ -13,6 +13,7 @@ import { StoredValue } from './stored-value.ts'
 const toStoredValue = (versioned: VersionedValue | null, committed = true): StoredValue | null =>
   versioned === null ? null : new StoredValue(versioned, committed)
 
+/** Returns the values of a `get`, in the order of its keys. An absent key gives null. */
 export function toStoredValues(result: OperationResult): (StoredValue | null)[] {
   return result.type === 'values' ? result.values.map((value) => toStoredValue(value, result.committed)) : []
 }
@@ -38,8 +39,10 @@ export function toTransactionOutcome(result: WriteResult, writes: boolean): Tran
   }
 }
 
+/** Returns the version that a write has given its key, or 0 if it has written nothing. */
 export const writtenVersion = (result: WriteResult): number => ('version' in result ? result.version : 0)
 
+/** Returns the sum that an increment has stored. It is NaN for the result of any other command. */
 export const incrementedValue = (result: WriteResult): number =>
   result.type === 'written' && result.number !== null ? result.number : Number.NaN
 

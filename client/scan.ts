@@ -49,12 +49,12 @@ class Cursor {
   }
 
   /** Whether another page must be read before `key` is valid. */
-  get isEmpty(): boolean {
+  get needsPage(): boolean {
     return this.key === null && (this.#page === null || this.#page.more)
   }
 
   async fill(): Promise<void> {
-    while (this.isEmpty) {
+    while (this.needsPage) {
       const page = await this.#readPage(
         this.#chain,
         this.#page === null ? this.#from : nextPageCursor(this.#page),
@@ -91,12 +91,13 @@ async function* mergeScans(
   for (;;) {
     let first: Cursor | null = null
     for (const cursor of cursors) {
-      if (cursor.key !== null && (first?.key == null || cursor.key < first.key)) first = cursor
+      const lowestKey: Key | null = first?.key ?? null
+      if (cursor.key !== null && (lowestKey === null || cursor.key < lowestKey)) first = cursor
     }
     const taken = first?.take() ?? null
     if (first === null || taken === null) return
     yield taken
-    if (first.isEmpty) await first.fill()
+    if (first.needsPage) await first.fill()
   }
 }
 

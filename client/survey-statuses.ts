@@ -1,4 +1,4 @@
-/** The survey by which commands learn about servers. It is not part of the client's package. */
+/** Asks all data servers for their status, for the command line. It is not part of the client's package. */
 
 import { formatAddress } from '../protocol/address.ts'
 import type { ServerToClientMessage } from '../protocol/client-messages.ts'
@@ -11,6 +11,7 @@ import { toServerStatus } from './results.ts'
 import { mayStillAnswer, readMap, Survey, type SurveyedServer, type SurveyOptions } from './survey.ts'
 
 interface StatusSurveyOptions extends SurveyOptions {
+  /** Whether to ask each server for the user's `AdminTicket` too. Default: false. */
   readonly wantsTicket?: boolean
   /** Ends the wait early. Default: it ends when no further answer can come. */
   readonly isEnough?: (servers: readonly SurveyedServer[]) => boolean
@@ -18,6 +19,7 @@ interface StatusSurveyOptions extends SurveyOptions {
 
 /** A request for a status is repeated after this long. */
 const RETRY_MS = 250
+/** The ids of the two requests. Both are answered by a `status-reply`, so only the id tells them apart. */
 const CALLS = { ticket: 1, status: 2 } as const
 
 /**

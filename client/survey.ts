@@ -53,7 +53,7 @@ export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Tr
 const WAIT_FOR_OTHERS_MS = 1000
 /** While a slow address is awaited, the others are asked again this often. Their servers may be starting. */
 const RETRY_MS = 2000
-/** The number of the request for the map. It is the last request, so its answer comes last. */
+/** The id of the request for the map. The other requests of a survey have lower ids, and are answered first. */
 const MAP_CALL = 3
 
 /**
@@ -75,8 +75,8 @@ export async function surveyAddresses(
     // The refusal of an unknown server must not shorten the time of the others.
     if (map !== null || refusal?.isProved) survey.endAfter(WAIT_FOR_OTHERS_MS)
     const isWanted = map !== null && map.clusterId === options.clusterId && map.chains.length > 0
-    const listed = isWanted ? Object.values(map.addresses).map(formatAddress) : []
-    return survey.all.every(({ state, address }) => state !== 'waiting' || listed.includes(address))
+    const ownAddresses = isWanted ? Object.values(map.addresses).map(formatAddress) : []
+    return survey.all.every(({ state, address }) => state !== 'waiting' || ownAddresses.includes(address))
   })
   await running.finally(() => retryTimer.cancel())
   for (const [peer, { refusal }] of survey.servers) if (refusal !== undefined) refusals?.add(peer, refusal)
@@ -124,7 +124,9 @@ export class Survey {
     const update = (peer: string, changes: (server: SurveyedServer) => Partial<SurveyedServer>) => {
       const server = this.servers.get(peer)
       if (server === undefined || !mayStillAnswer(server)) return
-      if (onChange(Object.assign(server, changes(server)))) this.#end()
+      Object.assign(server, changes(server))
+      const isOver = onChange(server)
+      if (isOver) this.#end()
     }
     this.#transport = await open({
       onPayload: (peer, payload) => {
@@ -153,6 +155,7 @@ export class Survey {
     }
   }
 
+  /** Adds a server to the running survey, and asks it. A known server is ignored. */
   add(peer: string, address: Address | null): void {
     if (this.#transport === null || this.servers.has(peer)) return
     const unknown = { state: 'waiting', error: 'no answer', map: null, status: null, ticket: null } as const

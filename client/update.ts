@@ -38,6 +38,7 @@ interface Store {
 const BACKOFF_FIRST_MS = 4
 const BACKOFF_MAX_MS = 200
 
+/** Runs the updates of one client. */
 export class UpdateRunner {
   readonly #store: Store
   readonly #timers: Timers
@@ -110,7 +111,8 @@ export class UpdateRunner {
       // A failed compare-and-set returns the newest value. After every second conflict, retry with it at once.
       // A retry after a pause and a read would almost always lose to a client that writes the key constantly.
       current = outcome.current
-      if (conflicts % 2 === 0 && (current === null || current.type === 'string')) continue
+      const isCollection = current !== null && current.type !== 'string' // `get` throws the right error
+      if (conflicts % 2 === 0 && !isCollection) continue
       const pauseMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (conflicts / 2)) * Math.random()
       await deadline.wait(sleep(this.#timers, pauseMs), timeoutReason)
       current = await this.#store.get(key, deadline.nextCallOptions(timeoutReason))

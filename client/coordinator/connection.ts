@@ -61,7 +61,7 @@ export class CoordinatorConnection {
       onClose: (reason) => this.close(reason),
     })
     this.#deadline = this.#timers.after(openTimeoutMs, () =>
-      this.close(`no answer in ${openTimeoutMs} ms`, true),
+      this.close(`no answer in ${openTimeoutMs} ms`, { hasTimedOut: true }),
     )
   }
 
@@ -71,11 +71,12 @@ export class CoordinatorConnection {
     this.#socket.write(packet)
   }
 
+  /** Keeps the session alive during long work. See `CoordinatorSocket.keepAlive`. */
   keepAlive(ping: Uint8Array): void {
     if (!this.#isClosed) this.#socket.keepAlive?.(ping)
   }
 
-  close(reason: string, hasTimedOut = false): void {
+  close(reason: string, { hasTimedOut = false } = {}): void {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#deadline.cancel()

@@ -3,7 +3,7 @@ import { type CoordinatorError, coordinatorErrorFromWireCode } from './errors.ts
 
 interface Login {
   readonly request: ZkRequestOfOp<'auth'>
-  /** The addresses that have refused this login before they had a session of ours. */
+  /** The addresses of the servers that have refused this login, but may belong to another cluster. */
   readonly refusedBy: Set<string>
   readonly onDone: () => void
   readonly onFail: (error: CoordinatorError) => void
@@ -38,15 +38,15 @@ export class LoginList {
     return { request, done }
   }
 
-  /** Returns an auth request for each of the client's logins, to be sent on a new connection. */
-  requests(): readonly ZkRequestOfOp<'auth'>[] {
+  /** Forgets what the last connection has sent, and returns an auth request for each login. */
+  takeAllForNewConnection(): readonly ZkRequestOfOp<'auth'>[] {
     this.#sent = []
     return this.takeUnsent()
   }
 
   /**
    * Returns the auth requests that this connection has not sent yet. They are for logins that were added
-   * after `requests` was called, while the connection was still opening.
+   * while the connection was still opening.
    */
   takeUnsent(): readonly ZkRequestOfOp<'auth'>[] {
     const unsent = this.#logins.filter((login) => !this.#sent.includes(login))
@@ -63,6 +63,7 @@ export class LoginList {
    * Handles the reply to the oldest pending auth request. A login that the ensemble refuses is not sent
    * again.
    *
+   * @param err - ZooKeeper's error code. It is 0 if the login was accepted.
    * @param unverified - the address of a server that may belong to another cluster, and the number of all
    * addresses. Its refusal counts only if most addresses agree. Null if the server has our session.
    */

@@ -140,7 +140,7 @@ class SessionClient implements CoordinatorClient {
         ...ZNODE_CREATE_OPTION_FIELDS,
         ...ZNODE_CALL_OPTION_FIELDS,
       })
-      const { type, ...request } = this.#newZnode(path, data, options)
+      const { type, ...request } = this.#createOperation(path, data, options)
       return this.#session.request(type, request, call, (response) => this.#clientPath(response.path))
     } catch (error) {
       return Promise.reject(error)
@@ -283,8 +283,9 @@ class SessionClient implements CoordinatorClient {
     const { watches } = this.#session
     // Callbacks are kept in a set. Wrap the function, so that adding it twice creates two separate watches.
     const callback: WatchCallback = (event) => deliver(event)
-    const isCovered = () => watches.isCovered(serverPath, ['persistentRecursive'])
-    const serverKind = isCovered() ? 'persistentRecursive' : kind
+    // At the server, this watch would replace a recursive one of the same path. So ask for that one again.
+    const hasRecursiveWatch = () => watches.isCovered(serverPath, ['persistentRecursive'])
+    const serverKind = hasRecursiveWatch() ? 'persistentRecursive' : kind
     const endAdding = watches.beginAdding(kind, serverPath)
     try {
       return await this.#session.request(
@@ -294,12 +295,8 @@ class SessionClient implements CoordinatorClient {
         () => {
           endAdding()
           watches.add(kind, serverPath, callback)
-          if (serverKind !== kind && !isCovered()) this.#session.registerWatches(serverPath)
-          const stop = () => {
-            const isLast =
-              watches.remove(kind, serverPath, callback) && !watches.isCovered(serverPath, [kind])
-            if (isLast) this.#removeWatch(kind, serverPath)
-          }
+          if (serverKind !== kind && !hasRecursiveWatch()) this.#session.registerWatches(serverPath)
+          const stop = () => this.#stopWatch(kind, serverPath, callback)
           if (options.signal?.aborted) stop() // the caller has got an error, so it cannot stop the watch
           return stop
         },
@@ -311,6 +308,12 @@ class SessionClient implements CoordinatorClient {
     } finally {
       endAdding() // if the connection broke, neither callback above has run
     }
+  }
+
+  #stopWatch(kind: PersistentWatchKind, path: string, callback: WatchCallback): void {
+    const { watches } = this.#session
+    const wasLast = watches.remove(kind, path, callback) && !watches.isCovered(path, [kind])
+    if (wasLast) this.#removeWatch(kind, path)
   }
 
   /**
@@ -383,38 +386,37 @@ class SessionClient implements CoordinatorClient {
   }
 
   watchData(path: string, deliver: (znode: Znode | null) => void): Stop {
-    const read = async (watch: WatchCallback): Promise<Znode | null> => {
+    return this.#keepReading(path, (watch) => this.getData(path, { watch }), deliver)
+  }
+
+  watchChildren(path: string, deliver: (children: readonly string[] | null) => void): Stop {
+    return this.#keepReading(
+      path,
+      (watch) => this.getChildren(path, { watch }),
+      (children) => deliver(children && [...children].sort()),
+    )
+  }
+
+  /** Delivers the result of `read` now and after every change, or null while the znode is missing. */
+  #keepReading<Value>(
+    path: string,
+    read: (watch: WatchCallback) => Promise<Value>,
+    deliver: (value: Value | null) => void,
+  ): Stop {
+    const readUnlessMissing = async (watch: WatchCallback): Promise<Value | null> => {
       for (;;) {
         try {
-          return await this.getData(path, { watch })
+          return await read(watch)
         } catch (error) {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
         }
-        // The znode is missing, so watch for its creation with `exists`. If it was created since `getData`,
+        // The znode is missing, so watch for its creation with `exists`. If it was created since the read,
         // loop and read it. Setting the same watch twice is harmless.
         if ((await this.exists(path, { watch })) === null) return null
       }
     }
-    return this.#keepReading(read, deliver)
-  }
-
-  watchChildren(path: string, deliver: (children: readonly string[] | null) => void): Stop {
-    const read = async (watch: WatchCallback): Promise<readonly string[] | null> => {
-      for (;;) {
-        try {
-          return [...(await this.getChildren(path, { watch }))].sort()
-        } catch (error) {
-          if (!isCoordinatorError(error, 'NO_NODE')) throw error
-        }
-        if ((await this.exists(path, { watch })) === null) return null
-      }
-    }
-    return this.#keepReading(read, deliver)
-  }
-
-  #keepReading<Value>(read: (watch: WatchCallback) => Promise<Value>, deliver: (value: Value) => void): Stop {
     return readOnEveryChange({
-      read,
+      read: readUnlessMissing,
       deliver,
       onBug: this.platform.onBug,
       onState: (listener) => this.onState(listener),
@@ -429,7 +431,7 @@ class SessionClient implements CoordinatorClient {
 
   #clientPath = (path: string) => path.slice(this.#chroot.length) || '/'
 
-  #newZnode(path: string, data: ZnodeData, options: CreateOptions) {
+  #createOperation(path: string, data: ZnodeData, options: CreateOptions) {
     const { acl = this.#acl } = options
     return buildCreateZnodeOperation(this.#serverPath(path), bytesOf(data), { ...options, acl })
   }
@@ -439,7 +441,7 @@ class SessionClient implements CoordinatorClient {
     const path = this.#serverPath(step.path)
     switch (step.type) {
       case 'create':
-        return this.#newZnode(step.path, step.data, step)
+        return this.#createOperation(step.path, step.data, step)
       case 'delete':
         return { type: 'delete', path, version: checkVersion(step.version ?? ANY_VERSION) }
       case 'setData':

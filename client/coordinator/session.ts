@@ -58,7 +58,14 @@ const SET_WATCHES_BYTES_MAX = 128 * 1024
 const CLOSE_WAIT_MS = 1_000
 /** The timeout of the first attempt at each of several addresses, so that a dead one delays us little. */
 const SHORT_ATTEMPT_MS = 1_000
+const OPEN_TIMEOUT_MS_MIN = 100
+const OPEN_TIMEOUT_DOUBLINGS_MAX = 10
 const PENDING_CALLS_MAX = 100_000
+/** An xid is a signed 32-bit integer. The negative ones are reserved. */
+const XID_MAX = 0x7fffffff
+/** The heartbeat runs this often in one session timeout. */
+const HEARTBEATS_PER_TIMEOUT = 12
+const HEARTBEAT_MS_MIN = 5
 
 export class CoordinatorSession {
   readonly watches: ClientWatchTable
@@ -70,8 +77,10 @@ export class CoordinatorSession {
   readonly #listeners = new Set<(state: CoordinatorState) => void>()
   #state: CoordinatorState = 'connecting'
   #connection: CoordinatorConnection | null = null
+  /** Whether the connection has a session that we have accepted, so that requests can be sent. */
   #isOpen = false
   #nextAddress: number
+  /** The connections that have failed since the last reply. */
   #failures = 0
   /** How many more addresses get only `SHORT_ATTEMPT_MS`. */
   #shortAttemptsLeft: number
@@ -201,6 +210,7 @@ export class CoordinatorSession {
     this.#wasLoopBlocked = true
     if (connection === null || !this.#isOpen) return
     const ping = encodeRequest(RESERVED_XIDS.ping, { type: 'ping' })
+    // Ping twice as often as the heartbeat does, because the next call may come late.
     if (this.#platform.timers.nowMs() - connection.sentAtMs >= this.#timeoutMs / 8) connection.send(ping)
     connection.keepAlive(ping)
   }
@@ -237,7 +247,7 @@ export class CoordinatorSession {
   }
 
   #nextXid(): number {
-    this.#xid = this.#xid === 0x7fffffff ? 1 : this.#xid + 1
+    this.#xid = this.#xid === XID_MAX ? 1 : this.#xid + 1
     return this.#xid
   }
 
@@ -284,7 +294,8 @@ export class CoordinatorSession {
       },
       // Send the credentials together with the connect request. A coordinator that has reached its connection
       // limit accepts a new connection only from a client that logs in as one of the cluster's own processes.
-      authPackets: () => this.#logins.requests().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
+      authPackets: () =>
+        this.#logins.takeAllForNewConnection().map((request) => encodeRequest(RESERVED_XIDS.auth, request)),
       events: {
         onOpen: (response) => {
           this.#openedInMs = Math.ceil(this.#platform.timers.nowMs() - dialledAtMs)
@@ -310,9 +321,9 @@ export class CoordinatorSession {
    */
   get #openTimeoutMs(): number {
     const count = this.#addresses().length
-    const rounds = Math.min(10, Math.floor(this.#failures / count))
+    const rounds = Math.min(OPEN_TIMEOUT_DOUBLINGS_MAX, Math.floor(this.#failures / count))
     const firstRoundMs = Math.max(
-      100,
+      OPEN_TIMEOUT_MS_MIN,
       Math.floor(this.#timeoutMs / count),
       Math.min(this.#timeoutMs, 2 * this.#openedInMs),
     )
@@ -328,11 +339,9 @@ export class CoordinatorSession {
     }
     if (this.#checking === null) this.#timeoutMs = response.timeoutMs
     this.#heartbeat?.cancel()
-    this.#heartbeat = this.#platform.timers.every(Math.max(5, this.#timeoutMs / 12), () =>
-      this.#onHeartbeat(),
-    )
-    for (const request of this.#logins.takeUnsent())
-      this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
+    const heartbeatMs = Math.max(HEARTBEAT_MS_MIN, this.#timeoutMs / HEARTBEATS_PER_TIMEOUT)
+    this.#heartbeat = this.#platform.timers.every(heartbeatMs, () => this.#onHeartbeat())
+    this.#sendUnsentLogins()
     // Only our own ensemble can resume our session, so that needs no check.
     const isResumed = this.#sessionId !== 0n && this.#checking === null
     if (isResumed) this.#useSession(response)
@@ -343,6 +352,11 @@ export class CoordinatorSession {
       this.#checking = 'new-session'
       this.#offered = response
     } else this.#useSession(response)
+  }
+
+  #sendUnsentLogins(): void {
+    for (const request of this.#logins.takeUnsent())
+      this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
   }
 
   #onAuthReply(err: number, address: Address): void {
@@ -384,9 +398,7 @@ export class CoordinatorSession {
     this.#shortAttemptsLeft = 0
     this.#sessionId = response.sessionId
     this.#password = response.password?.slice() ?? NO_PASSWORD
-    // Logins that were added during the check of the ensemble.
-    for (const request of this.#logins.takeUnsent())
-      this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
+    this.#sendUnsentLogins() // some may have been added during the check of the ensemble
     // Register the watches on the new connection before the waiting requests are sent. ZooKeeper promises
     // that a client gets a watch's event before any reply that shows the change.
     for (const batch of this.watches.batches(SET_WATCHES_BYTES_MAX)) this.#setWatches(batch)
@@ -418,10 +430,7 @@ export class CoordinatorSession {
   #onClose(connection: CoordinatorConnection, reason: string): void {
     if (connection !== this.#connection) return
     const wasOpen = this.#isOpen
-    this.#connection = null
-    this.#isOpen = false
-    this.#checking = null
-    this.#heartbeat?.cancel()
+    this.#forgetConnection()
     const sent = this.#sent
     this.#sent = []
     for (const { onFail } of sent)
@@ -453,11 +462,15 @@ export class CoordinatorSession {
   /** Drops the connection without looking for another one. */
   #drop(reason: string): void {
     const connection = this.#connection
+    this.#forgetConnection()
+    connection?.close(reason)
+  }
+
+  #forgetConnection(): void {
     this.#connection = null
     this.#isOpen = false
     this.#checking = null
     this.#heartbeat?.cancel()
-    connection?.close(reason)
   }
 
   #failAll(code: CoordinatorErrorCode, message: string): void {

@@ -1,6 +1,9 @@
 /**
- * Makes one attempt of a request: chooses the server, builds the message, and schedules the next
- * attempt.
+ * Takes a request through its attempts, in four steps:
+ * 1. `dispatchRequest` finds its chain, and chooses a server. A write may first have to wait in a queue.
+ * 2. `sendRequestAttempt` sends one attempt. `step.ts` handles the reply, or the lack of one.
+ * 3. `backOffBeforeRetry` schedules the next attempt.
+ * 4. `completeRequest` or `failRequest` ends the request, and frees what it has held.
  */
 import type { ClientToServerMessage } from '../../protocol/client-messages.ts'
 import { keysOfCommand } from '../../protocol/command-keys.ts'
@@ -45,6 +48,12 @@ import {
 
 /** The id of the client's internal requests, which no caller waits for. */
 export const INTERNAL_REQUEST_ID = 0 as RequestId
+
+/** This bound only keeps the power of 2 small. `backoffMaxMs` limits a backoff much earlier. */
+const BACKOFF_DOUBLINGS_MAX = 16
+
+const ASK_FOR_DELEGATION = { delegate: true } as const
+const NO_DELEGATION = { delegate: false } as const
 
 const TOO_MANY_WRITES = {
   code: 'OVERLOADED',
@@ -174,7 +183,8 @@ function dispatchRead(
   if (route === null || server === null) return backOffBeforeRetry(state, request, { requestsMap: true }, out)
   request.epoch = route.config.epoch
   const head = failedServer === null ? seekDelegation(state, operation, { route, server }, out) : null
-  sendRequestAttempt(state, request, head ?? server, out, head !== null)
+  if (head === null) sendRequestAttempt(state, request, server, out)
+  else sendRequestAttempt(state, request, head, out, ASK_FOR_DELEGATION)
 }
 
 /** Whether this is the request of a mirror that renews its delegation. */
@@ -337,10 +347,8 @@ function openSession(
   }: { session: ChainSession<PendingRequest>; chain: ChainId; deadlineMs: number },
   out: ClientOutbox,
 ): void {
-  const timeoutMs = deadlineMs - state.nowMs
-  if (session.opening !== null && session.opening.deadlineMs >= deadlineMs) return
   if (session.opening !== null) {
-    session.opening.deadlineMs = deadlineMs
+    session.opening.deadlineMs = Math.max(session.opening.deadlineMs, deadlineMs)
     return
   }
   const operation: WriteOperation = {
@@ -348,7 +356,7 @@ function openSession(
     id: INTERNAL_REQUEST_ID,
     destination: { type: 'chain', chain },
     command: { type: 'open-session' },
-    timeoutMs,
+    timeoutMs: deadlineMs - state.nowMs,
     bytes: 0,
   }
   session.opening = createPendingRequest(state, operation, session)
@@ -388,13 +396,13 @@ function drainQueue(state: ClientState, session: ChainSession<PendingRequest>, o
   }
 }
 
-/** @param delegate - whether a read asks for a delegation. Default: false. */
+/** Sends one attempt. With `delegate`, a read also asks for a delegation (`delegated-reads.ts`). */
 export function sendRequestAttempt(
   state: ClientState,
   request: PendingRequest,
   server: string,
   out: ClientOutbox,
-  delegate = false,
+  { delegate }: { readonly delegate: boolean } = NO_DELEGATION,
 ): void {
   const call = state.nextCall++
   noteAttemptSent(state, request, { server, call, sentAtMs: state.nowMs })
@@ -416,8 +424,8 @@ export function noteAttemptSent(
   const { operation } = request
   // A server holds a watch's `changes` request for up to `waitMs` if nothing changes. Add that time to the
   // timeout of the attempt.
-  const waitMs =
-    operation.type === 'read' && operation.command.type === 'changes' ? operation.command.waitMs : 0
+  const isLongPoll = operation.type === 'read' && operation.command.type === 'changes'
+  const waitMs = isLongPoll ? operation.command.waitMs : 0
   const waitsUntilDeadline = request.operation.type === 'status' || !isRequestSafeToRetry(state, request)
   const { limits, health } = state
   // A connection loses nothing, so a repeat would only queue behind the work that delays this attempt.
@@ -427,7 +435,6 @@ export function noteAttemptSent(
     ? request.deadlineMs
     : Math.min(request.deadlineMs, sentAtMs + attemptMs)
   // Check for silence before the attempt times out, unless the server may hold the request on purpose.
-  const isLongPoll = operation.type === 'read' && operation.command.type === 'changes'
   request.wakeAtMs = isLongPoll
     ? request.attemptUntilMs
     : Math.min(request.attemptUntilMs, sentAtMs + limits.hedgeMinMs)
@@ -474,7 +481,10 @@ export function backOffBeforeRetry(
 ): void {
   const { backoffFirstMs, backoffMaxMs } = state.limits
   state.outages.onFailure(request, state.nowMs)
-  const exponentialMs = Math.min(backoffMaxMs, backoffFirstMs * 2 ** Math.min(request.backoffs++, 16))
+  const exponentialMs = Math.min(
+    backoffMaxMs,
+    backoffFirstMs * 2 ** Math.min(request.backoffs++, BACKOFF_DOUBLINGS_MAX),
+  )
   const backoffMs = Math.max(exponentialMs, outageBackoffMs(state, request))
   request.phase = 'backing-off'
   request.immediateRetries = 0
@@ -622,6 +632,7 @@ function failQueue(
   }
 }
 
+/** Removes a finished request from all tables, and lets the writes behind it go on. */
 function forget(state: ClientState, request: PendingRequest): void {
   if (request.call !== 0) state.calls.delete(request.call)
   if (request.unanswered !== null) for (const call of request.unanswered) state.calls.delete(call)

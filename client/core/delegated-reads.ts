@@ -20,6 +20,17 @@ import type { CacheableRead, CachedKey, DelegationExpiry, ReadCache, ValueResult
 import type { ChainRoute } from './routing.ts'
 import { type CacheFill, type ClientState, getChainSession, type PendingRequest } from './state.ts'
 
+/** The head counts as distant if its reads take this much longer than those of another replica. */
+const DISTANT_MS = 5
+/** The most unanswered reads that only fetch a delegation. Beyond it, the oldest is forgotten. */
+const CACHE_FILLS_MAX = 1024
+/**
+ * A cache hit renews the key's delegation if the delegation has less than this share
+ * of its length left. A delegation without cache hits is not renewed, and expires.
+ */
+const RENEW_BELOW_SHARE = 0.6
+const RENEW_INTERVAL_MS_MIN = 200
+
 /** Returns when a delegation of `ms` expires, if the request was sent at `sentAtMs`. */
 export const delegatedUntilMs = (sentAtMs: number, ms: number): number =>
   sentAtMs + ms * (1 - CLOCK_DRIFT_FRACTION_MAX) - UNDETECTED_SUSPEND_MS_MAX
@@ -32,7 +43,10 @@ function cacheableCommand(operation: SubmittedOperation): CacheableRead | null {
   return command.type === 'get' && consistency.type === 'strong' ? command : null
 }
 
-/** Returns the name under which the cache keeps the answer to a program, or null for a `get`. */
+/**
+ * Returns the name under which the cache keeps the answer to a program (a batch of Redis commands).
+ * Returns null for a `get`.
+ */
 const programCacheKey = (command: CacheableRead): string | null =>
   command.type === 'get' ? null : command.payload.reduce((text, byte) => text + String.fromCharCode(byte), '')
 
@@ -44,11 +58,6 @@ export function keyOfStrongGet(operation: SubmittedOperation): Key | null {
   const { command } = operation
   return command.type === 'get' && command.keys.length === 1 ? (command.keys[0] ?? null) : null
 }
-
-/** The head counts as distant if its reads take this much longer than those of another replica. */
-const DISTANT_MS = 5
-/** The most unanswered reads that only fetch a delegation. Beyond it, the oldest is forgotten. */
-const CACHE_FILLS_MAX = 1024
 
 /** Whether a miss should now ask for a delegation. If not, the miss is counted. */
 export function wantsDelegation({ cache, routing }: ClientState): boolean {
@@ -120,10 +129,14 @@ export function onCacheFilled(
   state.health.onReadReply(fill.server, state.nowMs - fill.sentAtMs, call)
   // A hit will show this state, so a later eventual read must not show an older one.
   getChainSession(state, fill.chain).sawCommitted(result.at)
-  keepOrReturn(state, fill, result, out)
+  cacheOrReturnDelegation(state, fill, result, out)
 }
 
-/** Answers a read from the cache if possible. Returns false if the operation must be sent to a server. */
+/**
+ * Answers a read from the cache if possible. A write instead removes its keys from the cache.
+ *
+ * @returns false if the operation must be sent to a server.
+ */
 export function tryAnswerFromCache(
   state: ClientState,
   operation: SubmittedOperation,
@@ -191,13 +204,6 @@ function noteHit(cache: ReadCache, cached: CachedKey, nowMs: number): boolean {
 }
 
 /**
- * A cache hit renews the key's delegation if the delegation has less than this share
- * of its length left. A delegation without cache hits is not renewed, and expires.
- */
-const RENEW_BELOW_SHARE = 0.6
-const RENEW_INTERVAL_MS_MIN = 200
-
-/**
  * Renews all delegations from one replica. Reading one key again is enough, because
  * each new delegation extends all others from the same replica.
  */
@@ -238,10 +244,16 @@ export function cacheDelegatedRead(
   // attempt counts as expired, and is given back.
   const sentAtMs = call === request.call ? request.sentAtMs : Number.NEGATIVE_INFINITY
   if (command !== null && chain !== null)
-    keepOrReturn(state, { call, server: from, sentAtMs, chain, command }, result, out)
+    cacheOrReturnDelegation(state, { call, server: from, sentAtMs, chain, command }, result, out)
 }
 
-function keepOrReturn(state: ClientState, fill: CacheFill, result: ValueResult, out: ClientOutbox): void {
+/** Caches an answer that has a delegation. A delegation that cannot be used is given back at once. */
+function cacheOrReturnDelegation(
+  state: ClientState,
+  fill: CacheFill,
+  result: ValueResult,
+  out: ClientOutbox,
+): void {
   const { call, server, sentAtMs, chain, command } = fill
   const [key] = command.keys
   if (state.cache === null || key === undefined) return

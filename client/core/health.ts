@@ -24,9 +24,10 @@ interface Peer {
   /** When the peer last got a hedged read. */
   hedgedToAtMs: number
   suspectUntilMs: number
-  /** Reads prefer other replicas until this time, even if the peer answers. That pause was `slowMs` long. */
+  /** Reads prefer other replicas until this time, even if the peer answers. */
   slowUntilMs: number
-  slowMs: number
+  /** The length of the last such pause, or 0. */
+  slowPauseMs: number
 }
 
 /** A replica that was slow once is avoided for this fraction of `suspectMs`. */
@@ -38,6 +39,9 @@ const LAST_SLOW_FACTOR = 4
 const OVERALL_LATENCY_SAMPLES = 64
 const PEER_LATENCY_SAMPLES = 8
 const DEVIATION_SAMPLES = 4
+
+/** `latencyBoundMs` is this many times the latency, plus this many times its deviation (RFC 6298 uses 4). */
+const BOUND_FACTORS = { latency: 3, deviation: 4 } as const
 
 /** Tracks each peer's latency, and which peers have failed or been slow recently. */
 export class ServerHealthTracker {
@@ -62,7 +66,8 @@ export class ServerHealthTracker {
   /** Returns the time within which this peer answers nearly every read, or 0 before its first answer. */
   latencyBoundMs(name: string): number {
     const peer = this.#peers.get(name)
-    return peer === undefined ? 0 : 3 * peer.latencyMs + 4 * peer.deviationMs
+    if (peer === undefined) return 0
+    return BOUND_FACTORS.latency * peer.latencyMs + BOUND_FACTORS.deviation * peer.deviationMs
   }
 
   heardAtMs(name: string): number {
@@ -113,11 +118,11 @@ export class ServerHealthTracker {
   markSlow(name: string): void {
     const peer = this.#peer(name)
     if (peer.slowUntilMs > this.#nowMs) return
-    const isSlowAgain = peer.slowMs > 0 && this.#nowMs < peer.slowUntilMs + 2 * this.#suspectMs
-    peer.slowMs = isSlowAgain
-      ? Math.min(peer.slowMs * 2, this.#suspectMs * LAST_SLOW_FACTOR)
+    const isSlowAgain = peer.slowPauseMs > 0 && this.#nowMs < peer.slowUntilMs + 2 * this.#suspectMs
+    peer.slowPauseMs = isSlowAgain
+      ? Math.min(peer.slowPauseMs * 2, this.#suspectMs * LAST_SLOW_FACTOR)
       : this.#suspectMs * FIRST_SLOW_SHARE
-    peer.slowUntilMs = this.#nowMs + peer.slowMs
+    peer.slowUntilMs = this.#nowMs + peer.slowPauseMs
   }
 
   /**
@@ -134,19 +139,19 @@ export class ServerHealthTracker {
   /** Notes an answer to a read, `latencyMs` after the read was sent. */
   onReadReply(name: string, latencyMs: number, call = 0): void {
     const peer = this.#peer(name)
-    if (call > peer.answeredCall) peer.answeredCall = call
-    peer.suspectUntilMs = 0
-    peer.contact = 'good'
-    peer.heardAtMs = this.#nowMs
+    this.#noteReply(peer, call)
     this.readLatencyMs += (latencyMs - this.readLatencyMs) / OVERALL_LATENCY_SAMPLES
     const errorMs = peer.latencyMs === 0 ? 0 : latencyMs - peer.latencyMs
     peer.deviationMs += (Math.abs(errorMs) - peer.deviationMs) / DEVIATION_SAMPLES
     peer.latencyMs = peer.latencyMs === 0 ? latencyMs : peer.latencyMs + errorMs / PEER_LATENCY_SAMPLES
   }
 
-  /** Records that the peer is alive, because it sent some reply. */
+  /** Records that the peer is alive, because it sent some reply. `call` names the attempt, if it is known. */
   onReply(name: string, call = 0): void {
-    const peer = this.#peer(name)
+    this.#noteReply(this.#peer(name), call)
+  }
+
+  #noteReply(peer: Peer, call: number): void {
     if (call > peer.answeredCall) peer.answeredCall = call
     peer.suspectUntilMs = 0
     peer.contact = 'good'
@@ -169,7 +174,7 @@ export class ServerHealthTracker {
         hedgedToAtMs: Number.NEGATIVE_INFINITY,
         suspectUntilMs: 0,
         slowUntilMs: 0,
-        slowMs: 0,
+        slowPauseMs: 0,
       }
       this.#peers.set(name, peer)
     }

@@ -31,19 +31,19 @@ export function refreshStaleClusterMap(state: ClientState, out: ClientOutbox): v
   const { mapRequest, nowMs, limits } = state
   if (state.closed || (mapRequest !== null && nowMs < mapRequest.sentAtMs + IDLE_ATTEMPT_MS)) return
   // If no server answers or accepts our password, slow down instead of asking every second for ever.
-  const hasAskedAll = state.mapFailures > 2 * (state.routing.servers.length + state.bootstrap.length)
-  if (hasAskedAll && nowMs < state.mapNotBeforeMs + limits.mapAgeMaxMs) return
+  const hasAskedAllTwice = state.mapFailures > 2 * (state.routing.servers.length + state.bootstrap.length)
+  if (hasAskedAllTwice && nowMs < state.mapNotBeforeMs + limits.mapAgeMaxMs) return
   if (state.mapFrom === null || nowMs - state.mapAtMs > limits.mapAgeMaxMs) state.mapWanted = true
   sendClusterMapRequest(state, out)
 }
 
+/** Gives up a request for the map that has timed out. Then sends a new one, if a map is wanted and due. */
 export function sendClusterMapRequest(state: ClientState, out: ClientOutbox): void {
   const { mapRequest, nowMs, limits } = state
-  if (
-    mapRequest !== null &&
-    nowMs < mapRequest.sentAtMs + Math.max(limits.tryTimeoutMs, state.outages.longestPauseMs(nowMs))
-  )
-    return
+  if (mapRequest !== null) {
+    const timeoutMs = Math.max(limits.tryTimeoutMs, state.outages.longestPauseMs(nowMs))
+    if (nowMs < mapRequest.sentAtMs + timeoutMs) return
+  }
   giveUpMapRequest(state)
   if (!state.mapWanted || nowMs < state.mapNotBeforeMs) return
   const peer = choosePeer(state)
@@ -101,6 +101,7 @@ export function mergeClusterMap(state: ClientState, map: ClusterMap, out: Client
 /**
  * Whether a map answers a request that has timed out. Such a map also ends the current request. Otherwise a
  * client of slow servers would ask for ever, and log in again and again at the addresses given to `connect`.
+ * A map whose `call` is 0 answers no request.
  */
 export const isLateMapReply = (
   { mapRequest, mapFailures, routing }: ClientState,

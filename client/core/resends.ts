@@ -10,7 +10,10 @@ import type { ClientState, PendingRequest } from './state.ts'
 /** The pause between resends that bring no answer doubles, up to this multiple of `tryTimeoutMs`. */
 const PAUSE_FACTOR_MAX = 8
 
-/** Whether an attempt that has timed out goes on waiting. */
+/**
+ * Decides whether an attempt that has timed out goes on waiting. For a write, this also updates the session's
+ * `progress`, and may probe the server.
+ */
 // Mutant: resends-while-waiting
 export function keepsWaiting(state: ClientState, request: PendingRequest, out: ClientOutbox): boolean {
   const { operation, server, session, call } = request

@@ -1,5 +1,5 @@
 import { formatAddress } from '../../protocol/address.ts'
-import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
+import { type ChainConfig, lastSlotMoveNumber, toServerIds } from '../../protocol/chain-config.ts'
 import type { ClusterMap, ServerAddressAndLocation } from '../../protocol/cluster.ts'
 import { isSetBackSince } from '../../protocol/history.ts'
 import { asServerId, type ChainId, type ServerId } from '../../protocol/ids.ts'
@@ -53,6 +53,9 @@ type SetAddress = (server: ServerId, address: Address | null) => void
  */
 const EXPLORE_SHARE = 1 / 64
 
+/** The round-robin begins at a random position below this one, which far exceeds any chain's length. */
+const FIRST_CURSOR_LIMIT = 1_000
+
 /**
  * With at least this many requests in flight, a client sends all reads to one replica for `STAY_MS`, and then
  * moves on to the next replica. The alternative, changing the replica for each read, would wake up every
@@ -84,6 +87,7 @@ export class RequestRouter {
   readonly #chains = new Map<ChainId, ChainRoute>()
   readonly #slots: (ChainId | null)[] = new Array(SLOT_COUNT).fill(null)
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
+  /** The position of the round-robin. It only grows, and is used modulo the number of candidates. */
   #cursor: number
   #switchedReplicaAtMs = Number.NEGATIVE_INFINITY
   #plannedAtMs = Number.NEGATIVE_INFINITY
@@ -126,7 +130,7 @@ export class RequestRouter {
     this.#rng = options.rng
     // Start the round-robin at a random replica. Otherwise clients that start together would all read from
     // the head first.
-    this.#cursor = Math.floor(options.rng.next() * 1_000)
+    this.#cursor = Math.floor(options.rng.next() * FIRST_CURSOR_LIMIT)
   }
 
   get hasMap(): boolean {
@@ -261,16 +265,11 @@ export class RequestRouter {
   }
 
   #routeOf(config: ChainConfig): ChainRoute {
-    const servers = config.members
-      .filter((member) => member.serving && !member.leaving)
-      .map((member) => member.server)
+    const serving = config.members.filter((member) => member.serving)
     // A member that is about to be removed from the chain (`leaving`) stops answering reads. So send reads to
     // it only if no other member is serving.
-    const serving =
-      servers.length > 0
-        ? servers
-        : config.members.filter((member) => member.serving).map((member) => member.server)
-    const allReaders = this.#readersAmong(serving)
+    const staying = serving.filter((member) => !member.leaving)
+    const allReaders = this.#readersAmong(toServerIds(staying.length > 0 ? staying : serving))
     const local = allReaders.filter((server) => this.#addresses.get(server)?.site === this.#site)
     const spread = this.#site !== undefined && local.length > 0 ? local : allReaders
     const near = spread.filter((server) => this.#addresses.get(server)?.zone === this.#zone)

@@ -27,16 +27,22 @@ export class SendWindow {
     return 2 * this.usedBytes >= this.#limitBytes
   }
 
-  /** Notes how long a write has waited for its answer, or for its deadline. */
+  /**
+   * Notes how long a write has waited for its answer, or for its deadline. A whole window of slow answers
+   * halves the limit. A whole window of quick ones doubles it, or adds a quarter if they were barely quick.
+   */
   adapt({ bytes, timeoutMs }: { bytes: number; timeoutMs: number }, latencyMs: number): void {
     this.latencyMs = latencyMs
     const quickMs = timeoutMs * QUICK_SHARE
     if (latencyMs > quickMs) this.#limitBytes = Math.max(WINDOW_BYTES_MIN, this.#limitBytes - bytes / 2)
-    // Growth shows in the latency only a round trip later, so it slows down near the limit.
-    else if (this.isHalfFull) this.#limitBytes += latencyMs < quickMs / 2 ? bytes : bytes / 4
+    else if (this.isHalfFull) {
+      // Growth shows in the latency only a round trip later, so it slows down before the answers are slow.
+      const isBarelyQuick = latencyMs >= quickMs / 2
+      this.#limitBytes += isBarelyQuick ? bytes / 4 : bytes
+    }
   }
 
-  /** Returns how much time a write should have left when it is sent. */
+  /** Returns how much time a write should have left when it is sent: twice what it is likely to need. */
   neededMs(timeoutMs: number): number {
     return 2 * Math.max(this.latencyMs, timeoutMs * QUICK_SHARE)
   }

@@ -175,6 +175,7 @@ export interface ClientState {
    * `call`.
    */
   readonly calls: ShortLivedMap<number, PendingRequest>
+  /** The requests that are not in flight: they are queued, blocked, or backing off. */
   readonly waiting: Set<PendingRequest>
   /** The unfinished requests that their callers may abort. */
   readonly abortable: Map<RequestId, PendingRequest>
@@ -210,18 +211,22 @@ export interface ClientState {
   nowMs: Millis
   /** The time of the last tick that has been handled. */
   tickedAtMs: number
+  /** The id of the next attempt or other message that expects a reply. Ids begin at 1. */
   nextCall: number
   outstandingCount: number
   outstandingBytes: number
   /** The unanswered request for a cluster map, or null. */
   mapRequest: MapRequest | null
+  /** Whether to ask for a map as soon as `mapNotBeforeMs` has come. */
   mapWanted: boolean
   mapNotBeforeMs: number
+  /** When the last map that we asked for has arrived. */
   mapAtMs: number
   /** The server that sent the last map, and so will announce new servers. Null if we have no link to it. */
   mapFrom: string | null
   /** Requests for a map that have failed in a row. */
   mapFailures: number
+  /** The position of the round-robin over the servers that are asked for a map. */
   mapCursor: number
   /** When the members of each chain were last asked for the map, because one of them was silent. */
   readonly membersAskedAtMs: Map<ChainId, number>

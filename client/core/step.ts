@@ -232,13 +232,7 @@ function onMessage(
       break
     }
     case 'map-reply':
-      onMap(state, message.map, out)
-      if (message.call === state.mapRequest?.call) {
-        if (state.routing.accepts(message.map)) onClusterMapArrived(state, from)
-        else onClusterMapRequestLost(state, out)
-      } else if (isLateMapReply(state, message)) onClusterMapArrived(state, from)
-      releaseBootstrapPeer(state, from, out)
-      if (state.routing.isLeaderless) onLeaderlessMemberReached(state, from, out)
+      onMapReply(state, from, message, out)
       break
     case 'failed':
       if (message.failure.code === 'OTHER_CLUSTER') {
@@ -252,6 +246,21 @@ function onMessage(
     default:
       unreachable(message)
   }
+}
+
+function onMapReply(
+  state: ClientState,
+  from: string,
+  message: ServerToClientMessage & { type: 'map-reply' },
+  out: ClientOutbox,
+): void {
+  onMap(state, message.map, out)
+  if (message.call === state.mapRequest?.call) {
+    if (state.routing.accepts(message.map)) onClusterMapArrived(state, from)
+    else onClusterMapRequestLost(state, out)
+  } else if (isLateMapReply(state, message)) onClusterMapArrived(state, from)
+  releaseBootstrapPeer(state, from, out)
+  if (state.routing.isLeaderless) onLeaderlessMemberReached(state, from, out)
 }
 
 /** Sends the writes that have waited for a member of a leaderless cluster to answer (`leaderless-writes.ts`). */
@@ -440,21 +449,32 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
     case 'after-backoff':
       return backOffBeforeRetry(state, request, { requestsMap: false }, out)
     case 'after-earlier':
-      // The head has refused this write because an earlier write had not arrived. Normally this write now
-      // waits until the earlier writes are resent. But they may all have finished, or have been resent
-      // already after this write was sent. Then the wait would never end, so resend this write immediately.
-      // An earlier write may also have given up its request number meanwhile. This write must then give up
-      // its own, which could otherwise keep the session from having a free number for the earlier write.
-      return everyPrecedingWrite(request, (earlier) => earlier.call > call) ||
-        !everyPrecedingWrite(request, hasLowerRequestNumber)
-        ? dispatchRequest(state, request, out)
-        : blockBehindEarlierWrite(state, request)
+      return onWriteOutOfOrder(state, request, call, out)
     case 'after-refresh':
     case 'if-idempotent':
       return onAttemptFailed(state, request, isDefinite ? 'refused' : 'lost', out)
     default:
       return unreachable(ERRORS[code])
   }
+}
+
+/**
+ * Handles a write that the head has refused because an earlier write had not arrived. Normally it now waits
+ * until the earlier writes are resent. It is dispatched at once in two cases:
+ * - The earlier writes have finished, or were resent after this attempt. The wait would never end.
+ * - An earlier write has given up its request number. This write must then give up its own, which could
+ *   otherwise keep the session from having a free number for the earlier write.
+ */
+function onWriteOutOfOrder(
+  state: ClientState,
+  request: PendingRequest,
+  call: number,
+  out: ClientOutbox,
+): void {
+  const wereEarlierResent = everyPrecedingWrite(request, (earlier) => earlier.call > call)
+  if (wereEarlierResent || !everyPrecedingWrite(request, hasLowerRequestNumber))
+    dispatchRequest(state, request, out)
+  else blockBehindEarlierWrite(state, request)
 }
 
 /**
@@ -651,42 +671,35 @@ function stallsSession({ tickedAtMs, limits }: ClientState, request: PendingRequ
   return session.progress.call > call && session.isStalledBy(requestNumber)
 }
 
-/**
- * Fails a request at its deadline. If an attempt has failed before, that error is reported, because it
- * explains more than a timeout.
- */
 function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
-  // A write that waits for its session fails with the reason why the session could not be opened.
-  const { lastFailure, phase, server } =
-    (request.phase === 'queued' ? request.session?.opening : null) ?? request
-  const inTime = request.sessionToOpen === null ? ` in ${request.operation.timeoutMs} ms` : ''
+  const failure = failureAtDeadline(state, request)
   state.outages.onFailure(request, state.nowMs)
-  if (phase === 'in-flight' && state.outages.pauseMs(request, state.nowMs) > 0) {
+  if (awaitedRequest(request).phase === 'in-flight' && state.outages.pauseMs(request, state.nowMs) > 0) {
     // In a long outage an attempt may last until the deadline, so this takes the place of its timeout.
     if (request.operation.type === 'read') request.session?.forgetUncommitted()
     if (state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
   }
   if (request.isInWindow) request.session?.window.adapt(request.operation, request.operation.timeoutMs)
+  failRequest(state, request, failure, out)
+}
+
+/** Returns the request that opens the session if a write waits for it, and otherwise the request itself. */
+const awaitedRequest = (request: PendingRequest): PendingRequest =>
+  (request.phase === 'queued' ? request.session?.opening : null) ?? request
+
+/** Says why a request has missed its deadline. The error of an earlier attempt explains more than a timeout. */
+function failureAtDeadline(state: ClientState, request: PendingRequest): Omit<Failure, 'type'> {
+  const { lastFailure, phase, server } = awaitedRequest(request)
   const refusal = findLockout(state) ?? state.loginRefusals.get(server ?? '')
-  if (refusal !== undefined) return failRequest(state, request, refusal, out)
-  if ((phase === 'blocked' || phase === 'queued') && lastFailure === null)
-    return failRequest(
-      state,
-      request,
-      { code: 'TIMEOUT', message: `an earlier write has not ended${inTime}` },
-      out,
-    )
-  if (phase === 'in-flight' || lastFailure === null) {
-    const reason =
-      server === null ? 'no server to ask was found' : `no reply from ${state.routing.describe(server)}`
-    return failRequest(state, request, { code: 'TIMEOUT', message: `${reason}${inTime}` }, out)
-  }
-  failRequest(
-    state,
-    request,
-    { code: lastFailure.code, message: `no success${inTime}: ${lastFailure.message}` },
-    out,
-  )
+  if (refusal !== undefined) return refusal
+  const inTime = request.sessionToOpen === null ? ` in ${request.operation.timeoutMs} ms` : ''
+  if (lastFailure !== null && phase !== 'in-flight')
+    return { code: lastFailure.code, message: `no success${inTime}: ${lastFailure.message}` }
+  if (phase === 'blocked' || phase === 'queued')
+    return { code: 'TIMEOUT', message: `an earlier write has not ended${inTime}` }
+  const reason =
+    server === null ? 'no server to ask was found' : `no reply from ${state.routing.describe(server)}`
+  return { code: 'TIMEOUT', message: `${reason}${inTime}` }
 }
 
 function onClose(state: ClientState, out: ClientOutbox): void {

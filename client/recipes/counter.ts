@@ -3,7 +3,8 @@ import { update } from './compare-and-set.ts'
 import type { RecipeOptions } from './retry-and-wait.ts'
 
 const decoder = new TextDecoder()
-const numberOf = (data: Uint8Array | null): number => Number(decoder.decode(data ?? new Uint8Array(0)) || 0)
+/** A missing or empty znode counts as 0. */
+const numberOf = (data: Uint8Array | null): number => (data === null ? 0 : Number(decoder.decode(data)))
 
 /**
  * Adds to a shared counter: a compare-and-set loop over a znode that holds a number as text. A missing znode

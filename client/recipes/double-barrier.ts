@@ -135,7 +135,7 @@ function registrationCreator(
       }
       try {
         const [, created] = await client.multi([{ type: 'check', path, version: round }, register])
-        return created !== null && created !== undefined && 'path' in created ? created.path : null
+        return created && 'path' in created ? created.path : null
       } catch (error) {
         if (isCoordinatorError(error, 'BAD_VERSION')) return null
         throw error
@@ -214,29 +214,29 @@ class Participant implements Inside {
    * znode with the highest number.
    */
   async leave(options: WaitOptions = {}): Promise<void> {
+    const client = this.#client
     const path = this.#path
+    const ownPath = this.#ownPath
+    const { round } = this
+    const { signal } = options
+    const ownName = ownPath.slice(path.length + 1)
     for (;;) {
-      const { names } = await retryOnConnectionLoss(() => readBarrier(this.#client, path), options.signal)
+      const { names } = await retryOnConnectionLoss(() => readBarrier(client, path), signal)
       // The round is read after the names, so that they cannot be those of the next round.
-      if ((await retryOnConnectionLoss(() => readRound(this.#client, path), options.signal)) !== this.round)
-        return
-      const ownName = this.#ownPath.slice(path.length + 1)
+      const presentRound = await retryOnConnectionLoss(() => readRound(client, path), signal)
+      if (presentRound !== round) return
+
       const [first] = names
       const last = names.at(-1)
-      if (first === undefined) await endRound(this.#client, { path, round: this.round }, options)
-      else if (first === ownName && last === ownName)
-        await endRound(this.#client, { path, round: this.round, ownPath: this.#ownPath }, options)
-      else if (first === ownName) await waitUntilDeleted(this.#client, `${path}/${last}`, options)
-      else {
+      if (first === undefined) await endRound(client, { path, round }, options)
+      else if (first !== ownName) {
         if (names.includes(ownName))
-          await deleteOwnZnode(
-            this.#client,
-            { path: this.#ownPath, czxid: null, isCertainlyOurs: true },
-            options.signal,
-          )
-        await waitUntilDeleted(this.#client, `${path}/${first}`, options)
-      }
-      if (this.#client.state === 'expired' || this.#client.state === 'closed')
+          await deleteOwnZnode(client, { path: ownPath, czxid: null, isCertainlyOurs: true }, signal)
+        await waitUntilDeleted(client, `${path}/${first}`, options)
+      } else if (last !== ownName) await waitUntilDeleted(client, `${path}/${last}`, options)
+      else await endRound(client, { path, round, ownPath }, options)
+
+      if (client.state === 'expired' || client.state === 'closed')
         throw new CoordinatorError('SESSION_EXPIRED', `${path}: the session ended inside the barrier`)
     }
   }

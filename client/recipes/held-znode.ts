@@ -16,6 +16,12 @@ import {
 
 /** ZooKeeper pads the number of a sequential znode to this length. */
 const SEQUENCE_DIGITS = 10
+/**
+ * A znode counts as lost after this share of the session timeout without a connection, before the session can
+ * expire. The client needs up to two thirds of the timeout to notice a silent server. This is the remaining
+ * third, minus a margin for clock drift.
+ */
+const DISCONNECTED_SHARE_MAX = 0.3
 
 /** Returns the sequence number that the coordinator appended to a name. It gives the order of creation. */
 export const parseSequenceNumber = (name: string): number => Number(name.slice(-SEQUENCE_DIGITS))
@@ -63,10 +69,12 @@ export class HeldZnode implements AsyncDisposable {
     this.#sessionId = client.session.sessionId
     this.path = path
     this.token = token
-    this.#stop = this.#observe(keepWhileCutOff)
+    this.#stop = this.#watchSession(keepWhileCutOff)
   }
 
   /**
+   * Begins to hold a znode that this session has created, and watches it.
+   *
    * @throws {CoordinatorError} `NO_NODE` if the znode was already deleted, by an operator or with the
    * session.
    * @internal
@@ -101,7 +109,7 @@ export class HeldZnode implements AsyncDisposable {
     this.#lost.abort(reason)
   }
 
-  #observe(keepWhileCutOff: boolean): Stop {
+  #watchSession(keepWhileCutOff: boolean): Stop {
     let lossTimer: { cancel(): void } | null = null
     const stop = this.#client.onState((state) => {
       lossTimer?.cancel()
@@ -113,10 +121,7 @@ export class HeldZnode implements AsyncDisposable {
       if (state === 'closed')
         this.lose(new CoordinatorError('CLOSED', `${this.path} was lost, because its client was closed`))
       if (state !== 'disconnected' || keepWhileCutOff) return
-      // The session may expire while we are disconnected, so treat the znode as lost before that can happen.
-      // The client needs up to two thirds of the session timeout to notice a silent server. So wait only for
-      // the remaining third, minus a margin for clock drift.
-      const leftMs = this.#client.session.timeoutMs * 0.3
+      const leftMs = this.#client.session.timeoutMs * DISCONNECTED_SHARE_MAX
       lossTimer = this.#client.platform.timers.after(leftMs, () =>
         this.lose(
           new CoordinatorError('CONNECTION_LOSS', `${this.path}: no coordinator was reached in time`),

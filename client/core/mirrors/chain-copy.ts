@@ -39,7 +39,7 @@ interface Snapshot {
 
 /**
  * A request for the next page of the snapshot or of changes. `round` identifies the delegation that its
- * reply may grant. It is 0 if the request asks for none.
+ * reply may grant. It is `NO_ROUND` if the request asks for none.
  */
 interface PageRequest {
   readonly request: PendingRequest
@@ -48,6 +48,9 @@ interface PageRequest {
 }
 
 const NEVER = Number.NEGATIVE_INFINITY
+const NO_ROUND = 0
+/** The id by which a head tells copies apart is a random number below this one. */
+const ID_LIMIT = 2 ** 48
 const PAGE_KEYS = 1_024
 /** How long a replica without changes may hold a request. The head renews a delegation sooner. */
 const WAIT_MS = asMillis(500)
@@ -66,6 +69,7 @@ export class ChainCopy {
   refusal: CacheRefusal | null = null
   /** A version that a listing waits for. */
   wantedVersion = 0
+  /** The log positions that this copy has seen. With them, a replica notices that its chain was set back. */
   readonly seen = new SeenPositions()
   readonly #id: number
   #snapshot: Snapshot | null
@@ -83,7 +87,7 @@ export class ChainCopy {
 
   constructor({ state, mirror }: MirrorContext, layout: ChainLayout) {
     this.layout = layout
-    this.#id = Math.floor(state.rng.next() * 2 ** 48)
+    this.#id = Math.floor(state.rng.next() * ID_LIMIT)
     this.#snapshot = { items: new MirrorItems(mirror.handle.prefix), after: null, hasMorePages: true }
   }
 
@@ -149,13 +153,13 @@ export class ChainCopy {
     if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
     // A mirror that is read again does not wait until the replica ends its request.
     // Mutant: mirror-wakes-late
-    if (this.#snapshot === null && this.#pageRequest?.round === 0 && isBeingRead(context)) {
+    if (this.#snapshot === null && this.#pageRequest?.round === NO_ROUND && isBeingRead(context)) {
       cancelOwnRead(context, this.#pageRequest.request)
       this.#pageRequest = null
     }
     if (this.#pageRequest === null) this.#requestNextPage(context)
     if (this.#catchUp === null && (this.version ?? Infinity) < this.wantedVersion)
-      this.#catchUp = this.#requestChanges(context, { round: 0, returnsBelow: 0 }, asMillis(0))
+      this.#catchUp = this.#requestChanges(context, { round: NO_ROUND, returnsBelow: NO_ROUND }, asMillis(0))
   }
 
   #requestNextPage(context: MirrorContext): void {
@@ -164,13 +168,13 @@ export class ChainCopy {
     if (this.#snapshot?.hasMorePages) {
       const { after } = this.#snapshot
       const scan = { type: 'scan', prefix: mirror.handle.prefix, after, limit: PAGE_KEYS, lastMove } as const
-      this.#pageRequest = { request: beginOwnRead(context, chain, scan), round: 0, atMs: state.nowMs }
+      this.#pageRequest = { request: beginOwnRead(context, chain, scan), round: NO_ROUND, atMs: state.nowMs }
       return
     }
     const wantsDelegation = isBeingRead(context)
     if (!wantsDelegation || state.nowMs >= this.#untilMs) this.returnDelegation(context)
     // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
-    const round = wantsDelegation ? state.nextCall++ : 0
+    const round = wantsDelegation ? state.nextCall++ : NO_ROUND
     // Once the snapshot is complete, ask for an immediate reply, because the reply installs the snapshot. An
     // idle chain that grants no delegation would otherwise hold the request.
     const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
@@ -179,6 +183,7 @@ export class ChainCopy {
     this.#pageRequest = { request, round, atMs: state.nowMs }
   }
 
+  /** @param rounds.returnsBelow - the request gives back the delegations of all rounds below this one. */
   #requestChanges(
     context: MirrorContext,
     rounds: { readonly round: number; readonly returnsBelow: number },
@@ -238,15 +243,26 @@ export class ChainCopy {
     this.seen.advanceTo(next)
   }
 
+  /** Handles the reply to a round: its changes, the snapshot that they may complete, and its delegation. */
   #onRound(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
-    const { state, mirror } = context
     this.#onChanges(context, page)
-    if (pageRequest.round !== 0) this.refusal = page.cacheRefusal ?? null
-    // A pause for lateness ends by itself, and an unread mirror would never hear of that.
+    if (pageRequest.round !== NO_ROUND) this.refusal = page.cacheRefusal ?? null
+    // Only a missing grant lasts. Other refusals end by themselves, and a mirror that asks for no delegation
+    // would never learn of that.
     else if (this.refusal !== 'no-grant') this.refusal = null
     if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.atMs }
-    const isNewest = page.next.seq >= this.#changedUpTo
-    if (this.#snapshot !== null && isNewest) this.#install(context, this.#snapshot)
+    if (this.#snapshot !== null && this.#isNewest(page)) this.#install(context, this.#snapshot)
+    this.#adoptDelegation(context, page, pageRequest)
+  }
+
+  /** Whether no item of this copy shows a later version than the page's end. */
+  #isNewest(page: ChangefeedPage): boolean {
+    return page.next.seq >= this.#changedUpTo
+  }
+
+  /** Uses the page's delegation if it is wanted and valid. Otherwise the copy is left without any. */
+  #adoptDelegation(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
+    const { state, mirror } = context
     const delegation = page.mirror?.delegation
     const { server } = pageRequest.request
     if (delegation !== undefined && !isBeingRead(context)) {
@@ -254,7 +270,7 @@ export class ChainCopy {
       this.#sendReturned(context, { round: pageRequest.round, server })
       return this.returnDelegation(context)
     }
-    if (delegation === undefined || !isNewest || pageRequest.atMs <= state.suspendedAtMs)
+    if (delegation === undefined || !this.#isNewest(page) || pageRequest.atMs <= state.suspendedAtMs)
       return this.returnDelegation(context)
     if (server !== this.#delegation?.server) this.returnDelegation(context)
     this.#delegation = { round: pageRequest.round, server }
@@ -307,7 +323,7 @@ export class ChainCopy {
   end(context: MirrorContext): void {
     const pending = this.#pageRequest
     this.returnDelegation(context)
-    if (pending !== null && pending.round !== 0)
+    if (pending !== null && pending.round !== NO_ROUND)
       this.#sendReturned(context, { round: pending.round, server: pending.request.server })
     cancelOwnRead(context, pending?.request ?? null)
     cancelOwnRead(context, this.#catchUp)

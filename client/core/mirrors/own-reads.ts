@@ -41,6 +41,7 @@ export function beginOwnRead(
   return request
 }
 
+/** Whether a request, of a mirror or not, is in flight or waits for its next attempt. */
 export const isUnfinished = ({ calls, waiting }: ClientState, request: PendingRequest): boolean =>
   waiting.has(request) || calls.get(request.call) === request
 
@@ -49,7 +50,11 @@ export function cancelOwnRead({ state, out }: MirrorContext, request: PendingReq
     failRequest(state, request, { code: 'ABORTED', message: 'it is no longer needed' }, out)
 }
 
-/** Whether an outcome is an error that lasts until somebody removes its cause, such as a revoked grant. */
+/**
+ * Whether an outcome is an error that lasts until somebody removes its cause, such as a revoked grant. The
+ * mirror then drops its copy. It keeps the copy after `POSITION_LOST`, when it reads that chain's keys again,
+ * and after `UNAUTHENTICATED`, when it catches up once the password is valid again.
+ */
 export const isPermanentError = (outcome: PendingRequest['outcome']): outcome is StoreError =>
   outcome instanceof StoreError &&
   ERRORS[outcome.code].retry === 'never' &&
