@@ -229,7 +229,7 @@ export class ClusterZnodeCache {
     const names = await this.#list(CLUSTER_ZNODE_PATHS.orders)
     const znodes = await Promise.all(names.map((name) => this.#read(`${CLUSTER_ZNODE_PATHS.orders}/${name}`)))
     return parseOperatorOrders(
-      new Map(names.flatMap((name, i) => [[name, decoder.decode(znodes[i]?.data)] as const])),
+      new Map(names.map((name, i) => [name, decoder.decode(znodes[i]?.data)] as const)),
     )
   }
 
@@ -311,6 +311,7 @@ export class ClusterZnodeCache {
     })
   }
 
+  /** Reads a value into its entry. `read` must set the given watch, which marks the entry as stale again. */
   async #fill<Value>(
     entry: CacheEntry<Value>,
     read: (watch: () => void) => Promise<Value | null>,
@@ -388,8 +389,10 @@ export function withoutOtherClustersChains(
   { clusterId, replaced }: ClusterOptions,
 ): TreeView {
   const chains = new Map(tree.chains)
-  for (const [chain, view] of chains)
-    if (![clusterId, replaced].includes(view.owner ?? clusterId)) chains.set(chain, { ...view, config: null })
+  for (const [chain, view] of chains) {
+    const owner = view.owner ?? clusterId
+    if (owner !== clusterId && owner !== replaced) chains.set(chain, { ...view, config: null })
+  }
   return { ...tree, chains }
 }
 

@@ -15,13 +15,20 @@ interface ManagerElectionOptions {
   readonly onBug: (error: unknown) => void
 }
 
+type ElectionState =
+  /** This manager is not a candidate. */
+  | { readonly type: 'idle' }
+  /** It waits to be elected, or for the deletion of the znode of a leadership that it has lost. */
+  | { readonly type: 'waiting' }
+  /** It was elected, and leads until the znode's signal aborts. */
+  | { readonly type: 'elected'; readonly znode: HeldZnode }
+  /** The election has failed, and `leads` has not thrown the error yet. */
+  | { readonly type: 'failed'; readonly error: CoordinatorError }
+
 export class ManagerElection {
   readonly #options: ManagerElectionOptions
-  /**
-   * Our state in the election of the leading manager: the znode that we hold as the leader, `'waiting'`, or
-   * the error that ended the election. Null if this manager is not a candidate.
-   */
-  #state: HeldZnode | CoordinatorError | 'waiting' | null = null
+  #state: ElectionState = { type: 'idle' }
+  /** Whether an election of this session has ever failed. It may have left its znode behind. */
   #hasFailed = false
   /** The election znodes ahead of ours, first to last, as we last saw them while we waited. */
   #ahead: readonly string[] = []
@@ -39,24 +46,34 @@ export class ManagerElection {
    */
   leads(): boolean {
     const state = this.#state
-    if (state === 'waiting') return false
-    if (isCoordinatorError(state)) {
-      this.#state = null
+    if (state.type === 'waiting') return false
+    if (state.type === 'failed') {
+      this.#state = { type: 'idle' }
       this.#hasFailed = true
-      throw state
+      throw state.error
     }
-    if (state?.signal.aborted === false) return true
-    this.#state = 'waiting'
+    if (state.type === 'elected' && !state.znode.signal.aborted) return true
+    this.#state = { type: 'waiting' }
     // After losing the leadership, first delete our old election znode. It may still exist, and then every
     // later candidate would wait behind it.
-    const next = state === null ? this.#runAsCandidate() : state.release().then(() => null)
-    const onEnd = (outcome: HeldZnode | CoordinatorError | null) => {
-      this.#state = outcome
-      this.#ahead = []
-      this.#options.onChange()
-    }
-    next.then(onEnd, (error) => (isCoordinatorError(error) ? onEnd(error) : this.#options.onBug(error)))
+    const nextState =
+      state.type === 'idle'
+        ? this.#runAsCandidate()
+        : state.znode.release().then((): ElectionState => ({ type: 'idle' }))
+    nextState.then(
+      (next) => this.#endWaiting(next),
+      (error: unknown) => {
+        if (isCoordinatorError(error)) this.#endWaiting({ type: 'failed', error })
+        else this.#options.onBug(error)
+      },
+    )
     return false
+  }
+
+  #endWaiting(next: ElectionState): void {
+    this.#state = next
+    this.#ahead = []
+    this.#options.onChange()
   }
 
   /**
@@ -90,7 +107,7 @@ export class ManagerElection {
    * that it notes who is ahead. The manager stays leader while it is disconnected. That is safe, because it
    * acts only by writing znodes, and those writes fail once its session has expired.
    */
-  async #runAsCandidate(): Promise<HeldZnode> {
+  async #runAsCandidate(): Promise<ElectionState> {
     const { client, name, onChange } = this.#options
     if (this.#hasFailed) await deleteOwnElectionZnodes(client)
     const held = await enqueueAndAwaitTurn(client, {
@@ -105,7 +122,7 @@ export class ManagerElection {
       },
     })
     held.signal.addEventListener('abort', onChange)
-    return held
+    return { type: 'elected', znode: held }
   }
 }
 

@@ -150,6 +150,7 @@ export class ManagerLoop implements Manager {
   #isBehind = true
   /** When the connection to the coordinators was lost, or null while there is one. */
   #lostAtMs: number | null = null
+  // The notes of the last plan, for `status`. `ManagerStatus` describes them.
   #waiting: readonly ChainStatusNote[] = []
   #misplaced: readonly ChainStatusNote[] = []
   #demoted: readonly ChainStatusNote[] = []
@@ -273,13 +274,13 @@ export class ManagerLoop implements Manager {
     }
   }
 
+  /** Finds the cluster, takes part in the election, and, as the leader, plans and writes once. */
   async #round(): Promise<NextRoundTrigger> {
     this.#scheduler.isUrgent = false
     this.#session ??= this.#newSessionState()
     const session = this.#session
     const cluster = session.isClusterStale ? await this.#findCluster(session) : session.cluster
-    if (!cluster) return 'timer'
-    if (session !== this.#session) return 'timer'
+    if (!cluster || session !== this.#session) return 'timer'
     if (!session.election.leads()) {
       if (session.leadership) this.#logger.warn('another candidate leads: no longer the manager')
       session.leadership = null
@@ -448,15 +449,27 @@ export class ManagerLoop implements Manager {
     this.#environment.onPlan?.(view, leadership.state, plan)
     this.#logNewNotes(plan)
     this.#move = plan.move
-    const work = plan.move?.isStalled === false ? [plan.move, ...plan.joins] : plan.joins
-    const progress = work.map((note) => ({ ...note, isProgress: true }))
     const isMoving =
       plan.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
     this.#scheduler.isUrgent = isMoving || plan.fences.some(({ isRaised }) => isRaised)
     this.#scheduler.wakeAtMs = plan.wakeAtMs
 
+    await this.#writePlan(session, { view, plan, cluster })
+    return canManagerSleep(view, leadership.state, plan) && !session.cache.isStale ? 'change' : 'timer'
+  }
+
+  #writePlan(
+    session: SessionState,
+    {
+      view,
+      plan,
+      cluster,
+    }: { view: ManagerClusterView; plan: ClusterChangePlan; cluster: VersionedClusterOptions },
+  ): Promise<unknown> {
+    const work = plan.move?.isStalled === false ? [plan.move, ...plan.joins] : plan.joins
+    const progress = work.map((note) => ({ ...note, isProgress: true }))
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
-    await Promise.all([
+    return Promise.all([
       ...plan.fences.map((fence) => this.#writeFence(fence, cluster)),
       ...plan.proposals.map((proposal) =>
         this.#writeProposal(withNewHistoryIfDue(proposal, this.#environment.newHistoryId), cluster),
@@ -469,7 +482,6 @@ export class ManagerLoop implements Manager {
       this.#writeNotes(session, [...plan.waiting, ...plan.misplaced, ...plan.demoted, ...progress]),
       this.#writeProbations(view, plan),
     ])
-    return canManagerSleep(view, leadership.state, plan) && !session.cache.isStale ? 'change' : 'timer'
   }
 
   /**

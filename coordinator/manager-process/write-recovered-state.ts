@@ -64,32 +64,16 @@ export async function writeRecoveredClusterState(
 ): Promise<readonly ChainConfig[]> {
   const { clusterId } = options
   const isOurs = old.cluster?.options.clusterId === clusterId
-  const written = configurations.filter(({ chain, epoch }) => {
-    const existing = old.chains.find((one) => one.chain === chain)
-    return !(isOurs && existing?.config != null && existing.config.epoch >= epoch)
+  const znodeOf = ({ chain }: ChainConfig) => old.chains.find((znode) => znode.chain === chain)
+  const written = configurations.filter((config) => {
+    const stored = znodeOf(config)?.config
+    return !isOurs || !stored || stored.epoch < config.epoch
   })
-  const stepsToWrite = (config: ChainConfig): MultiStep[] => {
-    const path = chainConfigPath(config.chain)
-    const data = JSON.stringify({ ...config, clusterId, reason: 'recovered from the data servers' })
-    const existing = old.chains.find(({ chain }) => chain === config.chain)
-    if (existing !== undefined) return [{ type: 'setData', path, data, version: existing.dataVersion }]
-    return [
-      { type: 'create', path, data },
-      { type: 'create', path: replicaReportsParentPath(config.chain), data: null },
-    ]
+  for (let i = 0; i < written.length; i += CHAINS_AT_ONCE) {
+    const batch = written.slice(i, i + CHAINS_AT_ONCE)
+    await client.multi(batch.flatMap((config) => stepsToWriteChain(config, clusterId, znodeOf(config))))
   }
-  for (let i = 0; i < written.length; i += CHAINS_AT_ONCE)
-    await client.multi(written.slice(i, i + CHAINS_AT_ONCE).flatMap(stepsToWrite))
-  const storedOptions = old.cluster?.options
-  // Keep the options that the coordinators have, unless the recovered options are newer. That happens if the
-  // coordinators have lost an operator's last change. The generation is always the recovered one or higher,
-  // because a server that has seen a move ignores coordinators that were set back to before it.
-  const ownStoredOptions = isOurs ? storedOptions : undefined
-  const data = JSON.stringify({
-    ...newestClusterOptions([ownStoredOptions ?? options, options]),
-    generation: Math.max(ownStoredOptions?.generation ?? 0, options.generation ?? 0) || undefined,
-    replaced: ownStoredOptions ? ownStoredOptions.replaced : (storedOptions?.clusterId ?? options.replaced),
-  })
+  const data = JSON.stringify(mergeClusterOptions(old.cluster?.options, options))
   if (old.cluster !== null) {
     await client.setData(CLUSTER_ZNODE_PATHS.cluster, data, old.cluster.version)
     return written
@@ -105,5 +89,35 @@ export async function writeRecoveredClusterState(
       options,
       configurations,
     })
+  }
+}
+
+function stepsToWriteChain(
+  config: ChainConfig,
+  clusterId: string,
+  existing: ChainZnode | undefined,
+): MultiStep[] {
+  const path = chainConfigPath(config.chain)
+  const data = JSON.stringify({ ...config, clusterId, reason: 'recovered from the data servers' })
+  if (existing !== undefined) return [{ type: 'setData', path, data, version: existing.dataVersion }]
+  return [
+    { type: 'create', path, data },
+    { type: 'create', path: replicaReportsParentPath(config.chain), data: null },
+  ]
+}
+
+/**
+ * Keeps the options that the coordinators have, unless the recovered options are newer. That happens if the
+ * coordinators have lost an operator's last change. The generation is always the recovered one or higher,
+ * because a server that has seen a move ignores coordinators that were set back to before it. If the stored
+ * options are those of another cluster, `replaced` names that cluster.
+ */
+function mergeClusterOptions(stored: ClusterOptions | undefined, recovered: ClusterOptions) {
+  const own = stored?.clusterId === recovered.clusterId ? stored : undefined
+  const generation = Math.max(own?.generation ?? 0, recovered.generation ?? 0)
+  return {
+    ...newestClusterOptions([own ?? recovered, recovered]),
+    generation: generation === 0 ? undefined : generation,
+    replaced: own ? own.replaced : (stored?.clusterId ?? recovered.replaced),
   }
 }

@@ -51,7 +51,7 @@ export interface ChainConfigChange {
   readonly protocolVersion?: number
   /** The new list of last members. Absent if it does not change. It ends by itself when two members serve. */
   readonly lastMembers?: readonly ServerId[]
-  /** Where the log of a member ends that goes on alone although it may lack acknowledged writes. */
+  /** Set if one member goes on alone although it may lack acknowledged writes. It is the end of its log. */
   readonly aloneFrom?: LogPosition
   /** Set if an absent server may have seen epochs that the coordinators have lost. They are skipped. */
   readonly skipsEpochs?: true
@@ -68,7 +68,9 @@ export const reportedReplicaState = ({ config, reports }: ChainContext, who: Ser
 
 /**
  * Records that this plan has made a finding about an incarnation, and returns whether it has lasted for
- * `waitMs`. The time starts again after a plan that does not make this call.
+ * `waitMs`. The time starts again after a plan that does not make this call. Such a timer is called a hearing.
+ *
+ * @param finding - any name that tells this timer from the others of the incarnation.
  */
 export function hasLasted(
   { view, state, config }: ChainContext,

@@ -1,8 +1,8 @@
 /** The first stage: turns the servers' reports into grades (docs/internals/manager.md). */
-import type { ServerIncarnation } from '../../../protocol/chain-config.ts'
+import { type ServerIncarnation, toServerIds } from '../../../protocol/chain-config.ts'
 import { type ChainContext, hasLasted } from '../chain-context.ts'
 import { once } from '../view.ts'
-import { blameStall, blameStayingMembers } from './blame.ts'
+import { type Blame, blameStall, blameStayingMembers } from './blame.ts'
 import { findOwnFault, mayBeHead, whyRetiring } from './conditions.ts'
 import { estimateBytesToCopy, holdBackMsOf, isOutrun } from './copies.ts'
 import { assessDelays } from './delays.ts'
@@ -15,13 +15,14 @@ import { assessRoom } from './room.ts'
  * Assesses the servers for one chain. A server's condition is the first problem that is found, in this order:
  * a fault, a nearly full disk, slowness.
  *
- * Call it once for each chain in a plan, because it advances the hearings (blame.ts) and probations in
+ * Call it once for each chain in a plan, because it advances the hearings (see `isHearingOpen`) and probations in
  * `chain.state`. Spares are assessed lazily, because a cluster may have many and most chains need none.
  */
 export function assessChain(chain: ChainContext): AssessedChain {
   const { view, config } = chain
   const members = config.members.map((member): ListedServer => ({ role: 'member', ...member }))
   const listed = config.joining ? [...members, asNonMember(config.joining, 'joiner')] : members
+  // The cache of each server's fault. Those of spares are added on demand.
   const faults = new Map(listed.map((who) => [who, findOwnFault(chain, who)]))
   const faultOf = (who: ListedServer) => {
     if (!faults.has(who)) faults.set(who, findOwnFault(chain, who))
@@ -48,14 +49,12 @@ export function assessChain(chain: ChainContext): AssessedChain {
     [...staying, ...spares().filter(isHealthyAndStaying)].filter((who) => lowRoomOf(who) === null)
   const { slownessOf, ...delays } = assessDelays(chain, staying, candidates, isHealthyAndStaying)
 
-  const isInHearing = (who: ListedServer, condition: Condition | null) =>
-    condition?.hearingMs !== undefined && !hasLasted(chain, who, `${condition.cause}`, condition.hearingMs)
   const assess = (who: ListedServer): AssessedServer => {
     const condition = faultOf(who) ?? (who.leaving ? null : (lowRoomOf(who) ?? slownessOf(who)))
     return {
       condition,
       grade: condition?.grade ?? 'fine',
-      isInHearing: !who.leaving && who.role !== 'spare' && isInHearing(who, condition),
+      isInHearing: !who.leaving && who.role !== 'spare' && isHearingOpen(chain, who, condition),
       mayBeHead: mayBeHead(view, who.server),
       probation: reviewProbation(chain, who, condition),
       whyRetiring: whyRetiring(view, who.server),
@@ -71,22 +70,34 @@ export function assessChain(chain: ChainContext): AssessedChain {
   // The probation of a spare advances only when that spare is assessed.
   if (hasRunningProbation(chain)) assessedSpares()
 
-  const dispute = stall?.tiedWith.length === 0 ? null : stall
-  const isDisputeInHearing = dispute !== null && isInHearing(dispute.who, dispute.condition)
-  const disputants = servers.filter(({ server }) =>
-    [dispute?.who, ...(dispute?.tiedWith ?? [])].some((who) => who?.server === server),
-  )
+  const tie = stall?.tiedWith.length === 0 ? null : stall
+  const isTieInHearing = tie !== null && isHearingOpen(chain, tie.who, tie.condition)
   return {
     members: servers.filter(({ role }) => role === 'member'),
     staying: servers.filter(({ role, leaving }) => role === 'member' && !leaving),
     newcomer: servers.find(({ serving, leaving }) => !serving && !leaving),
     spares: assessedSpares,
-    dispute: dispute && !isDisputeInHearing ? { among: disputants, condition: dispute.condition } : null,
-    isInHearing: isDisputeInHearing || servers.some((one) => one.isInHearing),
+    dispute: tie === null || isTieInHearing ? null : toDispute(tie, servers),
+    isInHearing: isTieInHearing || servers.some((one) => one.isInHearing),
     isCut: (a, b) => isLinkCut(view, a, b),
     ...delays,
     ...chain,
   }
+}
+
+/**
+ * Whether the manager still waits for further reports before it acts on a condition. That wait is called a
+ * hearing. The first call begins it.
+ */
+const isHearingOpen = (chain: ChainContext, who: ListedServer, condition: Condition | null): boolean =>
+  condition?.hearingMs !== undefined && !hasLasted(chain, who, `${condition.cause}`, condition.hearingMs)
+
+function toDispute(
+  { who, tiedWith, condition }: Blame,
+  servers: readonly AssessedServer[],
+): AssessedChain['dispute'] {
+  const tied = toServerIds([who, ...tiedWith])
+  return { among: servers.filter(({ server }) => tied.includes(server)), condition }
 }
 
 const asNonMember = ({ server, incarnation }: ServerIncarnation, role: 'joiner' | 'spare'): ListedServer => ({

@@ -15,7 +15,7 @@ import { compareTuples, currentReplicaReport, formatServerIds } from '../view.ts
 import type { Condition, ListedServer } from './grades.ts'
 import { isLinkCut, reportedLinkHealth, reportsUnreachable } from './reports.ts'
 
-interface Blame {
+export interface Blame {
   readonly who: ListedServer
   readonly condition: Condition
   /** The accusers of `who` against which the evidence is just as strong. */
@@ -24,7 +24,8 @@ interface Blame {
 
 /**
  * Blames the member that most other members cannot reach. On a tie, it is the one that is cut off from more
- * servers, spares included. A frozen member accuses nobody, so its accusers are safe.
+ * servers, spares included, and then one that does not serve yet.
+ * A frozen member accuses nobody, so its accusers are safe.
  *
  * @param members - the staying members with which nothing else is wrong.
  */
@@ -47,7 +48,8 @@ export function blameStall(chain: ChainContext, members: readonly ListedServer[]
   const { who, accusers, cutOffPeers, rank } = worst
   const tiedWith = accused
     .filter((one) => accusers.includes(one.who) && one.accusers.includes(who))
-    .flatMap((one) => (compareTuples(one.rank, rank) === 0 ? one.who : []))
+    .filter((one) => compareTuples(one.rank, rank) === 0)
+    .map((one) => one.who)
   return { who, tiedWith, condition: cutOffFrom(cutOffPeers, chooseHearingMs(chain, members, who, accusers)) }
 }
 
@@ -61,11 +63,14 @@ function chooseHearingMs(
   const { view } = chain
   const { hearingMs, longHearingMs } = hearingDurations(chain)
   const [accuser] = accusers
-  if (accuser === undefined || accusers.length > 1)
-    return accusers.length === members.length - 1 ? 0 : hearingMs
+  if (accuser === undefined || accusers.length > 1) {
+    const isUnanimous = accusers.length === members.length - 1
+    return isUnanimous ? 0 : hearingMs
+  }
   const otherServers = [...view.servers.values()].filter(
     (third) => third.server !== who.server && third.server !== accuser.server,
   )
+  // A third server confirms the one accusation if it reaches the accuser, but not the accused.
   const isConfirmed = otherServers.some(
     (third) => isLinkCut(view, third, who) && !isLinkCut(view, third, accuser),
   )
@@ -74,11 +79,12 @@ function chooseHearingMs(
     const isAlone = members.every((other) => other === accuser || isLinkCut(view, accuser, other))
     return isAlone && !isConfirmed ? longHearingMs : hearingMs
   }
-  if (isConfirmed || (otherServers.length === 0 && who === members.at(-1))) return 0
-  // Both members are alive, and only a spare can tell which is cut off. Spares are probed less often.
-  return otherServers.length > 0 && reportsUnreachable(view, who.server, accuser.server)
-    ? longHearingMs
-    : hearingMs
+  if (isConfirmed) return 0
+  // Without a third server, a second report could only lead to a tie, in which the later member leaves.
+  if (otherServers.length === 0) return who === members.at(-1) ? 0 : hearingMs
+  // If they accuse each other, both are alive. Only a spare can tell which is cut off, and spares are probed
+  // less often.
+  return reportsUnreachable(view, who.server, accuser.server) ? longHearingMs : hearingMs
 }
 
 /**
@@ -124,14 +130,12 @@ export function blameStayingMembers(
       (isFrozen ? cutOffFrom([leaver], hearingDurations(chain).hearingMs) : null)
     )
   }
-  const accusationsByLeaver = leavers
-    .filter(({ serving }) => serving)
-    .map((leaver) =>
-      staying.filter(({ serving }) => serving).map((who) => [who, accuse(leaver, who)] as const),
-    )
-  return (
-    accusationsByLeaver.find((accusations) => accusations.every(([, condition]) => condition !== null)) ?? []
-  )
+  const accused = staying.filter(({ serving }) => serving)
+  for (const leaver of leavers.filter(({ serving }) => serving)) {
+    const accusations = accused.map((who) => [who, accuse(leaver, who)] as const)
+    if (accusations.every(([, condition]) => condition !== null)) return accusations
+  }
+  return []
 }
 
 /**

@@ -14,27 +14,28 @@ import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
 import { classifyRoom } from './room.ts'
 
-type FaultCheck = (chain: ChainContext, who: ListedServer) => Condition | false | null
+type FaultCheck = (chain: ChainContext, who: ListedServer) => Condition | null
 
 /** The first check that finds something decides, so the worse conditions come first. */
 const FAULTS: readonly FaultCheck[] = [
-  ({ view }, who) =>
-    !isMemberAlive(view, who) && {
-      grade: 'expired',
-      why: view.servers.has(who.server) ? 'restarted, or lost its session' : 'has lost its session',
-    },
-
-  // Damage has no probation, because nothing is wrong with the server once a snapshot has rebuilt it.
-  ({ reports }, who) => {
-    const damage = who.role === 'member' ? reportedDamage(reports, who) : null
-    return damage !== null && { grade: 'damaged', why: 'is damaged', evidence: damage }
+  function lostSession({ view }, who) {
+    if (isMemberAlive(view, who)) return null
+    const why = view.servers.has(who.server) ? 'restarted, or lost its session' : 'has lost its session'
+    return { grade: 'expired', why }
   },
 
-  (chain, who) =>
-    !(who.leaving && hasReported(chain, who)) &&
-    findRefusedBy(chain, registeredMembersNotLeaving(chain.view, chain.config), who),
+  // Damage has no probation, because nothing is wrong with the server once a snapshot has rebuilt it.
+  function damagedCopy({ reports }, who) {
+    const damage = who.role === 'member' ? reportedDamage(reports, who) : null
+    return damage === null ? null : { grade: 'damaged', why: 'is damaged', evidence: damage }
+  },
 
-  // The hearing lets the other members report, in case their disks hang too.
+  function refusedConnection(chain, who) {
+    if (who.leaving && hasReported(chain, who)) return null
+    return findRefusedBy(chain, registeredMembersNotLeaving(chain.view, chain.config), who)
+  },
+
+  // The manager first waits for the reports of the other members, in case their disks hang too.
   // Mutant: hung-member-stays
   function hungDisk(chain, who) {
     if (!hasHungDisk(chain.view, who)) return null
@@ -44,21 +45,21 @@ const FAULTS: readonly FaultCheck[] = [
   },
 
   // The server may be healthy. For example, a head fails if it becomes the tail while it has dirty entries.
-  (chain, who) =>
-    reportedReplicaState(chain, who) === 'failed' && {
-      grade: 'blocks-commits',
-      why: who.role === 'member' ? 'reports that it cannot take part' : 'failed to catch up',
-    },
+  function failedReplica(chain, who) {
+    if (reportedReplicaState(chain, who) !== 'failed') return null
+    const why = who.role === 'member' ? 'reports that it cannot take part' : 'failed to catch up'
+    return { grade: 'blocks-commits', why }
+  },
 
   // A leaving member counts as working only if it has reported in this epoch, and can read its log.
-  (chain, who) => {
+  function doubtfulLeaver(chain, who) {
     const held = chain.view.servers.get(who.server)?.holds[chain.config.chain]
     const isInDoubt = who.leaving && (!hasReported(chain, who) || held?.unreadable !== undefined)
-    return isInDoubt && { grade: 'blocks-commits', why: 'has not shown that it works' }
+    return isInDoubt ? { grade: 'blocks-commits', why: 'has not shown that it works' } : null
   },
 
   // No write waits for a server outside the chain, so that server takes the blame for a link to a member.
-  (chain, who) => {
+  function cutOffNonMember(chain, who) {
     if (who.role === 'member') return null
     const members = registeredMembersNotLeaving(chain.view, chain.config)
     const { hearingMs, longHearingMs } = hearingDurations(chain)
@@ -67,31 +68,36 @@ const FAULTS: readonly FaultCheck[] = [
     const isStuck = (member: ServerIncarnation) =>
       stuckNeighbourOf(chain, member) === who.server || stuckNeighbourOf(chain, who) === member.server
     const stuck = who.role === 'joiner' ? members.filter(isStuck) : []
-    return stuck.length > 0 && cutOffFrom(stuck, longHearingMs)
+    return stuck.length > 0 ? cutOffFrom(stuck, longHearingMs) : null
   },
 
-  ({ view }, { server, serving }) =>
-    !serving && isServerDraining(view, server) && cannotJoin('is being drained'),
+  function drainedNewcomer({ view }, { server, serving }) {
+    return !serving && isServerDraining(view, server) ? cannotJoin('is being drained') : null
+  },
 
   // An older server might be unable to read the entries of the chain's log.
-  ({ view, config }, { server, role }) =>
-    role === 'spare' &&
-    protocolVersionOf(view.servers.get(server) ?? {}) < protocolVersionOf(config) &&
-    cannotJoin(`has an older version of the protocol than the chain: upgrade ${server}`),
+  function olderProtocol({ view, config }, { server, role }) {
+    if (role !== 'spare') return null
+    const isOlder = protocolVersionOf(view.servers.get(server) ?? {}) < protocolVersionOf(config)
+    return isOlder
+      ? cannotJoin(`has an older version of the protocol than the chain: upgrade ${server}`)
+      : null
+  },
 
-  (chain, who) => classifyRoom(chain, who) === 'none' && cannotJoin('has no room on its disk'),
+  function noRoom(chain, who) {
+    return classifyRoom(chain, who) === 'none' ? cannotJoin('has no room on its disk') : null
+  },
 
-  ({ state, config, reports }, { server, role }) =>
-    role === 'spare' &&
-    state.backoffs.has(`${config.chain}/${server}`) &&
-    cannotJoin(
-      `${reports.find((one) => one.server === server)?.refusal ?? 'could not join'}, and will be tried again`,
-    ),
+  function recentlyFailedJoin({ state, config, reports }, { server, role }) {
+    if (role !== 'spare' || !state.backoffs.has(`${config.chain}/${server}`)) return null
+    const refusal = reports.find((one) => one.server === server)?.refusal ?? 'could not join'
+    return cannotJoin(`${refusal}, and will be tried again`)
+  },
 
-  ({ state, loads }, { server, role }) =>
-    role === 'spare' &&
-    loads.of(server).joins >= state.limits.joinsPerServerMax &&
-    cannotJoin('is busy with other joins'),
+  function tooManyJoins({ state, loads }, { server, role }) {
+    const isBusy = role === 'spare' && loads.of(server).joins >= state.limits.joinsPerServerMax
+    return isBusy ? cannotJoin('is busy with other joins') : null
+  },
 ]
 
 export function findOwnFault(chain: ChainContext, who: ListedServer): Condition | null {

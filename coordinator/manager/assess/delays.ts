@@ -26,7 +26,7 @@ const DISTANCE_TOLERANCE = 1.7
  */
 const LOAD_TOLERANCE = 4
 
-/** The `share` of a part that is no longer slow falls from 1 to 0 in this time. */
+/** A part that is no longer slow regains its whole patience in this time. */
 const SLOWNESS_FADES_MS = 2_000
 
 type Part = readonly [ListedServer] | readonly [ListedServer, ListedServer]
@@ -118,6 +118,7 @@ function trackSlowParts(
     const delayMs = attributableDelayOf(view, part)
     const stored = state.slowness.get(config.chain)?.get(key)
     if (delayMs < slowMs && stored === undefined) continue
+    // A record that was compared with a chain of another length begins again.
     const previous = stored?.size === quickest().size ? stored : undefined
     const progress = advancePatience(previous, view.nowMs)
     // The load of a joiner must not excuse the member that it is to replace.
@@ -154,7 +155,10 @@ function advancePatience(
   return { share: Math.max(0, share), atMs: nowMs, isProven, provenForMs }
 }
 
-/** Leaves out the slow parts that the chain still tolerates, because its last replacements gained nothing. */
+/**
+ * Leaves out the slow parts that the chain still tolerates, because its last replacements gained nothing
+ * (futile-replacements.ts). It also records their servers there, and tells operators why the chain waits.
+ */
 function withoutToleratedParts(
   chain: ChainContext,
   parts: readonly Part[],
@@ -195,6 +199,7 @@ const partsOf = (servers: readonly ListedServer[]): Part[] =>
     ...(one.role === 'member' ? servers.slice(i + 1).map((other) => [one, other] as const) : []),
   ])
 
+/** The quickest chain that the servers could form: its length, its delay, and the delay that a part may have. */
 type Baseline = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
 
 /**

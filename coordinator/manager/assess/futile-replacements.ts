@@ -16,7 +16,7 @@ import { hearingDurations } from './blame.ts'
 import type { ListedServer } from './grades.ts'
 import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from './reports.ts'
 
-/** Returns the probation of the server that has last made the chain's streak longer. */
+/** Returns the chain's probation with the highest `streak`, which is the last one that was added to it. */
 const lastProbationOfStreak = ({ state, config }: ChainContext): ProbationTimers | undefined =>
   lowestBy(
     [...state.probations.values()].filter(({ record }) => record.chain === config.chain && record.streak),
@@ -29,6 +29,7 @@ function countFutileReplacements(record: ServerDemotionRecord | undefined): numb
   return Math.max(0, (record?.streak ?? 0) - 1)
 }
 
+/** Returns the extra wait that a streak causes. It doubles with each replacement that gained nothing. */
 export function waitAfterStreakMs(limits: PlannerLimits, record: ServerDemotionRecord | undefined): number {
   const count = countFutileReplacements(record)
   return count === 0 ? 0 : Math.min(limits.futileWaitMaxMs, limits.futileWaitMs * 2 ** (count - 1))
@@ -39,8 +40,9 @@ export const slowMemberWaitMs = (chain: ChainContext): number =>
   waitAfterStreakMs(chain.state.limits, lastProbationOfStreak(chain)?.record)
 
 /**
- * Returns how much longer a member's sync may hang. A failed disk looks like the others until it has outlasted
- * their hangs, so the wait is the longest of these. Any other sign of a failure ends it.
+ * Returns how much longer than usual a member's disk may hang before the member is replaced. If all disks hang
+ * now and then, only a longer hang than theirs shows a failure. So the wait is the streak's longest hang. There
+ * is no wait if the member shows any other sign of a failure.
  */
 export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number {
   const { view, state, config } = chain
@@ -55,8 +57,8 @@ export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number
 }
 
 /**
- * Times the hangs of a member's disk, also beyond its demotion, and keeps the longest one that has passed. A hang
- * that no wait would have covered was a failure, and does not count.
+ * Measures each hang of a member's disk, even if the member is demoted meanwhile. The streak keeps the longest
+ * hang that has ended. A hang that outlasts the longest possible wait counts as a failure, and is not kept.
  *
  * @param running - the server's probation, if one is running.
  */

@@ -19,6 +19,8 @@ import { haveMembersAmpleRoom } from './room.ts'
 
 /** The evidence of a demotion is cut to this many characters, because all records must fit into one znode. */
 const WHY_LENGTH_MAX = 400
+/** A server must be well for this last share of its probation. */
+const WELL_SHARE = 1 / 4
 
 const keyOf = (chain: ChainId, server: ServerId) => `${chain}/${server}`
 
@@ -99,33 +101,51 @@ export function reviewProbation(
   who: ListedServer,
   condition: Condition | null,
 ): DemotionCause | null {
-  const { view, config } = chain
-  const { server, incarnation, role, leaving } = who
-  const { probations, limits } = chain.state
-  const probation = probations.get(keyOf(config.chain, server))
-  noteHang(chain, who, probation?.record.isOver ? undefined : probation)
-  if (probation === undefined || probation.record.isOver) return null
-  const { record, sinceMs } = probation
-  const isUnhealthy = preventsRecovery(condition, record.cause)
-  if (isUnhealthy) probation.well = null
-  else if (probation.well?.incarnation !== incarnation) probation.well = { incarnation, sinceMs: view.nowMs }
+  const { view, config, state } = chain
+  const key = keyOf(config.chain, who.server)
+  const probation = state.probations.get(key)
+  const running = probation?.record.isOver ? undefined : probation
+  noteHang(chain, who, running)
+  if (running === undefined) return null
+  trackRecovery(chain, who, condition, running)
+  const isMember = who.role === 'member' && !who.leaving
+  running.hasLeft ||= !isMember
+  const isTakenBack = isMember && running.hasLeft
+  if (isTakenBack || isCompleted(chain, running)) {
+    state.probations.set(key, startTimers(view, { ...running.record, isOver: true }))
+    return null
+  }
+  const { cause } = running.record
+  return who.role === 'spare' && isSuspended(chain, cause) ? null : cause
+}
+
+/** Notes since when a server on probation has been well, and when it first is after it has left its chain. */
+function trackRecovery(
+  chain: ChainContext,
+  { incarnation, role, leaving }: ListedServer,
+  condition: Condition | null,
+  probation: ProbationTimers,
+): void {
+  const isWell = !preventsRecovery(condition, probation.record.cause)
+  if (!isWell) probation.well = null
+  else if (probation.well?.incarnation !== incarnation)
+    probation.well = { incarnation, sinceMs: chain.view.nowMs }
   if (leaving) probation.awaitsRecovery = true
-  else if (probation.awaitsRecovery && role !== 'member' && !isUnhealthy) {
+  else if (probation.awaitsRecovery && role !== 'member' && isWell) {
     probation.awaitsRecovery = false
     noteRecovery(chain, probation)
   }
+}
+
+function isCompleted(
+  { view, config, state }: ChainContext,
+  { record, sinceMs, well }: ProbationTimers,
+): boolean {
+  const { limits } = state
   const lengthMs = presentLengthMs(view, limits, config, record)
-  const requiredHealthyMs = Math.min(limits.goodProbesMaxMs, Math.max(limits.probationMs, lengthMs / 4))
-  const isCompleted =
-    view.nowMs - sinceMs >= lengthMs &&
-    view.nowMs - (probation.well?.sinceMs ?? view.nowMs) >= requiredHealthyMs
-  const isMember = role === 'member' && !leaving
-  probation.hasLeft ||= !isMember
-  if (isCompleted || (isMember && probation.hasLeft)) {
-    probations.set(keyOf(config.chain, server), startTimers(view, { ...probation.record, isOver: true }))
-    return null
-  }
-  return role === 'spare' && isSuspended(chain, record.cause) ? null : record.cause
+  const requiredWellMs = Math.min(limits.goodProbesMaxMs, Math.max(limits.probationMs, lengthMs * WELL_SHARE))
+  const wellMs = well === null ? 0 : view.nowMs - well.sinceMs
+  return view.nowMs - sinceMs >= lengthMs && wellMs >= requiredWellMs
 }
 
 /** Whether a condition keeps a probation from ending. Slowness counts only if it caused that probation. */

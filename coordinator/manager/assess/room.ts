@@ -7,6 +7,7 @@
  */
 
 import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
+import type { ServerId } from '../../../protocol/ids.ts'
 import { AMPLE_MEMBERS_TO_LEAVE, isSpaceAtOrBelow } from '../../../protocol/space.ts'
 import type { ChainContext } from '../chain-context.ts'
 import { once } from '../view.ts'
@@ -71,17 +72,20 @@ export function haveMembersAmpleRoom(chain: ChainContext): boolean {
 
 /** Classifies a member by the level that it reports, and a spare by an estimate of its room after the copy. */
 export function classifyRoom(chain: ChainContext, { server, role }: ListedServer): RoomClass {
-  const { view, config } = chain
-  const { space, full, holds, bytes } = view.servers.get(server) ?? {}
-  const store = space?.chains[config.chain]
-  const level = store?.level ?? 'ample'
-  if (role === 'member') {
-    if (level === 'ample') return 'ample'
-    return isSpaceAtOrBelow(level, 'low') ? 'low' : 'enough'
-  }
   // A joiner's report is ignored, because it may count an old copy that the join is about to replace. A
   // joiner that really runs out of room aborts the join itself.
   if (role === 'joiner') return 'ample'
+  if (role === 'spare') return classifyRoomAfterCopy(chain, server)
+  const level = chain.view.servers.get(server)?.space?.chains[chain.config.chain]?.level ?? 'ample'
+  if (level === 'ample') return 'ample'
+  return isSpaceAtOrBelow(level, 'low') ? 'low' : 'enough'
+}
+
+function classifyRoomAfterCopy(chain: ChainContext, spare: ServerId): RoomClass {
+  const { view, config } = chain
+  const { space, full, holds, bytes } = view.servers.get(spare) ?? {}
+  const store = space?.chains[config.chain]
+  const level = store?.level ?? 'ample'
   const holdsData = holds?.[config.chain] !== undefined
   if (full && !holdsData && store === undefined) return 'none' // the server would refuse to create a store
   if (space === undefined) return 'ample'

@@ -33,7 +33,10 @@ export type BalancingMove = {
   readonly rank: readonly number[]
 } & ({ readonly joins: AssessedServer } | { readonly head: ServerId })
 
-/** A replacement copies the data, so it must gain one of the first elements of `placementCost`. */
+/**
+ * A replacement copies the data, so it must gain one of the first elements of `placementCost`: sites, zones,
+ * members or bytes. A better spread of heads or tails is not worth that.
+ */
 const GAINS_WORTH_A_COPY = 4
 
 /** Returns the best next move. The manager makes one move at a time, and only while all chains are steady. */

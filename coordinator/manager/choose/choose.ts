@@ -33,14 +33,15 @@ export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.stay
 export function chooseJoiner(chain: AssessedChain): AssessedServer | undefined {
   const { newcomer: joiner, staying } = chain
   if (joiner?.role !== 'joiner') return chooseNextSpare(chain)
-  const best = once(() => chooseMembers(chain))
+  const bestMembers = once(() => chooseMembers(chain))
   const withJoiner = chooseAmong(chain, [...staying, joiner])
-  if (!isFit(joiner) || !(withJoiner.includes(joiner) || best().includes(joiner))) return undefined
+  const isUseful = isFit(joiner) && (withJoiner.includes(joiner) || bestMembers().includes(joiner))
+  if (!isUseful) return undefined
   const helpsAsMuch = (spare: AssessedServer) => {
     if (joiner.bytesToCopy === Number.POSITIVE_INFINITY) return true
     const withSpare = chooseAmong(chain, [...staying, spare])
     const isWorse = !joiner.isOutrun && decidingAim(chain, { better: withJoiner, worse: withSpare }) !== null
-    return (withSpare.includes(spare) && !isWorse) || best().includes(spare)
+    return (withSpare.includes(spare) && !isWorse) || bestMembers().includes(spare)
   }
   const quicker = chain.spares().filter((spare) => isQuickerThanJoiner(chain, spare))
   return bestSpares(chain, quicker).find(helpsAsMuch) ?? joiner
@@ -63,6 +64,7 @@ function chooseNextSpare(chain: AssessedChain): AssessedServer | undefined {
 export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
   if (reachesAll(MEMBER_AIMS, chain, servers)) return servers
   const candidatesByMembers = new Map<string, Candidate>()
+  /** Returns the chain of these servers with its cost, and remembers it as a candidate. */
   const candidateOf = (isIncluded: (one: AssessedServer) => boolean): Candidate => {
     const members = servers.filter(isIncluded)
     const key = toServerIds(members).join()
@@ -78,12 +80,13 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
   }
 
   const present = candidateOf(({ serving }) => serving).members
+  // This loop only fills `candidatesByMembers`. The best candidate of any length is chosen below.
   for (const first of servers) {
     let { members } = candidateOf((one) => one === first)
     while (members.length < Math.min(chain.wanted, servers.length)) {
       const others = servers.filter((one) => !members.includes(one))
-      members =
-        bestOf(others.map((next) => candidateOf((one) => one === next || members.includes(one)))) ?? servers
+      const longer = others.map((next) => candidateOf((one) => one === next || members.includes(one)))
+      members = bestOf(longer) ?? servers
     }
   }
 
@@ -164,7 +167,7 @@ export const rotationsOf = (members: Lineup): Reordering[] =>
 
 /**
  * Returns the best order that one reordering can reach, or nothing if the present one is perfect. Repeating
- * that puts the sites in order (sites.ts):
+ * that puts the sites in order. A *stray* is a member that is apart from the others of its site (sites.ts).
  * 1. Each rejoin lowers the number of strays. While there are strays, some rotation of the chain allows such
  *    a rejoin: the one whose tail ends the longest piece of a stray's site.
  * 2. Without strays, some rotation of the chain is in order.

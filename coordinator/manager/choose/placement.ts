@@ -37,6 +37,7 @@ const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.ma
 const registrationsOf = (view: ManagerClusterView, servers: readonly ServerId[]) =>
   servers.flatMap((server) => view.servers.get(server) ?? [])
 
+/** Counts the `others` that are in the same failure zone as `server`. */
 export function countInZoneOf(
   view: ManagerClusterView,
   server: ServerId,
@@ -109,25 +110,25 @@ export function buildInitialChainConfig(
   const size = Math.min(view.options.replicationFactor, servers.length)
   const chosen: ServerRegistration[] = []
   for (let position = 0; position < size; position++) {
-    const best = lowestBy(
-      servers.filter((one) => !chosen.includes(one)),
-      (one) => {
-        const { heads, tails, replicas } = loads.of(one.server)
-        const tailLoad = position === size - 1 ? tails : 0
-        // The multiple of `servers.length` only keeps the remainder from being negative.
-        const roundRobinRank =
-          (servers.indexOf(one) - index - position + servers.length * (index + size)) % servers.length
-        return [
-          rankSiteForTail(view, toServerIds(chosen), one.site),
-          Number(position === 0 && !mayBeHead(view, one.server)),
-          chosen.filter(({ host }) => host === one.host).length,
-          countInZoneOf(view, one.server, toServerIds(chosen)),
-          position === 0 ? heads : tailLoad,
-          replicas,
-          roundRobinRank,
-        ]
-      },
-    )
+    const rank = (one: ServerRegistration) => {
+      const { heads, tails, replicas } = loads.of(one.server)
+      const isHead = position === 0
+      const tailLoad = position === size - 1 ? tails : 0
+      // The multiple of `servers.length` only keeps the remainder from being negative.
+      const roundRobinRank =
+        (servers.indexOf(one) - index - position + servers.length * (index + size)) % servers.length
+      return [
+        rankSiteForTail(view, toServerIds(chosen), one.site),
+        Number(isHead && !mayBeHead(view, one.server)),
+        chosen.filter(({ host }) => host === one.host).length,
+        countInZoneOf(view, one.server, toServerIds(chosen)),
+        isHead ? heads : tailLoad,
+        replicas,
+        roundRobinRank,
+      ]
+    }
+    const unchosen = servers.filter((one) => !chosen.includes(one))
+    const best = lowestBy(unchosen, rank)
     if (best) chosen.push(best)
   }
   const members = groupBySiteAndZone(chosen, loads).map(
@@ -165,7 +166,10 @@ export const PLACEMENT_GAINS = [
   'tails are spread more evenly over the servers',
 ]
 
-/** Returns the cost of placing a chain on these servers, given the load of all other chains. */
+/**
+ * Returns the cost of placing a chain on these servers, given the load of all other chains. `PLACEMENT_GAINS`
+ * names its elements, in the same order.
+ */
 export function placementCost({ view, loads, config }: ChainContext, members: readonly ServerId[]): number[] {
   const others = members.map((server) => loads.of(server, config.chain))
   return [
