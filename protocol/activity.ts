@@ -2,6 +2,9 @@
  * The report on what the clients of one process are doing. The process serves it to admins at `/top`, and
  * `catenary top` merges the reports of a cluster. It never holds a value. A key or a name is a string with one
  * character for each byte, and is chosen by a client, so a reader must escape it.
+ *
+ * A *holder* is a client that holds delegations, which are leases to cache or mirror keys. A write of such a
+ * key waits for it.
  */
 
 import * as v from 'valibot'
@@ -76,7 +79,7 @@ const oldPasswordClientSchema = v.object({
   lastSeenMsAgo: v.number(),
 })
 
-/** A client with a cache or with mirrors. Its waits leave out the head's own delay. */
+/** A holder, and how long writes have waited for it. The times leave out the head's own delay. */
 export type DelegationHolder = SchemaOutput<typeof holderSchema>
 const holderSchema = v.object({
   /** The client's id, which is the same at all servers. */
@@ -88,11 +91,13 @@ const holderSchema = v.object({
   /** The total time for which it has kept writes waiting. */
   waitedMs: v.number(),
   longestWaitMs: v.number(),
+  /** How often it has kept a write waiting for longer than the setting `lateAfterMs`. */
   lateCount: v.number(),
   /** The time until it gets delegations again, or 0 if its connection is not paused. */
   pausedForMs: v.number(),
 })
 
+/** Sorts paused holders first, then those that were late most often, then those with the longest total wait. */
 export const worstHolderFirst = (a: DelegationHolder, b: DelegationHolder): number =>
   Math.sign(b.pausedForMs) - Math.sign(a.pausedForMs) || b.lateCount - a.lateCount || b.waitedMs - a.waitedMs
 

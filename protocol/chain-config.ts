@@ -35,6 +35,7 @@ export interface Member {
   readonly leaving: boolean
 }
 
+/** One run of a server (see `Member.incarnation`). */
 export interface ServerIncarnation {
   readonly server: ServerId
   readonly incarnation: Incarnation
@@ -69,7 +70,9 @@ export interface ChainConfig {
   readonly chain: ChainId
   readonly epoch: Epoch
   readonly members: readonly Member[]
+  /** The server that copies the chain's data, to become its next tail. It is not a member yet. */
   readonly joining: ServerIncarnation | null
+  /** The slots (hash ranges of keys) that the chain owns. */
   readonly slots: readonly SlotRange[]
   /**
    * The *last members* of a chain that was down: the servers that served it before. It is set from the return
@@ -92,16 +95,16 @@ export interface ChainConfig {
    * because the next configuration may make it the tail.
    */
   readonly yielding?: true
-  /** The move of slots (hash ranges of keys) to or from this chain that is in progress, if any. */
+  /** The move of slots to or from this chain that is in progress, if any. */
   readonly moving?: SlotMove
   /**
-   * The last finished move of slots (hash ranges of keys) to or from this chain, and the other chain of that
+   * The last finished move of slots to or from this chain, and the other chain of that
    * move. The manager ends a move by writing the configurations of both chains in one transaction. Absent if
    * the chain still has the slots that it was created with.
    */
   readonly moved?: { readonly number: number; readonly with: ChainId }
   /**
-   * The version of the log entry with which this chain last gave slots (hash ranges of keys) away to another
+   * The version of the log entry with which this chain last gave slots away to another
    * chain. Absent if it never gave any away.
    */
   readonly givenUpTo?: number
@@ -126,7 +129,7 @@ export const findMember = (config: ChainConfig, server: ServerId): Member | null
 /** Returns the number of the last finished slot move, or 0 if there was none. */
 export const lastSlotMoveNumber = ({ moved }: ChainConfig): number => moved?.number ?? 0
 /**
- * Whether slots (hash ranges of keys) have ever moved to or from this chain, or are moving now. If not, the
+ * Whether slots have ever moved to or from this chain, or are moving now. If not, the
  * code that handles moves can be skipped.
  */
 export const hasPastOrCurrentSlotMove = ({ moving, moved }: ChainConfig): boolean =>

@@ -37,8 +37,9 @@ export type ChainMessage =
       /**
        * Says whether the sender needs a snapshot:
        * - 0 means that its data is complete.
-       * - -1 means that it does, because it is damaged or its last one was interrupted.
-       * - -2 means that the receiver's last snapshot had the wrong number of rows, and that it needs a new one.
+       * - -1 (`NEEDS_SNAPSHOT`) means that it does, because it is damaged or its last one was interrupted.
+       * - -2 (`NEEDS_SNAPSHOT_AFTER_RECOUNT`) means that it does, because the last snapshot from the receiver
+       *   had the wrong number of rows.
        */
       readonly transfer: number
       /** Set if the sender has rows that a snapshot should compare, and not send again. */
@@ -329,6 +330,7 @@ export type ChainMessage =
    */
   | { readonly type: 'slots-unwritten'; readonly epoch: Epoch; readonly query: number }
 
+/** Says which of a successor's rows a snapshot need not compare. */
 export interface KeptRows {
   /**
    * The successor's rows up to this key match the chain at the successor's commit point. Null if that is not
@@ -346,6 +348,7 @@ export interface SlotMoveKeyValue {
   readonly expiresAtWallMs: Millis
 }
 
+/** A client session as a snapshot carries it, so that the receiver can recognise repeated writes. */
 export interface SnapshotClientSession {
   readonly session: SessionId
   readonly owner: string

@@ -128,6 +128,7 @@ export const COORDINATOR_COUNTS = [3, 5] as const
 export const ZOOKEEPER_APPS = ['off', 'tls', 'plain'] as const
 export type ZookeeperApps = (typeof ZOOKEEPER_APPS)[number]
 
+/** A switch is kept only if it differs from its default, and an invalid optional value counts as absent. */
 export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema({
   clusterId: v.string(),
   chainCount: v.pipe(positiveCountSchema, v.maxValue(SLOT_COUNT)),
@@ -171,8 +172,12 @@ export const serverSilenceTimeoutMs = ({
   silenceMs = DEFAULT_SERVER_SILENCE_TIMEOUT_MS,
 }: Pick<ClusterOptions, 'silenceMs'>): number => silenceMs
 
+const DEFAULT_ALONE_AFTER_MS = 5 * 60_000
+
 /** How long a member waits before it goes on alone, in milliseconds. It is infinite for `never`. */
-export const goOnAloneAfterMs = ({ aloneAfterMs = 300_000 }: Pick<ClusterOptions, 'aloneAfterMs'>): number =>
+export const goOnAloneAfterMs = ({
+  aloneAfterMs = DEFAULT_ALONE_AFTER_MS,
+}: Pick<ClusterOptions, 'aloneAfterMs'>): number =>
   aloneAfterMs === 'never' ? Number.POSITIVE_INFINITY : aloneAfterMs
 
 /** Number of members that this chain should have now. */

@@ -1,4 +1,7 @@
-/** Encodes the changefeed's command and its pages. */
+/**
+ * Encodes the changefeed's command and its pages. An added field (`added-fields.ts`) follows the fixed fields
+ * of one message, and its tag is unique only within that message.
+ */
 import type {
   ChangefeedCommand,
   ChangefeedPage,
@@ -15,7 +18,7 @@ import type { FieldWriter } from './field-writer.ts'
 
 type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] }
 
-/** Follows a request for changes. A server that skipped it would send the wrong changes, so it is required. */
+/** Encodes `ChangefeedCommand.mirror`. A server that skipped it would send the wrong changes, so it is required. */
 const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {
   tag: 0,
   isRequired: true,
@@ -25,7 +28,7 @@ const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {
   read: (reader) => ({ id: reader.count(), round: reader.count(), returnsBelow: reader.count() }),
 }
 
-/** Follows the page that answers such a request. */
+/** Encodes `ChangefeedPage.mirror`, in the page that answers a mirror's request. */
 export const MIRROR_PAGE: AddedMessageField<MirrorPage> = {
   tag: 0,
   isRequired: false,
@@ -43,7 +46,7 @@ export const MIRROR_PAGE: AddedMessageField<MirrorPage> = {
   },
 }
 
-/** Encodes `ChangefeedCommand.seen`. It follows a request for changes. */
+/** Encodes `ChangefeedCommand.seen`. */
 const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
   tag: 1,
   isRequired: false,
@@ -51,7 +54,7 @@ const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
   read: (reader) => reader.list(readLogPosition),
 }
 
-/** Follows a page of a scan, after which a mirror or a watch may ask for changes. */
+/** Encodes the `stamp` of a scan's page (`history.ts`), from which a mirror or a watch may ask for changes. */
 export const PAGE_STAMP: AddedMessageField<Epoch> = {
   tag: 0,
   isRequired: false,

@@ -121,7 +121,7 @@ const SERVER = {
   'early-answer': 13,
 } as const
 
-/** Follows the value of a read of one key. */
+/** Encodes `cleanAt` of a read's result. It follows the value of a read of one key. */
 const CLEAN_AT: AddedMessageField<ServerId> = {
   tag: 0,
   isRequired: false,
@@ -471,9 +471,9 @@ function writeChangesReply(to: FieldWriter, call: number, result: ChangefeedPage
   if (cacheRefusal !== undefined) writeAddedField(to, CACHE_REFUSAL, cacheRefusal)
 }
 
-function readChangesReply(reader: FieldReader, hasMove: boolean): ChangefeedPage {
+function readChangesReply(reader: FieldReader, kind: number): ChangefeedPage {
   const page = readChangefeedPage(reader)
-  const move = hasMove ? readChangefeedSlotMove(reader) : undefined
+  const move = kind === SERVER['changes-moved'] ? readChangefeedSlotMove(reader) : undefined
   const mirror = readAddedField(reader, MIRROR_PAGE)
   const cacheRefusal = readAddedField(reader, CACHE_REFUSAL)
   return { ...page, ...(move && { move }), ...(mirror && { mirror }), ...(cacheRefusal && { cacheRefusal }) }
@@ -489,20 +489,7 @@ function writeWriteReply(to: FieldWriter, call: number, result: WriteResult): vo
 }
 
 function writeReadResult(to: FieldWriter, call: number, result: ReadResult): void {
-  if (result.type === 'page') {
-    writeKindAndCall(to, SERVER.page, call)
-    to.count(result.at)
-    to.flag(result.committed)
-    to.flag(result.more)
-    to.flag(result.keyCount !== undefined)
-    if (result.keyCount !== undefined) to.count(result.keyCount)
-    to.flag(result.skippedTo !== undefined)
-    if (result.skippedTo !== undefined) to.key(result.skippedTo)
-    to.list(result.keys, writeKeyField)
-    for (const value of result.values) writeNonNullVersionedValue(to, value)
-    if (result.stamp !== undefined) writeAddedField(to, PAGE_STAMP, result.stamp)
-    return
-  }
+  if (result.type === 'page') return writePage(to, call, result)
   const only = result.values.length === 1 ? result.values[0] : undefined
   if (only !== undefined && result.committed) {
     const { delegation } = result
@@ -523,6 +510,20 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
   to.count(result.at)
   to.flag(result.committed)
   to.list(result.values, writeVersionedValue)
+}
+
+function writePage(to: FieldWriter, call: number, result: ReadResult & { type: 'page' }): void {
+  writeKindAndCall(to, SERVER.page, call)
+  to.count(result.at)
+  to.flag(result.committed)
+  to.flag(result.more)
+  to.flag(result.keyCount !== undefined)
+  if (result.keyCount !== undefined) to.count(result.keyCount)
+  to.flag(result.skippedTo !== undefined)
+  if (result.skippedTo !== undefined) to.key(result.skippedTo)
+  to.list(result.keys, writeKeyField)
+  for (const value of result.values) writeNonNullVersionedValue(to, value)
+  if (result.stamp !== undefined) writeAddedField(to, PAGE_STAMP, result.stamp)
 }
 
 function readServerMessage(reader: FieldReader): ServerToClientMessage {
@@ -574,7 +575,7 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
     }
     case SERVER.changes:
     case SERVER['changes-moved']:
-      return { type: 'changes-reply', call, result: readChangesReply(reader, kind !== SERVER.changes) }
+      return { type: 'changes-reply', call, result: readChangesReply(reader, kind) }
     case SERVER.failed: {
       const failure = readFailure(reader)
       return {
