@@ -27,6 +27,7 @@ import {
 import type { ControlPlaneEnvironment } from '../../runtime/control-environment.ts'
 import type { PlannerLimits } from '../manager/limits.ts'
 import { planClusterChanges } from '../manager/planner.ts'
+import { newPlannerState, type PlannerState } from '../manager/planner-state.ts'
 import { canManagerSleep } from '../manager/planner-timers.ts'
 import { withNewHistoryIfDue } from '../manager/restore/histories.ts'
 import {
@@ -35,8 +36,6 @@ import {
   type LeaseFenceWrite,
   type ManagerClusterView,
   MISSING_ZNODE_VERSION,
-  newPlannerState,
-  type PlannerState,
   type SlotMoveStatusNote,
 } from '../manager/view.ts'
 import {

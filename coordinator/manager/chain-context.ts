@@ -3,13 +3,9 @@ import type { ChainConfig, Member, ServerIncarnation } from '../../protocol/chai
 import { desiredChainLength, type ReplicaReport } from '../../protocol/cluster.ts'
 import type { LogPosition, ServerId } from '../../protocol/ids.ts'
 import type { ServerDemotionRecord } from '../../protocol/probation.ts'
+import type { PlannerState } from './planner-state.ts'
 import type { ServerLoads } from './server-loads.ts'
-import {
-  type ChainConfigChangeKind,
-  currentReplicaReport,
-  type ManagerClusterView,
-  type PlannerState,
-} from './view.ts'
+import { type ChainConfigChangeKind, currentReplicaReport, type ManagerClusterView } from './view.ts'
 
 /** Neither speed nor room is worth leaving a chain with fewer serving members than this. */
 export const SERVING_MEMBERS_MIN = 2

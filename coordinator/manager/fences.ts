@@ -9,13 +9,13 @@
  */
 import type { ServerId } from '../../protocol/ids.ts'
 import { checkDroppedMembersAreFenced } from './assertions.ts'
+import type { PlannerState } from './planner-state.ts'
 import {
   type ChainConfigProposal,
   type ClusterChangePlan,
   type LeaseFenceWrite,
   type ManagerClusterView,
   MISSING_ZNODE_VERSION,
-  type PlannerState,
   serversDroppedBy,
 } from './view.ts'
 

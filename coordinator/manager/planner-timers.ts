@@ -1,5 +1,6 @@
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { updateProbations } from './assess/probation.ts'
+import type { PlannerState } from './planner-state.ts'
 import {
   type ChainView,
   type ClusterChangePlan,
@@ -7,7 +8,6 @@ import {
   isInManagerElectionGracePeriod,
   type ManagerClusterView,
   mayZnodesBeStale,
-  type PlannerState,
 } from './view.ts'
 
 /**

@@ -32,7 +32,9 @@ import {
 } from './choose/placement.ts'
 import { underfilledSites } from './choose/sites.ts'
 import { deferDropsUntilLeasesExpire, recordLeaseFenceTimes } from './fences.ts'
+import { newPlannerState, type PlannerState } from './planner-state.ts'
 import { updatePlannerTimers } from './planner-timers.ts'
+import { compareTuples } from './ranking.ts'
 import { isChainDown } from './restore/last-member.ts'
 import { FORCED_RECOVERY_EPOCH_JUMP } from './restore/recovery.ts'
 import { planForcedChainReset } from './restore/reset.ts'
@@ -53,7 +55,6 @@ import {
   type ChainConfigProposal,
   type ChainView,
   type ClusterChangePlan,
-  compareTuples,
   formatServerIds,
   isChainSteady,
   isInManagerElectionGracePeriod,
@@ -64,8 +65,6 @@ import {
   MISSING_ZNODE_VERSION,
   mayZnodesBeStale,
   newestEpochSeen,
-  newPlannerState,
-  type PlannerState,
   type SlotMoveStatusNote,
 } from './view.ts'
 
@@ -74,6 +73,23 @@ import {
  * loses no data, and not a reset, which may lose data.
  */
 const RECOVERY_ADVICE = '`catenary coordinator recover --from-servers ...` brings the configuration back'
+
+/** The plan while it is being made. Most fields are those of `ClusterChangePlan`. */
+interface Draft {
+  /** The chains that have passed the first stage. Balancing chooses among them. */
+  readonly assessed: AssessedChain[]
+  readonly proposals: ChainConfigProposal[]
+  /** The servers that are marked as leaving, and so are to be fenced. */
+  readonly leaving: ServerId[]
+  readonly waiting: ChainStatusNote[]
+  readonly joins: ChainStatusNote[]
+  readonly misplaced: ChainStatusNote[]
+  readonly refusedResets: ChainStatusNote[]
+  move: SlotMoveStatusNote | null
+  readonly doneSlotOrders: SlotMoveOrder[]
+  readonly endedHeadOrders: ChainStatusNote[]
+  isBalanced: boolean
+}
 
 /**
  * Computes at most one next configuration for each chain. Mutates `state` and nothing else. The same view and
@@ -165,6 +181,7 @@ function planBalance(view: ManagerClusterView, state: PlannerState, draft: Draft
   const isSteady = ({ config }: ChainView) =>
     config !== null && (config.removed || isChainSteady(view, config))
   if (hasFixedMembers(view.options.replication) || ![...view.chains.values()].every(isSteady)) return
+  // A hearing (assess/blame.ts) may soon remove a member.
   if (draft.assessed.some(({ isInHearing }) => isInHearing)) return
   const move = nextBalancingMove(draft.assessed)
   const chain = draft.assessed.find(({ config }) => config.chain === move?.chain)
@@ -172,8 +189,8 @@ function planBalance(view: ManagerClusterView, state: PlannerState, draft: Draft
     const { reason } = move
     return propose(chain, 'head' in move ? { step: 'yield', reason } : joinStep(move.joins, reason), draft)
   }
-  for (const chain of state.rotationBackoffs.keys())
-    draft.waiting.push({ chain, reason: describeRotationBackoff(chain, state) })
+  for (const id of state.rotationBackoffs.keys())
+    draft.waiting.push({ chain: id, reason: describeRotationBackoff(id, state) })
   draft.isBalanced = view.orders.balance && state.rotationBackoffs.size === 0
 }
 
@@ -214,22 +231,23 @@ function proposeSlotMoveIfDue(
     draft.move = { chain: proposal.chain, reason, copiedBytes: 0, isStalled: false }
     return
   }
-  checkConfigProposalSafety(view, proposal)
-  draft.proposals.push(proposal)
+  addProposal(view, proposal, draft)
 }
 
 function planRemovals(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
   for (const [chain, chainView] of view.chains) {
     const next = planChainRemoval(view, state, chainView)
-    if (isInManagerElectionGracePeriod(view, state)) continue
-    if (next === null || draft.proposals.some((one) => one.chain === chain || one.pair?.chain === chain))
-      continue
+    // The call above also times how long the chain has been empty, so it runs during the grace period, too.
+    if (next === null || isInManagerElectionGracePeriod(view, state)) continue
+    if (draft.proposals.some((one) => one.chain === chain || one.pair?.chain === chain)) continue
     if (next.type === 'wait') draft.waiting.push({ chain, reason: next.reason })
-    else {
-      checkConfigProposalSafety(view, next.proposal)
-      draft.proposals.push(next.proposal)
-    }
+    else addProposal(view, next.proposal, draft)
   }
+}
+
+function addProposal(view: ManagerClusterView, proposal: ChainConfigProposal, draft: Draft): void {
+  checkConfigProposalSafety(view, proposal)
+  draft.proposals.push(proposal)
 }
 
 /** Removes the servers of another cluster from the view. */
@@ -239,26 +257,11 @@ function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerCl
   if (foreign.length === 0) return view
   for (const { server, clusterId } of foreign) {
     const reason = `${server} holds data of cluster "${clusterId}", not of "${view.options.clusterId}": no chain uses it`
+    // Every note belongs to a chain. This one concerns the whole cluster, so it is filed under the first.
     draft.waiting.push({ chain: asChainId('c0'), reason })
   }
   const own = servers.filter((server) => !foreign.includes(server))
   return { ...view, servers: new Map(own.map((server) => [server.server, server])) }
-}
-
-/** The plan while it is being made. Most fields are those of `ClusterChangePlan`. */
-interface Draft {
-  readonly assessed: AssessedChain[]
-  readonly proposals: ChainConfigProposal[]
-  /** The servers that are marked as leaving, and so are to be fenced. */
-  readonly leaving: ServerId[]
-  readonly waiting: ChainStatusNote[]
-  readonly joins: ChainStatusNote[]
-  readonly misplaced: ChainStatusNote[]
-  readonly refusedResets: ChainStatusNote[]
-  move: SlotMoveStatusNote | null
-  readonly doneSlotOrders: SlotMoveOrder[]
-  readonly endedHeadOrders: ChainStatusNote[]
-  isBalanced: boolean
 }
 
 /**
@@ -325,8 +328,7 @@ function planCreation(
     step: 'create',
     reason,
   }
-  checkConfigProposalSafety(view, proposal)
-  draft.proposals.push(proposal)
+  addProposal(view, proposal, draft)
 }
 
 function planReset(
@@ -349,8 +351,7 @@ function planReset(
     step: 'reset',
     reason,
   }
-  checkConfigProposalSafety(view, proposal)
-  draft.proposals.push(proposal)
+  addProposal(view, proposal, draft)
 }
 
 function planChange(context: ChainContext, draft: Draft): void {
@@ -373,13 +374,20 @@ function planChange(context: ChainContext, draft: Draft): void {
   }
   draft.assessed.push(chain)
   for (const reason of chain.waiting) addNote(draft.waiting, reason)
-  if (!isChainDown(chain) && (change?.step === 'stay' || mayDropLeavers(chain)))
-    for (const { server, leaving } of change?.members ?? config.members)
-      if (leaving) draft.leaving.push(server)
+  draft.leaving.push(...serversToFence(chain, change))
   if (change) return propose(chain, change, draft)
   addNote(draft.joins, describeRunningJoin(chain))
   addNote(draft.endedHeadOrders, whyHeadOrderEnds(chain))
   addNote(draft.misplaced, sitePlacementWarning(view, config) ?? zoneSpreadWarning(view, config))
+}
+
+/**
+ * Returns the leaving members whose leases are to end. None is fenced while the chain may still need it. The
+ * step `stay` may have chosen other members to leave, so the marks of the new configuration count.
+ */
+function serversToFence(chain: AssessedChain, change: ChainConfigChange | null): ServerId[] {
+  if (isChainDown(chain) || !(change?.step === 'stay' || mayDropLeavers(chain))) return []
+  return toServerIds((change?.members ?? chain.config.members).filter(({ leaving }) => leaving))
 }
 
 /** Proposes the configuration that a step leads to, and remembers what follows from that step. */
@@ -397,8 +405,7 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
     step,
     reason,
   }
-  checkConfigProposalSafety(view, proposal)
-  draft.proposals.push(proposal)
+  addProposal(view, proposal, draft)
   chain.loads.add(next)
   for (const demotion of demotions) beginProbation(view, state, { chain: config.chain, ...demotion })
   if (step === 'join' && next.joining) countJoin(chain, next.joining.server)
@@ -407,6 +414,7 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
     state.rotationBackoffs.set(config.chain, view.nowMs + state.limits.rotationBackoffMs)
 }
 
+/** Returns the next configuration. A rotation that is under way ends, unless this change begins it. */
 function applyChange(before: ChainConfig, change: ChainConfigChange): ChainConfig {
   const { yielding: _, lastMembers: listed, ...config } = before
   const { members = config.members, lastMembers = listed, aloneFrom } = change

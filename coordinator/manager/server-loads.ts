@@ -5,6 +5,17 @@ import type { ManagerClusterView } from './view.ts'
 /** If the chains are smaller than this on average, their sizes are ignored in balancing. */
 const WEIGHED_BYTES_MIN = 16 * 1024 * 1024
 
+/** The number of chains in which a server has each role. */
+interface ServerLoad {
+  /** The chains of which it is a member, or which it joins. */
+  replicas: number
+  joins: number
+  heads: number
+  tails: number
+  /** The sum of the weights of the chains of which it is a member. */
+  stored: number
+}
+
 /**
  * Counts the load of each server. Heads handle writes, tails handle version queries, and all members handle
  * reads, so each role is balanced separately (docs/internals/shards.md).
@@ -24,10 +35,11 @@ export class ServerLoads {
       this.#configs.set(server, (this.#configs.get(server) ?? new Map()).set(config.chain, config))
   }
 
+  /** Returns a chain's relative size (see `weightsOf`), or 0 if it is unknown or sizes are ignored. */
   weight = (chain: ChainId): number => this.#weights.get(chain) ?? 0
 
-  /** Returns the load that all chains but `except` put on a server. `stored` is the sum of their weights. */
-  of(server: ServerId, except?: ChainId) {
+  /** Returns the load that all chains but `except` put on a server. */
+  of(server: ServerId, except?: ChainId): ServerLoad {
     const load = { replicas: 0, joins: 0, stored: 0, heads: 0, tails: 0 }
     for (const { chain, members, joining } of this.#configs.get(server)?.values() ?? []) {
       if (chain === except) continue

@@ -1,8 +1,11 @@
+/**
+ * The planner's input (`ManagerClusterView`) and its output (`ClusterChangePlan`), and the tests of the input
+ * that several stages share.
+ */
 import {
   type ChainConfig,
   hasNeverOwnedSlots,
   type ServerIncarnation,
-  type SlotMove,
   servingMembers,
 } from '../../protocol/chain-config.ts'
 import {
@@ -12,7 +15,7 @@ import {
   type ServerRegistration,
 } from '../../protocol/cluster.ts'
 import type { HealthReport } from '../../protocol/health.ts'
-import type { ChainId, Epoch, Incarnation, Millis, ServerId } from '../../protocol/ids.ts'
+import type { ChainId, Millis, ServerId } from '../../protocol/ids.ts'
 import type { LeaseFence } from '../../protocol/leases.ts'
 import type {
   ChainResetOrder,
@@ -22,7 +25,7 @@ import type {
   SlotMoveOrder,
 } from '../../protocol/orders.ts'
 import type { ServerDemotionRecord } from '../../protocol/probation.ts'
-import { DEFAULT_PLANNER_LIMITS, type PlannerLimits } from './limits.ts'
+import type { PlannerState } from './planner-state.ts'
 
 export const NO_OPERATOR_ORDERS: OperatorOrders = { heads: new Map(), balance: false }
 
@@ -174,132 +177,6 @@ export interface ClusterChangePlan {
   readonly isBalanced: boolean
 }
 
-/** Records how long a server or a link has made a chain slow. All times are in milliseconds. */
-export interface SlownessRecord {
-  /** The delay of the server or link when it was last found slow. */
-  readonly delayMs: number
-  /** The delay of the quickest chain at that time. */
-  readonly quickestMs: number
-  /** The least delay that counted as slow. */
-  readonly toleratedMs: number
-  /** The number of servers in the quickest chain. If it changes, `share` starts again from 0. */
-  readonly size: number
-  /** The part of the patience (assess/delays.ts) that was used up at `atMs`, from 0 to 1. */
-  readonly share: number
-  readonly atMs: number
-  /** How fast `share` has changed since then. It is negative if the server or link is not slow now. */
-  readonly sharePerMs: number
-  /** Whether `share` has reached 1. This stays true until it has fallen to 0. */
-  readonly isProven: boolean
-  /** The time for which `isProven` had been true at `atMs`. */
-  readonly provenForMs: number
-}
-
-/** A probation, with the times that only this manager knows. */
-export interface ProbationTimers {
-  record: ServerDemotionRecord
-  /** When the record was made or first read, or when its streak was last confirmed. */
-  sinceMs: number
-  /** Since when the probes of this incarnation have been good, or null if they are not. */
-  well: { readonly incarnation: Incarnation; readonly sinceMs: number } | null
-  /** Whether the server was seen outside the chain since its demotion. */
-  hasLeft: boolean
-  /** Whether the server was demoted as a member, and has not seemed well outside the chain since. */
-  awaitsRecovery: boolean
-  /** The members that were last found slow while this record was the newest of the chain's streak. */
-  slowMembers: readonly ServerId[]
-}
-
-/** The manager's observations of the slot move that is under way. */
-export interface SlotMoveProgress {
-  move: SlotMove
-  /** The newest `steps` that the head of the new chain has reported, or 0. */
-  steps: number
-  copiedBytes: number
-  /** How long the manager has watched the move without seeing progress. */
-  idleMs: number
-  seenAtMs: number
-}
-
-/** The pause after a slot move that was undone as stalled. */
-interface MoveBackoff {
-  readonly move: SlotMove
-  /** How many moves in a row between these two chains were undone. */
-  readonly attempts: number
-  readonly pauseMs: number
-  readonly untilMs: number
-}
-
-/**
- * The state that a manager keeps from one plan to the next, mostly timers. Losing it is harmless: the timers
- * start again.
- */
-export interface PlannerState {
-  readonly limits: PlannerLimits
-  /**
-   * Before it creates the chains, the manager waits for servers to register. This holds the time when it saw
-   * the first server, the number of servers, and the time when that number last changed.
-   */
-  gathering: { readonly sinceMs: number; readonly count: number; readonly quietSinceMs: number } | null
-  /** When this manager last proposed to end a move of slots. */
-  moveEndedMs: number
-  moveProgress: SlotMoveProgress | null
-  moveBackoff: MoveBackoff | null
-  /** Since when each member has been marked as leaving. The key is `chain/server`. */
-  readonly leavingSinceMs: Map<string, number>
-  /** The newest raised fence of each server, and when this manager first saw it. */
-  readonly fencesSeen: Map<ServerId, { readonly version: number; readonly atMs: number }>
-  /** Since when each chain that is to be removed has had no slots. */
-  readonly emptySinceMs: Map<ChainId, number>
-  /**
-   * When the manager first saw each condition that has a hearing, and each member that may
-   * go on alone. `isOpen` says whether the last plan has seen it too.
-   */
-  readonly hearings: Map<string, { readonly sinceMs: number; isOpen: boolean }>
-  /** The servers and links that make each chain slow, or did so a moment ago. */
-  readonly slowness: Map<ChainId, ReadonlyMap<string, SlownessRecord>>
-  /** The last demotion of each server from each chain. The key is `chain/server`. */
-  readonly probations: Map<string, ProbationTimers>
-  /** Whether the probations that earlier managers have stored were taken over. */
-  hasReadProbations: boolean
-  /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
-  readonly backoffs: Map<string, number>
-  /**
-   * The servers that have displaced a joiner: how often each has begun to join from then on, and the epoch and
-   * time at which the last join was proposed. The key is `chain/server`.
-   */
-  readonly displacers: Map<string, { readonly joins: number; readonly epoch: Epoch; readonly atMs: number }>
-  /** Until when each server counts as too slow to catch up. The key is `chain/server/incarnation`. */
-  readonly outrunUntilMs: Map<string, number>
-  /** For each chain, the member that was asked to leave so that it joins again at the tail. */
-  readonly rejoins: Map<ChainId, ServerId>
-  /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
-  readonly yields: Map<ChainId, { readonly epoch: Epoch; readonly sinceMs: number }>
-  /** The earliest time at which a chain may try again after an aborted rotation. */
-  readonly rotationBackoffs: Map<ChainId, number>
-}
-
-export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerState => ({
-  limits: { ...DEFAULT_PLANNER_LIMITS, ...limits },
-  gathering: null,
-  moveEndedMs: Number.NEGATIVE_INFINITY,
-  moveProgress: null,
-  moveBackoff: null,
-  leavingSinceMs: new Map(),
-  fencesSeen: new Map(),
-  emptySinceMs: new Map(),
-  hearings: new Map(),
-  slowness: new Map(),
-  probations: new Map(),
-  hasReadProbations: false,
-  backoffs: new Map(),
-  displacers: new Map(),
-  outrunUntilMs: new Map(),
-  rejoins: new Map(),
-  yields: new Map(),
-  rotationBackoffs: new Map(),
-})
-
 export const isServerDraining = (view: ManagerClusterView, server: ServerId) =>
   view.drains.has(server) || view.servers.get(server)?.draining === true
 
@@ -346,10 +223,8 @@ export function mayZnodesBeStale(
  * Whether a member is alive: its server is registered, and has the same incarnation (run of the process) as
  * when it entered the chain.
  */
-export const isMemberAlive = (
-  view: ManagerClusterView,
-  who: { readonly server: ServerId; readonly incarnation: Incarnation },
-) => view.servers.get(who.server)?.incarnation === who.incarnation
+export const isMemberAlive = (view: ManagerClusterView, who: ServerIncarnation) =>
+  view.servers.get(who.server)?.incarnation === who.incarnation
 
 /** Whether all members of a chain serve and stay, no server joins it, and no slots move to or from it. */
 export const isChainSettled = (
@@ -411,7 +286,7 @@ export const isStoredEpochStale = ({ servers, chains }: ManagerClusterView): boo
 export const currentReplicaReport = (
   reports: readonly ReplicaReport[],
   config: ChainConfig,
-  who: { readonly server: ServerId; readonly incarnation: Incarnation },
+  who: ServerIncarnation,
 ): ReplicaReport | null =>
   reports.find(
     (report) =>
@@ -425,40 +300,6 @@ export const currentReplicaReport = (
 export const reportedDamage = (reports: readonly ReplicaReport[], who: ServerIncarnation): string | null =>
   reports.find(({ server, incarnation }) => server === who.server && incarnation === who.incarnation)
     ?.damage ?? null
-
-/**
- * Compares two tuples element by element. Unlike `localeCompare`, it gives the same order on every machine.
- */
-export function compareTuples(a: readonly (number | string)[], b: readonly (number | string)[]): number {
-  for (const [i, x] of a.entries()) {
-    const y = b[i]
-    if (y === undefined || x > y) return 1
-    if (x < y) return -1
-  }
-  return 0
-}
-
-/** Returns the item with the lowest rank. On a tie, that is the first of them. */
-export function lowestBy<Item>(
-  items: readonly Item[],
-  rankOf: (item: Item) => readonly (number | string)[],
-): Item | undefined {
-  let best: { item: Item; rank: readonly (number | string)[] } | undefined
-  for (const item of items) {
-    const rank = rankOf(item)
-    if (best === undefined || compareTuples(rank, best.rank) < 0) best = { item, rank }
-  }
-  return best?.item
-}
-
-/** Returns a function that computes its value at its first call, and keeps it. */
-export function once<Value extends object | number | boolean>(compute: () => Value): () => Value {
-  let value: Value | undefined
-  return () => {
-    value ??= compute()
-    return value
-  }
-}
 
 /**
  * Whether a chain has certainly acknowledged no write. Empty disks do not prove that, because they may have

@@ -40,7 +40,7 @@ interface ScreenedBatch {
   /** The messages that may be handled. */
   readonly messages: readonly CoordinatorMessage[]
   /** Whether the sender has not admitted our directory. */
-  readonly isRefraining: boolean
+  readonly isOwnDirectoryRejected: boolean
   /** Whether the sender needs a payload from us, to learn our directory or that the ensemble exists. */
   readonly needsGreeting: boolean
 }
@@ -88,32 +88,34 @@ export class AdmissionGuard {
     const isSenderNew = own.ensembleId !== '' && ensembleId === ''
     // Emptied members may be founding another ensemble, whose entries must not get into our log.
     if (isSenderNew && !(isSenderAdmitted && own.isSenderMember))
-      return { messages: [], isRefraining: false, needsGreeting: true }
+      return { messages: [], isOwnDirectoryRejected: false, needsGreeting: true }
 
-    // The directory that the sender's log admits for us. If it is not ours, we refrain from answering.
+    // The directory that the sender's log admits for us. If it is not ours, we answer no request.
     const admittedForUs = directories?.receiver ?? null
     // Mutant: emptied-member-answers
-    const isRefraining = admittedForUs !== null && admittedForUs !== raft.directory
-    // With an empty log, we abstain from the elections of an existing ensemble if the sender admits no
+    const isOwnDirectoryRejected = admittedForUs !== null && admittedForUs !== raft.directory
+    // With an empty log, we skip the elections of an existing ensemble if the sender admits no
     // directories. That sender cannot tell whether this is our first start, or we have lost our disk.
     // Mutant: empty-log-votes
-    const isAbstaining = admittedForUs === null && raft.log.last === 0 && !this.mayFound
-    if (isRefraining || isAbstaining) this.#noteProblem(batch, admittedForUs)
+    const skipsElections = admittedForUs === null && raft.log.last === 0 && !this.mayFound
+    if (isOwnDirectoryRejected || skipsElections) this.#noteProblem(batch, admittedForUs)
     else this.#problem = null
 
     const messages = batch.messages.filter((message) => {
       const kind = kindOf(message)
-      if (isAbstaining && (kind === 'election' || kind === 'vote')) return false
-      if (kind === 'election' || kind === 'replication') return !isRefraining
-      return isSenderAdmitted || (kind !== 'vote' && kind !== 'ack')
+      if (skipsElections && (kind === 'election' || kind === 'vote')) return false
+      if (kind === 'election' || kind === 'replication') return !isOwnDirectoryRejected
+      if (kind === 'vote' || kind === 'ack') return isSenderAdmitted
+      return true
     })
     return {
       messages,
-      isRefraining,
-      needsGreeting: isSenderNew || (isRefraining && messages.length < batch.messages.length),
+      isOwnDirectoryRejected,
+      needsGreeting: isSenderNew || (isOwnDirectoryRejected && messages.length < batch.messages.length),
     }
   }
 
+  /** Whether our log admits the sender's directory. A wrong directory is logged once. */
   #isAdmitted(from: RaftMemberId, { directories }: CoordinatorMessageBatch): boolean {
     const admitted = admittedDirectory(this.#raft, from)
     // Mutant: emptied-member-counts
@@ -129,11 +131,13 @@ export class AdmissionGuard {
     return false
   }
 
+  /** Sets `problem`, and logs each kind of problem once. */
   #noteProblem({ ensembleId, messages }: CoordinatorMessageBatch, admittedForUs: string | null): void {
     // If we have a log, only a leader's message shows a problem, because any other sender may be behind.
     const isFromLeader = messages.some((message) => kindOf(message) === 'replication')
     if (!isFromLeader && (this.#raft.log.last > 0 || ensembleId === '')) return
     const problem = admittedForUs === null || admittedForUs === NO_DIRECTORY ? 'waiting' : 'refused'
+    // Only a leader can withdraw a refusal.
     if (problem === 'waiting' && this.#problem === 'refused' && !isFromLeader) return
     this.#problem = problem
     if (this.#loggedProblems.has(problem)) return

@@ -7,7 +7,11 @@ import * as v from 'valibot'
 import { grantToText } from '../../protocol/access.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
 import { isWriteRequest } from '../../protocol/zookeeper/ops.ts'
-import { isClusterOwnedZnodePath, CLUSTER_ZNODE_PATHS as PATHS } from '../../runtime/cluster-znodes.ts'
+import {
+  CLUSTER_ROOT_PATH,
+  isClusterOwnedZnodePath,
+  CLUSTER_ZNODE_PATHS as PATHS,
+} from '../../runtime/cluster-znodes.ts'
 import { type StoredPassword, userFromJson, userToJson } from '../../runtime/security/user-znode.ts'
 import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 
@@ -28,13 +32,33 @@ const VERBS: Record<Change['kind'], string> = {
 const SHOWN_LENGTH_MAX = 300
 
 /** The phrases for writing and for deleting the znodes that match. The pattern's group replaces `%`. */
-const PHRASES: readonly (readonly [pattern: RegExp, written: string, deleted: string])[] = [
-  [new RegExp(`^${PATHS.tokens}/(.+)`), 'make the token %', 'revoke the token %'],
-  [new RegExp(`^${PATHS.drain}/(.+)`), 'drain the server %', 'end the drain of the server %'],
-  [new RegExp(`^${PATHS.chains}/([^/]+)/reset$`), 'reset the chain %', 'cancel the reset of the chain %'],
-  [new RegExp(`^${PATHS.slotOrders}/(.+)`), 'move slots by the order %', 'cancel the move of slots %'],
-  [new RegExp(`^${PATHS.compactionOrders}/([^:]+:[^:]+)`), 'compact the store %', 'end the compaction of %'],
-  [new RegExp(`^${PATHS.scrubOrder}$`), 'scrub the data', 'end the scrub'],
+const PHRASES: readonly { readonly pattern: RegExp; readonly written: string; readonly deleted: string }[] = [
+  {
+    pattern: new RegExp(`^${PATHS.tokens}/(.+)`),
+    written: 'make the token %',
+    deleted: 'revoke the token %',
+  },
+  {
+    pattern: new RegExp(`^${PATHS.drain}/(.+)`),
+    written: 'drain the server %',
+    deleted: 'end the drain of the server %',
+  },
+  {
+    pattern: new RegExp(`^${PATHS.chains}/([^/]+)/reset$`),
+    written: 'reset the chain %',
+    deleted: 'cancel the reset of the chain %',
+  },
+  {
+    pattern: new RegExp(`^${PATHS.slotOrders}/(.+)`),
+    written: 'move slots by the order %',
+    deleted: 'cancel the move of slots %',
+  },
+  {
+    pattern: new RegExp(`^${PATHS.compactionOrders}/([^:]+:[^:]+)`),
+    written: 'compact the store %',
+    deleted: 'end the compaction of %',
+  },
+  { pattern: new RegExp(`^${PATHS.scrubOrder}$`), written: 'scrub the data', deleted: 'end the scrub' },
 ]
 
 export const describeChanges: DescribeChanges = (request, { stored, isOperator }) => {
@@ -77,7 +101,7 @@ const createsFolder = ({ kind, path, data }: Change) =>
   kind === 'create' && data === '' && FOLDERS.includes(path)
 
 const FOLDERS: readonly string[] = [
-  '/catenary',
+  CLUSTER_ROOT_PATH,
   PATHS.users,
   PATHS.tokens,
   PATHS.drain,
@@ -93,10 +117,11 @@ function describeClusterChange(change: Change, before: string): string {
   const difference = kind === 'set' ? describeNewContent(change, before) : null
   if (difference !== null) return difference
   const content = data === '' ? '' : `: ${truncate(data)}`
-  for (const [pattern, written, deleted] of PHRASES) {
+  for (const { pattern, written, deleted } of PHRASES) {
     const match = pattern.exec(path)
-    if (match !== null)
-      return (kind === 'delete' ? deleted : written).replace('%', () => formatValue(match[1])) + content
+    if (match === null) continue
+    const phrase = kind === 'delete' ? deleted : written
+    return phrase.replace('%', () => formatValue(match[1])) + content
   }
   return `${VERBS[kind]} ${formatValue(path)}${content}`
 }

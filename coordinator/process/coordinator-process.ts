@@ -10,9 +10,9 @@ import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { advertisedPort, BIND_AS_ADVERTISED, type Binding, boundAddress } from '../../runtime/binding.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from '../../runtime/cluster-znodes.ts'
 import { jsonRoute, openHttpListener } from '../../runtime/http/listener.ts'
-import type { CoordinatorSource } from '../../runtime/node-control-environment.ts'
 import {
   type CoordinatorSecurityOptions,
+  type CoordinatorSource,
   nodeControlPlaneEnvironment,
 } from '../../runtime/node-control-environment.ts'
 import { packageVersion } from '../../runtime/package-version.ts'
@@ -60,6 +60,7 @@ interface CoordinatorProcessOptions {
   readonly binding?: Binding
   readonly clusterName: string
   readonly transport: string
+  /** The settings of the ZooKeeper listener. */
   readonly limits?: ZookeeperListenerSettings
   /**
    * Client addresses of the ensemble to join. Null if this member starts a new ensemble, or already belongs
@@ -106,10 +107,11 @@ export async function startCoordinatorProcess(
   const data = openDataDirectory({ path: options.dataPath, kind: 'coordinator', id, logger })
   if (secret !== null) warnIfNatsBypassesLinkAuth(options.transport, logger)
   const tls = await openProcessTls(options.tls ?? null, { secret, host, names: options.tlsNames, logger })
-  const guard = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
-  const access = { ...guard.tree, ...(tls && { tls: tls.dial }) }
+  const accessControl = createAccessControl({ secret, former: options.formerSecret ?? null, tls, logger })
+  const access = { ...accessControl.tree, ...(tls && { tls: tls.dial }) }
   const members = await knownMembers(options, data, join, access)
 
+  // The manager and the http listener start after the coordinator, whose callbacks refer to them.
   let manager: Manager | null = null
   let httpPort = 0
   let leadsInTerm: number | null = null
@@ -127,10 +129,10 @@ export async function startCoordinatorProcess(
     tls,
     snapshotBytes: reserveShares(diskSpaceAt(data.path).reserveBytes).segmentBytes,
     ...options.limits,
-    ...(guard.tree.acl && { trusted: guard.tree.acl.map((entry) => entry.id) }),
-    checkTicket: (login) => guard.tickets?.checkAdmin(login) ?? 'refused',
+    ...(accessControl.tree.acl && { trusted: accessControl.tree.acl.map((entry) => entry.id) }),
+    checkTicket: (login) => accessControl.tickets?.checkAdmin(login) ?? 'refused',
     onTicketLogin: (verdict) =>
-      guard.loginCounts?.add('zookeeper', verdict === 'admin' ? 'accepted' : verdict),
+      accessControl.loginCounts?.add('zookeeper', verdict === 'admin' ? 'accepted' : verdict),
     describeChanges,
     httpPort: () => httpPort,
     logger,
@@ -151,14 +153,18 @@ export async function startCoordinatorProcess(
     manager.onHostLeads(leadsInTerm)
     return manager
   }
-  const limits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
-  if (options.manager !== null) manage({ options: options.manager, limits })
+  const plannerLimits = options.gatherMs === undefined ? {} : { gatherMs: options.gatherMs }
+  if (options.manager !== null) manage({ options: options.manager, limits: plannerLimits })
 
-  const session = openUserWatchSession(guard, addresses, nodeControlPlaneEnvironment(logger, access, source))
+  const userWatchSession = openUserWatchSession(
+    accessControl,
+    addresses,
+    nodeControlPlaneEnvironment(logger, access, source),
+  )
   const http = await openHttpListener({
     ...boundAddress(binding, { host: options.httpHost, port: options.httpPort }),
-    logins: guard.logins,
-    certificates: guard.certificates,
+    logins: accessControl.logins,
+    certificates: accessControl.certificates,
     tls,
     routes: { '/top': jsonRoute(() => reportCoordinatorActivity(() => member.connections)) },
     ...httpHandlers({
@@ -166,7 +172,7 @@ export async function startCoordinatorProcess(
       manager: () => manager,
       tls,
       dataPath: data.path,
-      loginCounts: guard.loginCounts,
+      loginCounts: accessControl.loginCounts,
     }),
   })
   httpPort = advertisedPort(binding, http.port)
@@ -182,7 +188,7 @@ export async function startCoordinatorProcess(
     report: () => buildReport(member, data.path),
     stop: async () => {
       await manager?.stop()
-      await session?.close()
+      await userWatchSession?.close()
       await member.stop()
       await http.close()
       tls?.close()

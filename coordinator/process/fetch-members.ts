@@ -56,9 +56,11 @@ export const rowToEnsembleMember = ({ number, host, peerPort, clientPort }: Ense
   clientPort,
 })
 
+/** Returns the addresses at which the members of an ensemble serve clients. */
 export const ensembleClientAddresses = ({ rows }: EnsembleConfig) =>
   rows.map(({ clientHost, clientPort }) => ({ host: unbracketedHost(clientHost), port: clientPort }))
 
+/** Retries after every error until the client has ended. The caller ends it when the time is over. */
 async function readConfigWithRetries(client: ReturnType<typeof coordinator>) {
   for (;;) {
     try {

@@ -35,7 +35,7 @@ export interface CommandForwarderServices {
   /** Closes a client's connection, because the outcome of its command is unknown. */
   closeClient(connection: number): void
   /** Asks the owner to propose and send the queued commands at the end of this event loop iteration. */
-  touched(): void
+  scheduleIterationEnd(): void
   wallMs(): number
 }
 
@@ -76,7 +76,7 @@ export class CommandForwarder {
    * and are not applied yet.
    */
   readonly #pending = new Map<number, number>()
-  /** The command that opens each connection's session, while it is sent but not yet applied. */
+  /** The *opening* of each connection, which is the command that opens its session, while it is sent but not yet applied. */
   readonly #openings = new Map<number, ZnodeCommand>()
   /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
@@ -111,7 +111,7 @@ export class CommandForwarder {
     const connection = command.owner?.connection ?? NO_CONNECTION
     if (leader === this.#self) this.#queueProposal(command.session, { bytes, from: null, connection })
     else this.#services.sendCommand(leader, bytes)
-    this.#services.touched()
+    this.#services.scheduleIterationEnd()
   }
 
   /**
@@ -143,7 +143,7 @@ export class CommandForwarder {
     const connection = owner?.connection ?? NO_CONNECTION
     if (this.#isLeader) this.#queueProposal(session, { bytes, from, connection })
     else this.#services.sendRejected(from, connection)
-    this.#services.touched()
+    this.#services.scheduleIterationEnd()
   }
 
   #queueProposal(session: bigint, proposal: QueuedProposal): void {
@@ -151,6 +151,7 @@ export class CommandForwarder {
     this.#queuedProposals.push(proposal)
   }
 
+  /** Proposes to end these sessions, whose timeouts have passed. */
   expire(sessions: readonly bigint[]): void {
     for (const session of sessions) this.#proposeOwn({ type: 'expire-session' }, { session })
   }
@@ -169,6 +170,7 @@ export class CommandForwarder {
     this.#proposeOwn({ type: 'abandon-reconfig' })
   }
 
+  /** Proposes that the zxid goes on from at least `floor` (zxid-floor.ts). */
   raiseZxid(floor: number): void {
     this.#proposeOwn({ type: 'raise-zxid', floor })
   }
@@ -202,6 +204,7 @@ export class CommandForwarder {
     })
   }
 
+  /** Handles a proposal of the last batch that Raft has not appended. */
   onRejected(id: ProposalId): void {
     const proposal = this.#proposing[id]
     // If no client waits for the rejected command, this coordinator created the command itself, and will

@@ -4,6 +4,7 @@
  * zxid. All of this goes through the log.
  */
 import { admitsDirectories, withKnownDirectories, withNextDirectory } from '../raft/directories.ts'
+import { NO_LOG_INDEX } from '../raft/ids.ts'
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { TREE_AND_CONNECTION_LIMITS } from '../znodes/limits.ts'
 import { expiredZnodePaths } from '../znodes/reaper.ts'
@@ -81,8 +82,8 @@ export class LeaderDuties {
   }
 
   /**
-   * A follower that was down while this member joined or moved does not have its address. It could never
-   * answer, and so would never get the membership that has the address.
+   * Sends the leader's address to the followers that lack the newest membership. A follower that was down
+   * while the leader joined or moved could otherwise never answer, and so would never get that membership.
    */
   #sendAddress(): void {
     const { role, memberships, self } = this.#parts.raftHost.raft
@@ -120,25 +121,26 @@ export class LeaderDuties {
     forwarder.found(environment.secrets.newEnsemble())
   }
 
+  /** Proposes at most one change of the members. Storing their addresses comes first, and a `reconfig` last. */
   #changeMembers(nowMs: number): void {
     const { settings, machine, forwarder, raftHost } = this.#parts
     const { role, commit, memberships } = raftHost.raft
     if (role.type !== 'leader') return
     const { index, members } = newestMembership(memberships)
-    if (index === 0) {
-      if (commit >= role.noopIndex)
-        raftHost.changeMembership(this.#withOwnPorts(settings.members.map(initialRaftMember)))
-      return
+    const isSettled = commit >= Math.max(index, role.noopIndex)
+    if (index === NO_LOG_INDEX) {
+      // The log has no membership yet, so store the one from the settings.
+      if (!isSettled) return
+      const founders = settings.members.map(initialRaftMember)
+      return raftHost.changeMembership(this.#takeOwnPorts(founders) ?? founders)
     }
-    if (this.#ownPorts !== null && commit >= Math.max(index, role.noopIndex)) {
-      const moved = this.#withOwnPorts(members)
-      if (moved[0] !== members[0]) return raftHost.changeMembership(moved)
-    }
+    const moved = isSettled ? this.#takeOwnPorts(members) : null
+    if (moved !== null) return raftHost.changeMembership(moved)
     const admitting = mayChangeMembers(raftHost.raft, role) ? this.#nextAdmission(members) : null
     if (admitting !== null) return raftHost.changeMembership(admitting)
     const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
     if (step?.type === 'change') raftHost.changeMembership(step.members)
-    else if (step !== null) forwarder.abandonReconfig()
+    else if (step?.type === 'abandon') forwarder.abandonReconfig()
   }
 
   /** Returns the membership that admits further directories, if one is due. */
@@ -150,12 +152,16 @@ export class LeaderDuties {
     return withKnownDirectories(raftHost.raft, members)
   }
 
-  /** Applies the ports that `storePorts` was given, once. */
-  #withOwnPorts(members: readonly RaftMember[]): readonly RaftMember[] {
+  /**
+   * Returns the sole member with the ports that `storePorts` was given, and forgets those ports. Returns null
+   * if that changes nothing.
+   */
+  #takeOwnPorts(members: readonly RaftMember[]): readonly RaftMember[] | null {
     const ports = this.#ownPorts
     this.#ownPorts = null
-    return ports === null || members.length > 1
-      ? members
-      : members.map((member) => raftMemberWithPorts(member, ports))
+    const [sole] = members
+    if (ports === null || sole === undefined || members.length > 1) return null
+    const moved = raftMemberWithPorts(sole, ports)
+    return moved === sole ? null : [moved]
   }
 }

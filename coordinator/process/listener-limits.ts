@@ -11,6 +11,7 @@ const ZOOKEEPER_TICK_MS = 500
  * Patroni ask for 30 s, and do not check what they were granted.
  */
 const MAX_SESSION_TIMEOUT_FLOOR_MS = 40_000
+/** A session timeout is a signed 32-bit number on the wire. */
 const INT_MAX = 0x7fffffff
 const MAX_CLIENT_CONNECTIONS = 60
 /** Default limit on the number of sessions. This many sessions take 100 MB of memory. */

@@ -20,15 +20,16 @@ const PLACEHOLDER_PORT = 1
  * in one process, they have no addresses, and placeholders are used.
  */
 export function initialRaftMember(member: Pick<EnsembleMember, 'id'> & Partial<EnsembleMember>): RaftMember {
-  const { id, host = id, peerPort = PLACEHOLDER_PORT, clientPort = PLACEHOLDER_PORT } = member
+  const { id, host = id } = member
+  const peerPort = member.peerPort || PLACEHOLDER_PORT
   const row: EnsembleRow = {
     number: parseMemberNumber(id),
     host: bracketedHost(host),
-    peerPort: peerPort || PLACEHOLDER_PORT,
-    electionPort: placeholderElectionPort(peerPort || PLACEHOLDER_PORT),
+    peerPort,
+    electionPort: placeholderElectionPort(peerPort),
     role: 'participant',
     clientHost: bracketedHost(host),
-    clientPort: clientPort || PLACEHOLDER_PORT,
+    clientPort: member.clientPort || PLACEHOLDER_PORT,
   }
   return { id: asRaftMemberId(id), voter: true, address: formatStoredAddress(row) }
 }

@@ -37,8 +37,9 @@ import { clusterOptionsInTree } from './cluster-options.ts'
 import { ConnectionNumberAllocator } from './connection-numbers.ts'
 import type { EnsembleIdentity } from './ensemble.ts'
 import { CommandForwarder, type CommandForwarderServices } from './forwarder.ts'
-import { handOverLeadership, LeaderOverloadDetector } from './hand-over.ts'
+import { handOverLeadership } from './hand-over.ts'
 import { LeaderDuties } from './leader-duties.ts'
+import { LeaderOverloadDetector } from './leader-overload.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import { type CoordinatorPorts, initialRaftMember } from './member-addresses.ts'
 import type { CoordinatorMemberEnvironment, OpenedRaftStorageAndSnapshot } from './member-environment.ts'
@@ -84,6 +85,7 @@ export class CoordinatorMember {
   readonly #overload: LeaderOverloadDetector
   #membershipsGivenToTransport: RaftNodeState['memberships'] | null = null
   #ticker: TimerHandle | null = null
+  /** Whether the tree was at its memory limit at the last check, so that the error is logged once. */
   #wasFull = false
   readonly #startedMs: number
   #elections = 0
@@ -213,10 +215,32 @@ export class CoordinatorMember {
   /** @throws {FrameError} if the payload is malformed, or its sender is not a member of this ensemble. */
   onPayload(from: RaftMemberId, batch: CoordinatorMessageBatch): void {
     if (this.#stopped) return
-    const { ensembleId } = batch
     const isMember = this.#isMember(from)
-    // Reject members of another ensemble: one of them could win an election here, with its foreign log.
     const ownEnsembleId = this.#environment.identity.clusterId ?? ''
+    this.#checkSender(from, { ensembleId: batch.ensembleId, ownEnsembleId, isMember })
+    const screened = this.#admission.screen(from, batch, {
+      ensembleId: ownEnsembleId,
+      isSenderMember: isMember,
+    })
+    // A sender that our log does not list may be a new leader. Only its address and Raft's messages count.
+    for (const message of screened.messages)
+      if (isMember || message.type === 'raft' || message.type === 'address')
+        this.#onPeerMessage(from, message, screened.isOwnDirectoryRejected)
+    if (screened.needsGreeting) this.#environment.peers.send(from, GREETING)
+    if (from === this.#leader) this.#redials = 0
+    this.#scheduleIterationEnd()
+  }
+
+  /**
+   * An ensemble id is empty while a coordinator does not know it yet.
+   * @throws {FrameError} if the sender cannot belong to this ensemble.
+   */
+  #checkSender(
+    from: RaftMemberId,
+    known: { ensembleId: string; ownEnsembleId: string; isMember: boolean },
+  ): void {
+    const { ensembleId, ownEnsembleId, isMember } = known
+    // Reject members of another ensemble: one of them could win an election here, with its foreign log.
     if (ensembleId !== '' && ownEnsembleId !== '' && ensembleId !== ownEnsembleId)
       throw new FrameError(`it belongs to ensemble ${ensembleId}, not ${ownEnsembleId}`)
     // Accept an unknown sender from our own ensemble, because it may have been added by a log entry that we
@@ -227,16 +251,6 @@ export class CoordinatorMember {
     const isFormerMember = ownEnsembleId !== '' && this.#settings.members.some(({ id }) => id === from)
     if (!isMember && !mayBeUnknownMember && !isFormerMember)
       throw new FrameError('it is not a member of this ensemble')
-    const screened = this.#admission.screen(from, batch, {
-      ensembleId: ownEnsembleId,
-      isSenderMember: isMember,
-    })
-    for (const message of screened.messages)
-      if (isMember || message.type === 'raft' || message.type === 'address')
-        this.#onPeerMessage(from, message, screened.isRefraining)
-    if (screened.needsGreeting) this.#environment.peers.send(from, GREETING)
-    if (from === this.#leader) this.#redials = 0
-    this.#scheduleIterationEnd()
   }
 
   /** Returns the header for a payload that is sent to this peer now. */
@@ -250,7 +264,7 @@ export class CoordinatorMember {
     return newestMembership(this.raft.memberships).members.some(({ id }) => id === peer)
   }
 
-  #onPeerMessage(from: RaftMemberId, message: CoordinatorMessage, isRefraining: boolean): void {
+  #onPeerMessage(from: RaftMemberId, message: CoordinatorMessage, isOwnDirectoryRejected: boolean): void {
     switch (message.type) {
       case 'raft':
         this.#raftHost.step({ type: 'message', from, message: message.message })
@@ -268,7 +282,7 @@ export class CoordinatorMember {
         // Accept an address only from the leader. A copy of a member that runs at another address cannot
         // become the leader, because the votes go to the original. There is one exception: a new member
         // follows no leader until it is admitted, but needs the address to report its directory.
-        if (from === this.raft.leader || (isRefraining && this.raft.log.last === 0))
+        if (from === this.raft.leader || (isOwnDirectoryRejected && this.raft.log.last === 0))
           this.#environment.peers.learn?.([{ id: from, voter: true, address: message.address }])
         break
       default:
@@ -413,7 +427,7 @@ export class CoordinatorMember {
       this.#forwarder.onRole(leader, term)
       this.#environment.onLeading?.(role === 'leader' ? term : null)
     },
-    touched: () => this.#scheduleIterationEnd(),
+    scheduleIterationEnd: () => this.#scheduleIterationEnd(),
     failed: (error) => this.fail(error),
   }
 
@@ -486,7 +500,7 @@ export class CoordinatorMember {
       this.#environment.peers.send(member, { type: 'rejected', connection }),
     heard: (session) => this.#sessionExpirer.heard(session, this.#nowMs),
     closeClient: (connection) => this.listener.drop(connection),
-    touched: () => this.#scheduleIterationEnd(),
+    scheduleIterationEnd: () => this.#scheduleIterationEnd(),
     wallMs: () => this.#environment.wallMs(),
   }
 
@@ -530,7 +544,7 @@ export class CoordinatorMember {
       watches: this.#watches,
       wallOffsetMs: this.#environment.wallMs() - this.#nowMs,
     }),
-    touched: () => this.#scheduleIterationEnd(),
+    scheduleIterationEnd: () => this.#scheduleIterationEnd(),
   }
 
   #isFull(): boolean {

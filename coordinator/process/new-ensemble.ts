@@ -10,6 +10,7 @@ import { existsSync } from 'node:fs'
 import { join } from 'node:path'
 import { CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
 import { openDataDirectory } from '../../storage/directory/data-directory.ts'
+import { IDENTITY_FILE } from '../../storage/directory/directory-identity.ts'
 import { admitsDirectories } from '../raft/directories.ts'
 import type { LogEntry } from '../raft/entry.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
@@ -17,13 +18,13 @@ import { encodeMembership, type RaftMember } from '../raft/membership.ts'
 import { encodeZnodeCommand, type ZnodeCommandOp } from '../znodes/command.ts'
 import { parentPath } from '../znodes/paths.ts'
 import { znodeAt } from '../znodes/tree.ts'
+import { ANY_VERSION } from '../znodes/writes.ts'
 import { NODEJS_ENSEMBLE_CRYPTO } from './ensemble-crypto.ts'
 import { parseMemberNumber } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { SnapshotFiles, type StoredSnapshot } from './snapshot-files.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
 
-const ANY_VERSION = -1
 const NO_SESSION = 0n
 /** Any value would do, because no session expires while the coordinator is stopped. */
 const EDIT_SESSION_TIMEOUT_MS = 1000
@@ -44,19 +45,22 @@ interface NewEnsemble {
   readonly znodes: number
 }
 
+interface NewEnsembleOptions {
+  readonly id: string
+  readonly dataPath: string
+  /** May change the tree before anything is written. If it throws, the directory is left unchanged. */
+  readonly revise: (tree: OfflineZnodeTree) => Promise<void>
+}
+
 /**
- * @param options.revise - may change the tree before anything is written. If it throws, the directory is left
- * unchanged.
+ * Rewrites a coordinator's data directory, so that it starts as the only member of a new ensemble.
+ *
  * @throws if the directory is in use or holds no data of this coordinator, or if its log or snapshots cannot
  * be opened.
  */
-export async function createEnsembleFromDataDirectory(options: {
-  readonly id: string
-  readonly dataPath: string
-  readonly revise: (tree: OfflineZnodeTree) => Promise<void>
-}): Promise<NewEnsemble> {
-  const { id, dataPath, revise } = options
-  if (!existsSync(join(dataPath, 'identity.json')))
+export async function createEnsembleFromDataDirectory(options: NewEnsembleOptions): Promise<NewEnsemble> {
+  const { id, dataPath } = options
+  if (!existsSync(join(dataPath, IDENTITY_FILE)))
     throw new Error(`${dataPath} is not a data directory: name that of a coordinator that was not lost`)
   const data = openDataDirectory({ path: dataPath, kind: 'coordinator', id })
   try {
@@ -77,21 +81,7 @@ export async function createEnsembleFromDataDirectory(options: {
     try {
       const state = new OfflineState(parseMemberNumber(id), stored.hardState.term + 1)
       state.replay(snapshot, stored.entries)
-      const oldMembers = state.machine.membership?.members ?? []
-      const own = oldMembers.find((member) => member.id === id)
-      if (own === undefined || state.machine.ensemble === null)
-        throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
-
-      await state.edit(revise)
-      const member: RaftMember = {
-        ...own,
-        id: asRaftMemberId(id),
-        voter: true,
-        ...(admitsDirectories(oldMembers) && { directory: data.dataId }),
-      }
-      state.append(encodeMembership([member]))
-      const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
-      state.machine.refound(ensemble)
+      const { member, left, ensemble } = await makeSoleMember(state, { ...options, dataId: data.dataId })
 
       const { meta, parts } = state.snapshot()
       await snapshots.write(meta, parts)
@@ -103,7 +93,6 @@ export async function createEnsembleFromDataDirectory(options: {
       if (failure !== null) throw failure
       data.moveToCluster(ensemble.id)
 
-      const left = oldMembers.filter((one) => one !== own).map((one) => one.id)
       return { member, left, znodes: state.machine.tree.nodes.size }
     } finally {
       snapshots.close()
@@ -112,6 +101,30 @@ export async function createEnsembleFromDataDirectory(options: {
   } finally {
     data.close()
   }
+}
+
+/** Revises the tree, and gives it a new ensemble and one member. It changes only the state in memory. */
+async function makeSoleMember(
+  state: OfflineState,
+  { id, dataPath, dataId, revise }: NewEnsembleOptions & { readonly dataId: string },
+) {
+  const oldMembers = state.machine.membership?.members ?? []
+  const own = oldMembers.find((member) => member.id === id)
+  if (own === undefined || state.machine.ensemble === null)
+    throw new Error(`${dataPath} has never belonged to an ensemble: name the directory of another member`)
+
+  await state.edit(revise)
+  const member: RaftMember = {
+    ...own,
+    id: asRaftMemberId(id),
+    voter: true,
+    ...(admitsDirectories(oldMembers) && { directory: dataId }),
+  }
+  state.append(encodeMembership([member]))
+  const ensemble = NODEJS_ENSEMBLE_CRYPTO.newEnsemble()
+  state.machine.refound(ensemble)
+  const left = oldMembers.filter((one) => one !== own).map((one) => one.id)
+  return { member, left, ensemble }
 }
 
 /** The state machine of a stopped coordinator. Entries are applied to it directly, without Raft. */
@@ -139,6 +152,7 @@ class OfflineState {
   /** Runs `work` in a temporary session, because every change of the tree needs a session. */
   async edit(work: (tree: OfflineZnodeTree) => Promise<void>): Promise<void> {
     const { machine } = this
+    // No real connection has this number.
     const owner = { member: this.#member, connection: Number.MAX_SAFE_INTEGER }
     let session: bigint = NO_SESSION
     let order = 0
@@ -167,7 +181,7 @@ class OfflineState {
     })
     run({ type: 'closeSession' })
     session = NO_SESSION
-    run({ type: 'abandon-reconfig' })
+    run({ type: 'abandon-reconfig' }) // a `reconfig` of the old ensemble must not go on in the new one
   }
 
   snapshot() {

@@ -7,6 +7,7 @@ import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import type { DataDirectory } from '../../storage/directory/directory-identity.ts'
 import type { FsyncPolicy } from '../../storage/wal/wal.ts'
 import type { RaftLimits } from '../raft/limits.ts'
+import { MEMBER_NUMBER_MAX } from '../znodes/ensemble-rows.ts'
 import type { OutsideConnectionBounds } from '../zookeeper/connection-slots.ts'
 import type { DescribeChanges } from '../zookeeper/zookeeper-listener.ts'
 
@@ -56,7 +57,7 @@ export interface CoordinatorMemberSettings {
    * once. 0 means no limit. Default: 60.
    */
   readonly maxClientConnections?: number
-  /** Default: as many as a process with plenty of file descriptors allows. */
+  /** Limits on the connections from outside the cluster. Default: as many as a process with plenty of file descriptors allows. */
   readonly outsideConnections?: OutsideConnectionBounds
   /**
    * ZooKeeper's `jute.maxbuffer`: the maximum size of a packet. A larger packet closes its connection. At
@@ -79,13 +80,14 @@ export interface CoordinatorMemberSettings {
   readonly trusted?: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: (login: string) => TicketVerdict
+  /** Is told the verdict of each login with a ticket, for the metrics. */
   readonly onTicketLogin?: (verdict: TicketVerdict) => void
   /**
    * Whether only `trusted` clients get a session, unless the cluster's settings admit applications. Default:
    * false.
    */
   readonly isClosed?: boolean
-  /** Default: no audit lines are logged. */
+  /** Describes a write for the audit log. Default: no audit lines are logged. */
   readonly describeChanges?: DescribeChanges
   /** ZooKeeper's `extendedTypesEnabled`: clients may create TTL znodes. Default, unlike ZooKeeper's: true. */
   readonly extendedTypesEnabled?: boolean
@@ -173,9 +175,9 @@ const MEMBER_NUMBER_PATTERN = /(?:-|^n)(\d{1,3})$/
  */
 export function parseMemberNumber(id: string): number {
   const number = Number(MEMBER_NUMBER_PATTERN.exec(id)?.[1] ?? 0)
-  if (number < 1 || number > 127)
+  if (number < 1 || number > MEMBER_NUMBER_MAX)
     throw new RangeError(
-      `coordinator "${id}": its id must end in a number from 1 to 127 after a hyphen, as in coordinator-1`,
+      `coordinator "${id}": its id must end in a number from 1 to ${MEMBER_NUMBER_MAX} after a hyphen, as in coordinator-1`,
     )
   return number
 }

@@ -12,7 +12,7 @@ import { DESCRIPTORS_MAX } from '../../transport/descriptor-limits.ts'
 import { placeholderElectionPort } from '../znodes/ensemble-rows.ts'
 import type { NameValuePairs, ProcessFacts } from '../zookeeper/server-view.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
-import { type CoordinatorOptions, findOwnMember, parseMemberNumber } from './options.ts'
+import { type CoordinatorOptions, type EnsembleMember, findOwnMember, parseMemberNumber } from './options.ts'
 
 export function collectProcessDiagnostics(
   options: CoordinatorOptions,
@@ -66,14 +66,14 @@ function configurationOf(options: CoordinatorOptions, clientPort: number): NameV
     ['jute.maxbuffer', packetBytesMax],
     ['serverId', parseMemberNumber(options.id)],
     ['peerPort', findOwnMember(options).peerPort],
-    ...options.members.map(
-      ({ id, host, peerPort, clientPort: port }) =>
-        [
-          `server.${parseMemberNumber(id)}`,
-          `${bracketedHost(host)}:${peerPort}:${placeholderElectionPort(peerPort)}:participant;${bracketedHost(host)}:${port}`,
-        ] as const,
-    ),
+    ...options.members.map(serverLine),
   ]
+}
+
+/** Returns a member as ZooKeeper's configuration file lists it. */
+function serverLine({ id, host, peerPort, clientPort }: EnsembleMember): NameValuePairs[number] {
+  const peer = `${bracketedHost(host)}:${peerPort}:${placeholderElectionPort(peerPort)}`
+  return [`server.${parseMemberNumber(id)}`, `${peer}:participant;${bracketedHost(host)}:${clientPort}`]
 }
 
 const megabytes = (bytes: number) => Math.round(bytes / (1024 * 1024))
@@ -94,6 +94,6 @@ function namesIn(directory: string): readonly string[] {
   try {
     return fs.readdirSync(directory)
   } catch {
-    return [] // the directory does not exist yet
+    return [] // the directory is missing or unreadable, which must not fail an admin command
   }
 }

@@ -74,7 +74,7 @@ export interface RaftHostCallbacks {
   /**
    * Asks the owner to call `endIteration` at the end of this event loop iteration, because work is pending.
    */
-  touched(): void
+  scheduleIterationEnd(): void
   /** Reports a disk error. `RaftHost` has stopped, and handles no further events. */
   failed(error: Error): void
 }
@@ -169,14 +169,14 @@ export class RaftHost implements RaftOutbox {
    */
   askRead(id: ReadIndexRequestId): void {
     this.#reads.push(id)
-    this.#callbacks.touched()
+    this.#callbacks.scheduleIterationEnd()
   }
 
   onDurable(write: DiskWriteId): void {
     if (this.#stopped) return
     this.#messages.onDurable(write)
     this.step({ type: 'durable', write })
-    this.#callbacks.touched()
+    this.#callbacks.scheduleIterationEnd()
   }
 
   /**
@@ -222,7 +222,7 @@ export class RaftHost implements RaftOutbox {
 
   readSnapshot(to: RaftMemberId, chunk: Parameters<RaftOutbox['readSnapshot']>[1]): void {
     this.#snapshotReads.push({ to, chunk })
-    this.#callbacks.touched()
+    this.#callbacks.scheduleIterationEnd()
   }
 
   /**

@@ -15,11 +15,17 @@ type ReconfigStep =
   /** Abandon the `reconfig`, because the requested members are not available. */
   | { readonly type: 'abandon' }
 
+/** The members that the `reconfig` requests, and those of the newest membership. */
+interface MemberLists {
+  readonly goal: readonly RaftMember[]
+  readonly present: readonly RaftMember[]
+}
+
 /**
  * A learner (a new member that does not vote yet) must catch up before it may vote. To test that, the leader
  * notes its last log index. The learner has caught up if it reaches that index within this time.
  */
-const CATCH_UP_ROUND_MS = 500
+const CATCH_UP_MS = 500
 
 export class EnsembleReconfigurer {
   /**
@@ -38,7 +44,7 @@ export class EnsembleReconfigurer {
   #pendingRemoval: { readonly id: RaftMemberId; readonly term: number; readonly round: number } | null = null
   /** The last Raft membership in which `#correctElectionPorts` found no port to correct. It is not checked again. */
   #checkedMembership: Membership | null = null
-  readonly #catchUpRounds = new Map<
+  readonly #catchUpTests = new Map<
     RaftMemberId,
     { readonly targetIndex: LogIndex; readonly sinceMs: number }
   >()
@@ -54,7 +60,7 @@ export class EnsembleReconfigurer {
     if (goalText === null || role.type !== 'leader') {
       this.#goalText = null
       this.#pendingRemoval = null
-      this.#catchUpRounds.clear()
+      this.#catchUpTests.clear()
       return role.type === 'leader' && mayChangeMembers(raft, role)
         ? this.#correctElectionPorts(current)
         : null
@@ -87,16 +93,16 @@ export class EnsembleReconfigurer {
   #step(
     raft: RaftNodeState,
     leader: LeaderState,
-    { goal, present }: { readonly goal: readonly RaftMember[]; readonly present: readonly RaftMember[] },
+    { goal, present }: MemberLists,
     nowMs: number,
   ): ReconfigStep | null {
     const prepared = withLearners(present, goal)
-    if (!isSame(prepared, present)) return { type: 'change', members: prepared }
+    if (!areSameMembers(prepared, present)) return { type: 'change', members: prepared }
     const futureVoters = present.filter(({ id, voter }) => !voter && isVoterIn(goal, id))
     const ready = futureVoters.find(({ id }) => this.#hasCaughtUp(raft, leader, id, nowMs))
     if (ready !== undefined)
       return { type: 'change', members: replaceMember(present, { ...ready, voter: true }) }
-    if (futureVoters.length > 0) return nowMs - this.#sinceMs > this.#timeoutMs ? { type: 'abandon' } : null
+    if (futureVoters.length > 0) return this.#abandonIfOverdue(nowMs)
     return this.#removeVoter(raft, leader, { goal, present }, nowMs)
   }
 
@@ -107,7 +113,7 @@ export class EnsembleReconfigurer {
   #removeVoter(
     raft: RaftNodeState,
     leader: LeaderState,
-    { goal, present }: { readonly goal: readonly RaftMember[]; readonly present: readonly RaftMember[] },
+    { goal, present }: MemberLists,
     nowMs: number,
   ): ReconfigStep | null {
     const leaving = present.filter(({ id, voter }) => voter && !isVoterIn(goal, id))
@@ -120,21 +126,25 @@ export class EnsembleReconfigurer {
     const responsive = voters.filter(
       (id) => id === raft.self || (leader.progress.get(id)?.round ?? 0) > round,
     )
-    if (responsive.length * 2 <= voters.length)
-      return nowMs - this.#sinceMs > this.#timeoutMs ? { type: 'abandon' } : null // too few voters replied
+    if (responsive.length * 2 <= voters.length) return this.#abandonIfOverdue(nowMs) // too few voters replied
     this.#pendingRemoval = null
     const inGoal = goal.find(({ id }) => id === removed.id)
     const others = present.filter(({ id }) => id !== removed.id)
     return { type: 'change', members: inGoal === undefined ? others : [...others, inGoal] }
   }
 
+  #abandonIfOverdue(nowMs: number): ReconfigStep | null {
+    return nowMs - this.#sinceMs > this.#timeoutMs ? { type: 'abandon' } : null
+  }
+
+  /** Whether a learner has passed its running test (see `CATCH_UP_MS`). Each test that ends begins the next. */
   #hasCaughtUp(raft: RaftNodeState, leader: LeaderState, id: RaftMemberId, nowMs: number): boolean {
     const progress = leader.progress.get(id)
     if (progress === undefined || progress.mode.type === 'snapshot') return false
-    const round = this.#catchUpRounds.get(id)
-    if (round !== undefined && progress.match < round.targetIndex) return false
-    this.#catchUpRounds.set(id, { targetIndex: raft.log.last, sinceMs: nowMs })
-    return round !== undefined && progress.match > 0 && nowMs - round.sinceMs <= CATCH_UP_ROUND_MS
+    const test = this.#catchUpTests.get(id)
+    if (test !== undefined && progress.match < test.targetIndex) return false
+    this.#catchUpTests.set(id, { targetIndex: raft.log.last, sinceMs: nowMs })
+    return test !== undefined && progress.match > 0 && nowMs - test.sinceMs <= CATCH_UP_MS
   }
 }
 
@@ -164,7 +174,7 @@ const isVoterIn = (members: readonly RaftMember[], id: RaftMemberId): boolean =>
 const replaceMember = (members: readonly RaftMember[], replacement: RaftMember): readonly RaftMember[] =>
   members.map((member) => (member.id === replacement.id ? replacement : member))
 
-const isSame = (a: readonly RaftMember[], b: readonly RaftMember[]): boolean =>
+const areSameMembers = (a: readonly RaftMember[], b: readonly RaftMember[]): boolean =>
   a.length === b.length &&
   a.every((member) =>
     b.some(

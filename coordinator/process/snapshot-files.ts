@@ -141,10 +141,11 @@ export class SnapshotFiles {
     readonly offset: number
     readonly bytesMax: number
   }): SnapshotChunkFromDisk | null {
-    const isStillOnDisk = wanted.meta !== null && fs.existsSync(this.#pathOf(wanted.meta))
-    const meta = isStillOnDisk && wanted.meta !== null ? wanted.meta : this.#newest
+    const { meta, offset } =
+      wanted.meta !== null && fs.existsSync(this.#pathOf(wanted.meta))
+        ? { meta: wanted.meta, offset: wanted.offset }
+        : { meta: this.#newest, offset: 0 }
     if (meta.lastIndex === 0) return null
-    const offset = isStillOnDisk ? wanted.offset : 0
     const fd = fs.openSync(this.#pathOf(meta), 'r')
     try {
       const size = fs.fstatSync(fd).size
@@ -228,6 +229,10 @@ const bytesIn = (parts: readonly Uint8Array[]): number =>
 const beginChecksum = (header: Uint8Array): Hash =>
   createHash('sha256').update(header.subarray(0, CHECKSUM_OFFSET))
 
+/**
+ * Checks a whole snapshot file, and returns its payload.
+ * @throws {SnapshotCorruptError}, or {@link FormatError} if another release wrote it.
+ */
 function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
     throw new SnapshotCorruptError(file, 'is not a snapshot')

@@ -121,21 +121,24 @@ export class CoordinatorStateMachine {
     const next = index + skipped
     const zxid = command.op.type === 'raise-zxid' ? Math.max(next, command.op.floor) : next
     let result = applyCommandToTree(this.#tree, zxid, command)
-    if (members !== null) {
-      const before = toEnsembleRows(this.#membership?.members ?? [])
-      const rows = toEnsembleRows(members)
-      this.#membership = { index, members }
-      // An admission only records which data directory a member uses (raft/directories.ts). The list of
-      // members that clients see is unchanged, so it keeps its version. Otherwise a client's `reconfig` that
-      // names this version would fail for no visible reason.
-      const isAdmission =
-        admitsDirectories(members) && formatEnsembleRows(rows) === formatEnsembleRows(before)
-      if (!isAdmission) result = { ...result, ...applyEnsembleMembership(this.#tree, { rows, zxid }) }
-    }
+    if (members !== null) result = { ...result, ...this.#applyMembership({ index, members }, zxid) }
     this.#applied = { lastIndex: index, lastTerm: term }
     this.#entriesSinceSnapshot += 1
     this.#bytesSinceSnapshot += bytes?.length ?? 0
     return { command, result }
+  }
+
+  /** Adopts a committed membership, and shows it in `/zookeeper/config`. */
+  #applyMembership(membership: Membership, zxid: number): ReturnType<typeof applyEnsembleMembership> {
+    const before = toEnsembleRows(this.#membership?.members ?? [])
+    const rows = toEnsembleRows(membership.members)
+    this.#membership = membership
+    // An admission only records which data directory a member uses (raft/directories.ts). The list of
+    // members that clients see is unchanged, so it keeps its version. Otherwise a client's `reconfig` that
+    // names this version would fail for no visible reason.
+    const isAdmission =
+      admitsDirectories(membership.members) && formatEnsembleRows(rows) === formatEnsembleRows(before)
+    return isAdmission ? {} : applyEnsembleMembership(this.#tree, { rows, zxid })
   }
 
   /**

@@ -111,6 +111,7 @@ export function whyCoordinatorNotReady({
 
 /** @returns null if the coordinator has caught up with its leader, else the reason that `/syncedz` gives. */
 export function whyCoordinatorNotSynced(status: CoordinatorMemberStatus): string | null {
+  // The log is empty right after a snapshot has replaced it, so that counts, too.
   const hasEntryOfLeader = status.recentTerms.at(-1)?.term === status.term
   const isCaughtUp = hasEntryOfLeader || (status.recentTerms.length === 0 && status.snapshotIndex > 0)
   return whyCoordinatorNotReady(status) ?? (isCaughtUp ? null : 'it has not caught up with the leader')

@@ -264,7 +264,7 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
     round: 1,
     snapshotSerial: 0,
     heartbeatElapsed: 0,
-    quorumElapsed: 0 - slowRoundTripTicks(raft),
+    quorumElapsed: 0 - slowRoundTripTicks(raft), // a distant majority gets more time before the first check
     transfer: null,
     requiredFollowers: [],
     reads: { waiting: [], confirming: [] },

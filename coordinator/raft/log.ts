@@ -137,7 +137,10 @@ export class RaftLog {
    * Returns the index up to which `compact` should delete. The newest entries up to `index` are kept for
    * lagging followers, as many as fit into the limits in `room`.
    */
-  retainedFrom(index: LogIndex, room: { readonly entriesMax: number; readonly bytesMax: number }): LogIndex {
+  lastIndexToCompact(
+    index: LogIndex,
+    room: { readonly entriesMax: number; readonly bytesMax: number },
+  ): LogIndex {
     let low = Math.max(this.#base.lastIndex, index - room.entriesMax)
     let high: number = index
     while (low < high) {

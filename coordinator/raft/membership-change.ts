@@ -12,7 +12,7 @@ import type { RaftMember } from './membership.ts'
 import { countChangedVoters, encodeMembership, newestMembership } from './membership.ts'
 import { replicateToAll } from './replication.ts'
 import type { LeaderState, RaftNodeState } from './state.ts'
-import { appendToLog, isSelfVoter } from './state.ts'
+import { appendToLog, isSelfVoter, mostUpToDateVoter } from './state.ts'
 
 /**
  * Proposes a new membership, and answers with `proposed` or `rejectProposal` in the
@@ -63,10 +63,7 @@ export function advanceMembershipChange(raft: RaftNodeState, leader: LeaderState
   if (isSelfVoter(raft) || index === 0) return
   // The leader's own removal is committed (thesis §4.2.2). It asks the most up-to-date voter to start an
   // election at once, so that the ensemble need not wait for a timeout.
-  const [successor] = [...leader.progress]
-    .filter(([id]) => raft.voters.includes(id))
-    .sort(([, a], [, b]) => b.match - a.match)
-    .map(([id]) => id)
+  const successor = mostUpToDateVoter(raft)
   if (successor !== undefined) out.send(successor, { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
   restartElectionTimer(raft)
   stepDown(raft, out)

@@ -7,7 +7,7 @@
 import * as v from 'valibot'
 import type { LogEntry } from './entry.ts'
 import type { LogIndex, RaftMemberId } from './ids.ts'
-import { asLogIndex, asRaftMemberId, NO_LOG_INDEX } from './ids.ts'
+import { asRaftMemberId, NO_LOG_INDEX } from './ids.ts'
 
 /** One member in a membership. */
 export interface RaftMember {
@@ -127,7 +127,7 @@ export function newestMembership(history: readonly Membership[]): Membership {
  */
 export function membershipAt(history: readonly Membership[], lastIndex: LogIndex): Membership | null {
   const at = history.filter(({ index }) => index <= lastIndex).at(-1)
-  return at === undefined || at.index === 0 ? null : { ...at, index: asLogIndex(at.index) }
+  return at === undefined || at.index === 0 ? null : at
 }
 
 /** Counts the members that are voters in one of the two memberships but not in the other. */

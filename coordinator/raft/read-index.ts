@@ -33,7 +33,7 @@ const countForwardedReads = ({ reads }: RaftNodeState): number =>
 const countLeaderReads = ({ reads }: LeaderState): number =>
   reads.confirming.reduce((sum, { requests }) => sum + requests.length, reads.waiting.length)
 
-/** Returns this member's read rounds that have no answer yet, oldest first. */
+/** Returns this member's read rounds that have no answer yet, oldest first. Only their identity matters. */
 export const readRoundsInFlight = ({ role, reads }: RaftNodeState): readonly object[] =>
   role.type === 'leader' ? role.reads.confirming : reads.asked
 
@@ -170,9 +170,9 @@ export function onReadIndexReply(
  */
 export function advanceForwardedReads(raft: RaftNodeState, out: RaftOutbox): void {
   const { reads } = raft
-  while (reads.answered[0] !== undefined && reads.answered[0].index <= raft.commit) {
-    const reached = reads.answered.shift()
-    for (const id of reached?.ids ?? []) out.readReady(id, reached?.index ?? raft.commit)
+  for (let oldest = reads.answered[0]; oldest && oldest.index <= raft.commit; oldest = reads.answered[0]) {
+    reads.answered.shift()
+    for (const id of oldest.ids) out.readReady(id, oldest.index)
   }
   if (reads.asked[0] !== undefined && reads.asked[0].leader !== raft.leader) {
     for (const { ids } of reads.asked.splice(0)) for (const id of ids) out.readRefused(id)

@@ -55,21 +55,25 @@ export function onCommitWaitTick(raft: RaftNodeState): void {
   if (wait !== null && isIgnoringLeader(raft)) {
     wait.ignoredTicks += 1
     if (wait.ignoredTicks > IGNORE_FOR_ELECTION_TIMEOUTS * limits.electionTicksMax) raft.commitWait = null
-  } else if (raft.role.type !== 'follower' || !hasLiveLeader(raft) || raft.writes.durableLast <= commit) {
-    raft.commitWait = null
-  } else if (wait?.term !== term || wait.commit !== commit) {
-    raft.commitWait = { term, commit, ticks: 0, leaderless: new Set(), ignoredTicks: 0 }
-  } else {
-    wait.ticks += 1
-    const leaderlessVoters = raft.voters.filter((voter) => wait.leaderless.has(voter))
-    // Mutant: follows-stalled-leader
-    if (
-      wait.ticks > limits.electionTicksMax &&
-      isSelfVoter(raft) &&
-      leaderlessVoters.length + 1 >= quorumSize(raft)
-    )
-      wait.ignoredTicks = 1
+    return
   }
+  const awaitsCommit =
+    raft.role.type === 'follower' && hasLiveLeader(raft) && raft.writes.durableLast > commit
+  if (!awaitsCommit) {
+    raft.commitWait = null
+    return
+  }
+  if (wait?.term !== term || wait.commit !== commit) {
+    // The leader has made progress, or nothing was waiting before, so a new wait begins.
+    raft.commitWait = { term, commit, ticks: 0, leaderless: new Set(), ignoredTicks: 0 }
+    return
+  }
+  wait.ticks += 1
+  const leaderlessVoters = raft.voters.filter((voter) => wait.leaderless.has(voter))
+  const couldElectWithThem = isSelfVoter(raft) && leaderlessVoters.length + 1 >= quorumSize(raft)
+  // We begin to ignore the leader by counting this tick as the first ignored one.
+  // Mutant: follows-stalled-leader
+  if (wait.ticks > limits.electionTicksMax && couldElectWithThem) wait.ignoredTicks = 1
 }
 
 /** Whether we drop the entries, heartbeats and snapshots of our term's leader (see `onCommitWaitTick`). */

@@ -29,7 +29,7 @@ export function onLogCompacted(raft: RaftNodeState, meta: SnapshotMeta): void {
     () => `a snapshot at ${meta.lastIndex} of term ${meta.lastTerm}, committed up to ${raft.commit}`,
   )
   const room = { entriesMax: limits.retainedEntriesMax, bytesMax: limits.retainedBytesMax }
-  log.compact(log.retainedFrom(meta.lastIndex, room), meta)
+  log.compact(log.lastIndexToCompact(meta.lastIndex, room), meta)
 }
 
 /**
@@ -37,8 +37,7 @@ export function onLogCompacted(raft: RaftNodeState, meta: SnapshotMeta): void {
  * takes time for each remaining entry, so it waits until there are an eighth too many.
  *
  * A leader deletes nothing here while a follower can still use older entries. Otherwise a follower whose
- * snapshot is still on its way after `bytesMax` bytes of new entries
- * would get one snapshot after another.
+ * snapshot is still on its way after `bytesMax` bytes of new entries would get one snapshot after another.
  */
 export function trimRaftLogToBytes({ log, limits, role }: RaftNodeState, bytesMax: number): void {
   const { base, snapshot } = log
@@ -49,7 +48,7 @@ export function trimRaftLogToBytes({ log, limits, role }: RaftNodeState, bytesMa
     if (log.bytesBetween(after, snapshot.lastIndex) > bytesMax) return
   }
   const room = { entriesMax: limits.retainedEntriesMax, bytesMax }
-  log.compact(log.retainedFrom(snapshot.lastIndex, room), snapshot)
+  log.compact(log.lastIndexToCompact(snapshot.lastIndex, room), snapshot)
 }
 
 /**
@@ -106,25 +105,24 @@ export function onSnapshotChunkRead(
   // A chunk that is resent keeps its serial, so the reply to the earlier copy still counts. With a new one, a
   // link that needs longer than `snapshotRetryTicks` for a chunk would never get past the first.
   const isResent = isRequestedChunk && transfer.serial !== 0
-  if (!isResent) raft.role.snapshotSerial += 1
-  const serial = isResent ? transfer.serial : raft.role.snapshotSerial
-  Object.assign(transfer, {
-    meta: chunk.meta,
-    offset: chunk.offset,
-    reading: false,
-    serial,
-    round: raft.role.round,
-    ticks: 0,
-  })
+  if (!isResent) {
+    raft.role.snapshotSerial += 1
+    transfer.serial = raft.role.snapshotSerial
+  }
   const { meta, offset, bytes, done } = chunk
   const { term, memberships } = raft
   const { round } = raft.role
+  transfer.meta = meta
+  transfer.offset = offset
+  transfer.round = round
+  transfer.reading = false
+  transfer.ticks = 0
   const membership = membershipAt(memberships, meta.lastIndex)
   const message: SnapshotChunk = {
     type: 'snapshot-chunk',
     term,
     round,
-    serial,
+    serial: transfer.serial,
     meta,
     membership,
     offset,

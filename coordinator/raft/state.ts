@@ -66,6 +66,7 @@ export interface RaftNodeState {
   vacancy: Vacancy | null
   /** Set while entries on our disk wait for the leader to commit them (see slow-disk.ts). */
   commitWait: CommitWait | null
+  /** The snapshot that we are receiving from the leader. */
   incoming: IncomingSnapshot | null
   readonly reads: ForwardedReads
 }
@@ -107,11 +108,15 @@ export interface LeaderState {
    * committed (Raft §8).
    */
   readonly noopIndex: LogIndex
+  /** The number of the current round of heartbeats. Replies echo it. */
   round: number
+  /** The serial number of the last snapshot chunk that was sent to any follower. */
   snapshotSerial: number
+  /** Ticks since the last round of heartbeats. */
   heartbeatElapsed: number
   /** Ticks since the last check of the quorum. It begins below 0 if the majority is far away. */
   quorumElapsed: number
+  /** The running transfer of the leadership, and the ticks since it began. */
   transfer: { readonly to: RaftMemberId; ticks: number } | null
   /** The followers that must have an entry, besides a majority, before it is committed. */
   requiredFollowers: readonly RaftMemberId[]
@@ -148,8 +153,11 @@ interface LeaderReads {
 
 /** Reads that a follower's clients asked for. */
 interface ForwardedReads {
+  /** A random number that tells this run of the process from earlier ones. */
   readonly incarnation: number
+  /** The number of the last batch that was sent. */
   batch: number
+  /** The reads for the next batch. */
   waiting: ReadIndexRequestId[]
   /** The batches in flight, oldest first. All went to the same leader. */
   readonly asked: {
@@ -207,6 +215,9 @@ interface RaftOptions {
   readonly readsSkipDisk?: boolean | undefined
 }
 
+/** Incarnations are drawn from so many numbers that two runs practically never share one. */
+const INCARNATION_COUNT = 2 ** 48
+
 /** The persistent term and vote of a member that has never run. */
 export const EMPTY_HARD_STATE: HardState = { term: asTerm(0), votedFor: null }
 export const EMPTY_SNAPSHOT_META: SnapshotMeta = { lastIndex: NO_LOG_INDEX, lastTerm: asTerm(0) }
@@ -253,7 +264,7 @@ export function createRaftNodeState(options: RaftOptions): RaftNodeState {
     commitWait: null,
     incoming: null,
     reads: {
-      incarnation: Math.floor(rng.next() * 2 ** 48),
+      incarnation: Math.floor(rng.next() * INCARNATION_COUNT),
       batch: 0,
       waiting: [],
       asked: [],
@@ -276,6 +287,13 @@ export const replicationTargets = (raft: RaftNodeState): readonly RaftMemberId[]
     .members.map(({ id }) => id)
     .filter((id) => id !== raft.self)
 export const isSelfVoter = (raft: RaftNodeState): boolean => raft.voters.includes(raft.self)
+
+/** Returns the other voter that has the most of our log, or undefined if there is none or we do not lead. */
+export function mostUpToDateVoter({ role, voters }: RaftNodeState): RaftMemberId | undefined {
+  if (role.type !== 'leader') return undefined
+  const followers = [...role.progress].filter(([id]) => voters.includes(id))
+  return followers.sort(([, a], [, b]) => b.match - a.match)[0]?.[0]
+}
 
 /** Returns the highest value that a majority of voters has reached. For the values 9, 7 and 4, it is 7. */
 export function highestValueReachedByQuorum(

@@ -43,7 +43,7 @@ type Effects = Partial<Omit<ZnodeCommandResult, 'zxid'>>
  * entry always give the same result and the same new tree.
  *
  * @example
- * const result = applyCommandToTree(tree, entry.index, decodeZnodeCommand(entry.bytes))
+ * const result = applyCommandToTree(tree, entry.index, decodeZnodeCommand(entry.command))
  */
 export function applyCommandToTree(tree: ZnodeTree, zxid: number, command: ZnodeCommand): ZnodeCommandResult {
   invariant('ZxidMonotone', zxid > tree.zxid, () => `entry ${zxid} after ${tree.zxid}`)

@@ -117,6 +117,7 @@ const HEADER = defineRecordLayout('CommandHeader', [
   ['order', 'long'],
   ['code', 'int'],
 ])
+/** The offset of `timeWallMs` in the header: it follows the four bytes of `format`. */
 const TIME_OFFSET = 4
 
 export function encodeZnodeCommand(command: ZnodeCommand): Uint8Array {

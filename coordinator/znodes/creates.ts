@@ -24,6 +24,7 @@ interface CreateMode {
 }
 
 const ORDINARY: CreateMode = { ephemeral: false, sequential: false, lifetime: 'endless' }
+/** ZooKeeper's limit: it stores a TTL in 40 bits. */
 const TTL_MS_MAX = 2n ** 40n - 1n
 
 /** Returns `null` if the operation does not allow these flags, or if the TTL is invalid. */

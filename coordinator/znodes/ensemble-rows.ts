@@ -43,7 +43,8 @@ const ROW = new RegExp(
     `(?:(?<clientHost>${HOST}):)?(?<client>${PORT})$`,
   ].join(''),
 )
-const NUMBER_MAX = 127
+/** A member's number is the top byte of its sessions' ids, which are signed. */
+export const MEMBER_NUMBER_MAX = 127
 
 /**
  * Parses one `server.N=...` row of `/zookeeper/config`, or returns null if it is invalid. The default role
@@ -71,7 +72,7 @@ export function parseEnsembleRow(text: string): EnsembleRow | null {
   } as const
   const ports = [row.peerPort, row.electionPort, row.clientPort]
   const usable =
-    row.number >= 1 && row.number <= NUMBER_MAX && ports.every((port) => port >= 1 && port <= PORT_MAX)
+    row.number >= 1 && row.number <= MEMBER_NUMBER_MAX && ports.every((port) => port >= 1 && port <= PORT_MAX)
   return usable ? row : null
 }
 

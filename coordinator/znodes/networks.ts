@@ -35,7 +35,7 @@ export function isAddressInCidrNetwork(address: string, network: string): boolea
     return false
   return parsedNetwork.bytes.every((byte, i) => {
     const bits = Math.min(8, Math.max(0, parsedNetwork.bits - i * 8))
-    const mask = (0xff00 >> bits) & 0xff
+    const mask = (0xff00 >> bits) & 0xff // the highest `bits` bits of a byte
     return (byte & mask) === ((parsedAddress.bytes[i] ?? 0) & mask)
   })
 }

@@ -34,6 +34,7 @@ import { ConnectionWatchRegistry, type WatchNotification } from './watches.ts'
 
 /** A paused connection is read again when its pending requests are below this fraction of the limits. */
 const RESUME_LOAD = 0.5
+const NO_SYNC_TOKEN = 0
 
 interface PendingRequest {
   readonly xid: number
@@ -52,10 +53,10 @@ interface PendingRequest {
    */
   isReconfigRunning: boolean
   /**
-   * The id that the `read-index-reached` event of a `sync` request will carry. It is 0 until we
-   * have asked the leader for its commit index.
+   * The id that the `read-index-reached` event of a `sync` request will carry. It is `NO_SYNC_TOKEN` until
+   * we have asked the leader for its commit index.
    */
-  token: number
+  syncToken: number
   /** Set as soon as the reply is known. It is sent only after the replies to earlier requests. */
   reply: LocalReply | null
 }
@@ -96,7 +97,7 @@ export class RequestQueue {
   #lastToken = 0
   /** The watches have fired for all changes up to this zxid. */
   #firedZxid: number
-  #touched = new Set<bigint>()
+  #activeSessions = new Set<bigint>()
 
   constructor(options: {
     /** This coordinator's number, from 1 to 127. */
@@ -158,16 +159,16 @@ export class RequestQueue {
    * limit per connection is not enough, because there can be many connections.
    */
   #limitWatches(): void {
-    const greediest = this.#watches.greediest()
-    const connection = greediest === null ? undefined : this.#connections.get(greediest)
+    const largest = this.#watches.largestConnectionIfOverLimit()
+    const connection = largest === null ? undefined : this.#connections.get(largest)
     if (connection !== undefined) this.#close(connection)
   }
 
   /** Returns the sessions that were active since the last call. The leader restarts their timeouts. */
   takeTouched(): bigint[] {
-    const touched = [...this.#touched]
-    this.#touched.clear()
-    return touched
+    const sessions = [...this.#activeSessions]
+    this.#activeSessions.clear()
+    return sessions
   }
 
   /** Number of connections that have a session or are about to get one. */
@@ -228,7 +229,7 @@ export class RequestQueue {
       this.#onRequest(id, { xid, request: null, bytes: 0, reply })
       return
     }
-    this.#touched.add(connection.session)
+    this.#activeSessions.add(connection.session)
     this.#out.reply(id, xid, 0, reply.err, reply.response)
     if (reply.thenClose) this.#close(connection)
   }
@@ -250,13 +251,13 @@ export class RequestQueue {
       identities,
       command: null,
       isReconfigRunning: false,
-      token: 0,
+      syncToken: NO_SYNC_TOKEN,
       reply,
     }
     connection.pending.push(item)
     connection.pendingBytes += item.bytes
     if (connection.opening === null) {
-      this.#touched.add(connection.session)
+      this.#activeSessions.add(connection.session)
       this.#start(connection, item)
       this.#drain(connection)
     }
@@ -280,10 +281,10 @@ export class RequestQueue {
       this.#forward(connection, item, request)
     } else if (request.type === 'sync') {
       this.#lastToken += 1
-      item.token = this.#lastToken
-      this.#bySyncToken.set(item.token, connection)
+      item.syncToken = this.#lastToken
+      this.#bySyncToken.set(item.syncToken, connection)
       connection.syncs += 1
-      this.#out.askReadIndex(item.token)
+      this.#out.askReadIndex(item.syncToken)
     }
   }
 
@@ -359,9 +360,7 @@ export class RequestQueue {
       return
     }
     if (connection.ending) return // the command came after the connection's closeSession
-    const item = connection.pending.find(
-      ({ command: sent, isReconfigRunning, reply }) => sent !== null && !isReconfigRunning && reply === null,
-    )
+    const item = connection.pending.find(isAwaitingLog)
     invariant(
       'SessionFifo',
       item?.command?.order === command.order,
@@ -390,8 +389,8 @@ export class RequestQueue {
   #onOpened(connection: Connection, timeoutMs: number, result: ZnodeCommandResult): void {
     connection.opening = null
     // Mutant: session-of-a-lost-history
-    const hasSeenMore = result.zxid <= connection.zxid
-    if (result.opened === 0n || hasSeenMore) {
+    const isClientAhead = result.zxid <= connection.zxid
+    if (result.opened === 0n || isClientAhead) {
       // Tell the client that its session has expired, unless the session has only moved to a newer
       // connection. In that case, close this connection without a reply.
       if (result.err !== ZK_ERRORS.SessionMoved) this.#out.refused(connection.id)
@@ -400,7 +399,7 @@ export class RequestQueue {
     }
     connection.session = result.opened
     this.#bySession.set(result.opened, connection)
-    this.#touched.add(result.opened)
+    this.#activeSessions.add(result.opened)
     this.#out.connected(connection.id, result.opened, timeoutMs)
     for (const item of connection.pending) this.#start(connection, item)
     this.#drain(connection)
@@ -418,7 +417,7 @@ export class RequestQueue {
     const connection = this.#bySyncToken.get(token)
     if (connection === undefined) return // a duplicate event, or the connection is closed
     this.#bySyncToken.delete(token)
-    const item = connection.pending.find((candidate) => candidate.token === token)
+    const item = connection.pending.find((candidate) => candidate.syncToken === token)
     if (item?.request?.type !== 'sync') return
     const { request, reply } = LINEARIZABLE_SYNC_PATHS
     const path = item.request.path === request ? reply : item.request.path
@@ -435,7 +434,9 @@ export class RequestQueue {
    */
   #forwardHeldWrites(connection: Connection): void {
     if (!this.#connections.has(connection.id)) return
-    const unanswered = connection.pending.findIndex(({ token, reply }) => token !== 0 && reply === null)
+    const unanswered = connection.pending.findIndex(
+      ({ syncToken, reply }) => syncToken !== NO_SYNC_TOKEN && reply === null,
+    )
     const releasable = unanswered < 0 ? connection.pending : connection.pending.slice(0, unanswered)
     for (const item of releasable) {
       if (item.command !== null || item.request === null || !isWriteRequest(item.request)) continue
@@ -493,8 +494,7 @@ export class RequestQueue {
   }
 
   #forwardAgain({ pending }: Connection): void {
-    for (const { command, isReconfigRunning, reply } of pending)
-      if (command !== null && !isReconfigRunning && reply === null) this.#out.forward(command)
+    for (const item of pending) if (isAwaitingLog(item)) this.#out.forward(item.command)
   }
 
   #pauseOrResume(connection: Connection): void {
@@ -534,7 +534,11 @@ export class RequestQueue {
   #forget(connection: Connection): void {
     this.#connections.delete(connection.id)
     if (this.#bySession.get(connection.session) === connection) this.#bySession.delete(connection.session)
-    for (const { token } of connection.pending) this.#bySyncToken.delete(token)
+    for (const { syncToken } of connection.pending) this.#bySyncToken.delete(syncToken)
     this.#watches.drop(connection.id)
   }
 }
+
+/** Whether a request is a write that was forwarded to the leader, and has not been applied yet. */
+const isAwaitingLog = (item: PendingRequest): item is PendingRequest & { command: ZnodeCommand } =>
+  item.command !== null && !item.isReconfigRunning && item.reply === null

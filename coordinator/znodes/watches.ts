@@ -35,6 +35,10 @@ export interface WatchNotification {
 
 type Notify = (notification: WatchNotification) => void
 
+type WatchLimits = Readonly<
+  Record<'watchesPerConnectionMax' | 'watchBytesPerConnectionMax' | 'watchMemoryMax', number>
+>
+
 interface Tables {
   readonly data: WatchIndex
   readonly child: WatchIndex
@@ -71,18 +75,11 @@ const TABLES_OF_TYPE: Readonly<
  */
 export class ConnectionWatchRegistry {
   readonly #tables: Tables = { data: new WatchIndex(), child: new WatchIndex() }
-  readonly #countMax: number
-  readonly #bytesMax: number
-  readonly #memoryMax: number
+  readonly #limits: WatchLimits
 
-  constructor(
-    countMax: number = TREE_AND_CONNECTION_LIMITS.watchesPerConnectionMax,
-    bytesMax: number = TREE_AND_CONNECTION_LIMITS.watchBytesPerConnectionMax,
-    memoryMax: number = TREE_AND_CONNECTION_LIMITS.watchMemoryMax,
-  ) {
-    this.#memoryMax = memoryMax
-    this.#countMax = countMax
-    this.#bytesMax = bytesMax
+  /** Each limit defaults to its value in `TREE_AND_CONNECTION_LIMITS`. */
+  constructor(limits: Partial<WatchLimits> = {}) {
+    this.#limits = { ...TREE_AND_CONNECTION_LIMITS, ...limits }
   }
 
   /** Number of watches of all connections. A persistent watch counts in both tables. */
@@ -98,19 +95,19 @@ export class ConnectionWatchRegistry {
    * If all watches together exceed their memory limit, returns the connection whose watches take the most
    * memory. Otherwise returns null.
    */
-  greediest(): number | null {
+  largestConnectionIfOverLimit(): number | null {
     const { data, child } = this.#tables
-    if (this.count * WATCH_BYTES + data.bytes + child.bytes <= this.#memoryMax) return null
-    let greediest: number | null = null
+    if (this.count * WATCH_BYTES + data.bytes + child.bytes <= this.#limits.watchMemoryMax) return null
+    let largest: number | null = null
     let mostMemory = 0
     for (const connection of new Set([...data.connections(), ...child.connections()])) {
       const memory =
         this.countOf(connection) * WATCH_BYTES + data.bytesOf(connection) + child.bytesOf(connection)
       if (memory <= mostMemory) continue
       mostMemory = memory
-      greediest = connection
+      largest = connection
     }
-    return greediest
+    return largest
   }
 
   /**
@@ -132,7 +129,9 @@ export class ConnectionWatchRegistry {
     if (!table.has(path, connection)) {
       const { data, child } = this.#tables
       const bytes = data.bytesOf(connection) + child.bytesOf(connection) + path.length
-      if (this.countOf(connection) >= this.#countMax || bytes > this.#bytesMax) return false
+      const { watchesPerConnectionMax, watchBytesPerConnectionMax } = this.#limits
+      if (this.countOf(connection) >= watchesPerConnectionMax || bytes > watchBytesPerConnectionMax)
+        return false
     }
     table.add(path, connection, mode)
     return true

@@ -153,9 +153,9 @@ export function formatWatchSummary({ watches }: ZookeeperServerView): string {
 /** Lists the watches by session. The output may be long. */
 export function formatWatchesBySession({ watches, connections }: ZookeeperServerView): string {
   const lines: string[] = []
-  for (const { greeting, session } of connections) {
-    if (greeting === null) continue
-    const paths = watches.pathsOf(greeting.number)
+  for (const { handshake, session } of connections) {
+    if (handshake === null) continue
+    const paths = watches.pathsOf(handshake.number)
     if (paths.size === 0) continue
     lines.push(hex(session))
     for (const path of paths) lines.push(`\t${path}`)
@@ -166,9 +166,9 @@ export function formatWatchesBySession({ watches, connections }: ZookeeperServer
 /** Lists the watches by path. The output may be long. */
 export function formatWatchesByPath({ watches, connections }: ZookeeperServerView): string {
   const byPath = new Map<string, string[]>()
-  for (const { greeting, session } of connections) {
-    if (greeting === null) continue
-    for (const path of watches.pathsOf(greeting.number)) {
+  for (const { handshake, session } of connections) {
+    if (handshake === null) continue
+    for (const path of watches.pathsOf(handshake.number)) {
       const sessions = byPath.get(path)
       if (sessions === undefined) byPath.set(path, [hex(session)])
       else sessions.push(hex(session))

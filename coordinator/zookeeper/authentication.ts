@@ -22,10 +22,8 @@ export function withAuthenticatedIdentity(
   if (scheme === 'ip') return identities // every connection already has its `ip` identity
   if (scheme !== 'digest' || (auth?.length ?? 0) > ID_BYTES_MAX) return null
   const id = aclDigestId(auth ?? new Uint8Array(0))
-  if (id.includes('\0')) return null
-  const grown = withIdentity(id === superDigest ? withIdentity(identities, SUPERUSER) : identities, {
-    scheme,
-    id,
-  })
-  return parseIdentities(grown).length <= IDENTITIES_MAX ? grown : null
+  if (id.includes('\0')) return null // NUL separates the stored identities
+  const withRights = id === superDigest ? withIdentity(identities, SUPERUSER) : identities
+  const extended = withIdentity(withRights, { scheme, id })
+  return parseIdentities(extended).length <= IDENTITIES_MAX ? extended : null
 }

@@ -22,6 +22,8 @@ const OUTPUT_BYTES_MAX = 32 * 1024 * 1024
 
 /** How long we handle one connection's requests before we yield to other connections. */
 const TIME_SLICE_MS = 5
+/** The size of a four-letter word. */
+const WORD_BYTES = 4
 
 /** The part of a `net.Socket` that the listener uses. */
 export interface ClientSocket {
@@ -64,13 +66,14 @@ export interface ClientConnectionEvents {
    * @throws {JuteError} if the packet is malformed. The connection is then closed.
    */
   packet(connection: ClientConnection, packet: Uint8Array): void
-  malformed(connection: ClientConnection, reason: string): void
+  /** The connection must be closed, because it has sent invalid bytes or takes too much memory. */
+  failed(connection: ClientConnection, reason: string): void
   /** The socket is closed. */
   closed(connection: ClientConnection): void
 }
 
 /** The fields that the listener keeps from a connection's ConnectRequest. */
-interface Greeting {
+interface Handshake {
   /** The connection's number within the coordinator. */
   readonly number: number
   /** Whether the request had a readOnly flag. The answer must then have one, too. */
@@ -89,7 +92,7 @@ export class ClientConnection {
   /** Identities that the client has without logging in, such as the one from its TLS certificate. */
   readonly initialIdentities: readonly AclIdentity[]
   /** Null until the client's ConnectRequest has been accepted. */
-  greeting: Greeting | null = null
+  handshake: Handshake | null = null
   /** Whether the client has authenticated as a process of the cluster. */
   isTrusted = false
   /** Whether the client has said that it is an operator's command. */
@@ -124,6 +127,7 @@ export class ClientConnection {
   #outputBytes = 0
   /** Bytes written to the socket that the operating system has not accepted yet. */
   #inFlightBytes = 0
+  /** When the operating system last took bytes, or when the bytes in flight began to wait. */
   #progressMs = 0
   #isEnded = false
 
@@ -213,7 +217,7 @@ export class ClientConnection {
    */
   giveUp(reason: string): void {
     this.#environment.atIterationEnd(() => {
-      if (!this.#isEnded) this.#events.malformed(this, reason)
+      if (!this.#isEnded) this.#events.failed(this, reason)
     })
   }
 
@@ -226,25 +230,27 @@ export class ClientConnection {
 
   #onError(error: unknown, chunk?: Uint8Array): void {
     if (!(error instanceof JuteError)) throw error
-    this.#events.malformed(this, (chunk === undefined ? null : adviceIfPeerUsesTls(chunk)) ?? error.message)
+    this.#events.failed(this, (chunk === undefined ? null : adviceIfPeerUsesTls(chunk)) ?? error.message)
   }
 
   /**
    * Checks whether the first four bytes are a four-letter word. This is unambiguous: as a packet length,
    * four letters would be far too large.
+   *
+   * @returns the bytes if they begin a packet. Null if they were a word, or if more bytes are needed.
    */
   #checkForFourLetterWord(head: Uint8Array): Uint8Array | null {
     this.#firstBytes = head
-    if (head.length < 4) return null
-    const word = String.fromCharCode(...head.subarray(0, 4))
+    if (head.length < WORD_BYTES) return null
+    const word = String.fromCharCode(...head.subarray(0, WORD_BYTES))
     if (!isFourLetterWord(word)) {
       this.#firstBytes = null
       return head
     }
-    const end = 4 + argumentBytesOfWord(word)
+    const end = WORD_BYTES + argumentBytesOfWord(word)
     if (head.length < end) return null
     this.#firstBytes = null
-    this.#events.word(this, word, head.subarray(4, end))
+    this.#events.word(this, word, head.subarray(WORD_BYTES, end))
     return null
   }
 

@@ -53,7 +53,8 @@ export interface ClientConnectionInfo {
   /** When the connection was opened, by the process's monotonic clock. */
   readonly openedMs: number
   readonly isReading: boolean
-  readonly greeting: { readonly number: number } | null
+  /** Holds the connection's number, once its ConnectRequest has been accepted. */
+  readonly handshake: { readonly number: number } | null
   /** Id of the session; 0n: none yet. */
   readonly session: bigint
   readonly timeoutMs: number

@@ -82,7 +82,7 @@ export interface ZookeeperListenerServices {
    * Asks the coordinator to call `flush` at the end of this event loop iteration, because the listener has
    * output to send.
    */
-  touched(): void
+  scheduleIterationEnd(): void
 }
 
 /**
@@ -129,6 +129,12 @@ export interface ListenerLimits {
   readonly extendedTypesEnabled: boolean
 }
 
+type LoginOutcome =
+  | { readonly type: 'accepted'; readonly identities: AuthIdentities }
+  | { readonly type: 'refused' }
+  /** The ticket cannot be checked yet. */
+  | { readonly type: 'busy' }
+
 interface ListenerOptions {
   readonly limits: ListenerLimits
   readonly environment: ListenerEnvironment
@@ -137,7 +143,7 @@ interface ListenerOptions {
 }
 
 /** Time for a new connection to send its ConnectRequest. */
-const GREETING_MS = 10_000
+const HANDSHAKE_MS = 10_000
 /**
  * A connection that exceeds the connection limits has this long to authenticate as a process of the cluster.
  * Otherwise it is closed.
@@ -145,10 +151,13 @@ const GREETING_MS = 10_000
 const TRIAL_MS = 2_000
 /** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
+/** How often all connections are checked against their time limits. */
 const SWEEP_MS = 500
 const LOGIN_DELAYED_WARNING = 'a ZooKeeper login was delayed, because its address has tried too many'
 const NOT_AN_ADMIN_WARNING =
   'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`'
+const OUTPUT_FULL_REASON = 'its output buffer is full, because it does not read its replies'
+/** At most this many bytes of a ticket or of an operator's announcement are read. */
 const TICKET_BYTES_MAX = 256
 const REQUEST_HEADER_BYTES = 8
 const NO_PASSWORD = new Uint8Array(16)
@@ -271,7 +280,7 @@ export class ZookeeperListener {
     word: (connection, word, argument) => this.#answerFourLetterWord(connection, word, argument),
     mayTake: (connection, packet) => this.#mayTake(connection, packet),
     packet: (connection, packet) => this.#onPacket(connection, packet),
-    malformed: (connection, reason) => this.#closeWithWarning(connection, reason),
+    failed: (connection, reason) => this.#closeWithWarning(connection, reason),
     closed: (connection) => this.#onClosed(connection),
   }
 
@@ -320,9 +329,9 @@ export class ZookeeperListener {
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return this.#closeUntrusted(connection)
-    const identities = this.#withLogin(connection, NO_IDENTITIES, decoded.request)
+    const login = this.#logIn(connection, NO_IDENTITIES, decoded.request)
     // Keep waiting: the client may log in again with another identity.
-    if (identities === null || identities === 'busy' || !this.#isTrusted(identities)) return
+    if (login.type !== 'accepted' || !this.#isTrusted(login.identities)) return
     this.#markTrusted(connection)
     for (const buffered of packets) if (!connection.isEnded) this.#onPacket(connection, buffered)
   }
@@ -330,11 +339,11 @@ export class ZookeeperListener {
   #onPacket(connection: ClientConnection, packet: Uint8Array): void {
     if (this.#slots.isOnTrial(connection)) return this.#onTrialPacket(connection, packet)
     this.#countReceived(connection)
-    if (connection.greeting === null) {
+    if (connection.handshake === null) {
       this.#onConnectRequest(connection, packet)
       return
     }
-    const { number } = connection.greeting
+    const { number } = connection.handshake
     const decoded = decodeRequest(packet)
     const { xid } = decoded
     connection.traffic.began(xid, decoded.type === 'request' ? decoded.request.type : null, this.#nowMs)
@@ -358,7 +367,7 @@ export class ZookeeperListener {
         this.#refuse(number, xid, ZK_ERRORS.MarshallingError, { thenClose: false })
         break
     }
-    this.#services.touched()
+    this.#services.scheduleIterationEnd()
   }
 
   /** Logs a change before it is made. Otherwise a client could avoid the line by closing its connection. */
@@ -388,36 +397,36 @@ export class ZookeeperListener {
     )
   }
 
-  /**
-   * Adds a login to these identities. Returns null if it is refused, and `busy` if it cannot be checked yet.
-   */
-  #withLogin(
+  /** Checks a login, and adds it to these identities. The connection records a ticket or an announcement. */
+  #logIn(
     connection: ClientConnection,
     identities: AuthIdentities,
     request: ZkRequestOfOp<'auth'>,
-  ): AuthIdentities | 'busy' | null {
+  ): LoginOutcome {
     const { superDigest, checkTicket, onTicketLogin, trusted } = this.#options.limits
     const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
     if (request.scheme === OPERATOR_ANNOUNCEMENT.scheme && login.startsWith(OPERATOR_ANNOUNCEMENT.auth))
       this.#onAnnouncement(connection, login.slice(OPERATOR_ANNOUNCEMENT.auth.length))
-    if (request.scheme !== ADMIN_TICKET_AUTH_SCHEME)
-      return withAuthenticatedIdentity(identities, request, superDigest)
+    if (request.scheme !== ADMIN_TICKET_AUTH_SCHEME) {
+      const extended = withAuthenticatedIdentity(identities, request, superDigest)
+      return extended === null ? { type: 'refused' } : { type: 'accepted', identities: extended }
+    }
     const verdict = checkTicket?.(login) ?? 'refused'
     // The login that ends a trial is handled again afterwards, and is counted then.
     if (verdict !== 'admin' || !this.#slots.isOnTrial(connection)) onTicketLogin?.(verdict)
-    if (verdict !== 'admin') return verdict === 'busy' ? verdict : null
+    if (verdict !== 'admin') return { type: verdict === 'busy' ? 'busy' : 'refused' }
     connection.ticket = login
-    return trusted.reduce(withIdentity, identities)
+    return { type: 'accepted', identities: trusted.reduce(withIdentity, identities) }
   }
 
   #onAuth(connection: ClientConnection, xid: number, request: ZkRequestOfOp<'auth'>): void {
-    const { greeting } = connection
-    if (greeting === null) return
-    const identities = this.#withLogin(connection, greeting.identities, request)
-    if (identities === 'busy') return connection.destroy() // the client tries again, or another coordinator
-    if (identities !== null) {
-      greeting.identities = this.#withSuperuserIfTrusted(identities)
-      if (this.#isTrusted(identities)) this.#markTrusted(connection)
+    const { handshake } = connection
+    if (handshake === null) return
+    const login = this.#logIn(connection, handshake.identities, request)
+    if (login.type === 'busy') return connection.destroy() // the client tries again, or another coordinator
+    if (login.type === 'accepted') {
+      handshake.identities = this.#withSuperuserIfTrusted(login.identities)
+      if (this.#isTrusted(login.identities)) this.#markTrusted(connection)
     } else
       this.#options.logger.warn(
         { remote: connection.remote, scheme: request.scheme },
@@ -425,9 +434,9 @@ export class ZookeeperListener {
       )
     this.#services.step({
       type: 'auth',
-      connection: greeting.number,
+      connection: handshake.number,
       xid,
-      identities: identities && greeting.identities,
+      identities: login.type === 'accepted' ? handshake.identities : null,
     })
   }
 
@@ -452,7 +461,7 @@ export class ZookeeperListener {
       return
     }
     const identities = this.#withSuperuserIfTrusted(identitiesOf(connection))
-    connection.greeting = { number, readOnlyAware: readOnly !== null, identities }
+    connection.handshake = { number, readOnlyAware: readOnly !== null, identities }
     this.#connectionsByNumber.set(number, connection)
     this.#services.step({
       type: 'connect',
@@ -463,8 +472,10 @@ export class ZookeeperListener {
       lastZxidSeen,
       identities,
     })
-    this.#services.touched()
+    this.#services.scheduleIterationEnd()
   }
+
+  // Calls from the coordinator. Most carry out an effect of `RequestQueueOutbox`.
 
   isLocal(number: number): boolean {
     return this.#connectionsByNumber.get(number)?.isLocal ?? false
@@ -486,7 +497,7 @@ export class ZookeeperListener {
   #sendConnectResponse(number: number, sessionId: bigint, timeoutMs: number, password: Uint8Array): void {
     const connection = this.#writableConnection(number)
     if (connection === null) return
-    const readOnly = connection.greeting?.readOnlyAware ? false : null
+    const readOnly = connection.handshake?.readOnlyAware ? false : null
     this.#send(
       connection,
       encodeConnectResponse({ protocolVersion: 0, timeoutMs, sessionId, password, readOnly }),
@@ -518,7 +529,7 @@ export class ZookeeperListener {
     const connection = this.#connectionsByNumber.get(number)
     if (connection === undefined || connection.isEnded) return null
     if (!connection.isOverfull) return connection
-    this.#closeWithWarning(connection, 'its output buffer is full, because it does not read its replies')
+    this.#closeWithWarning(connection, OUTPUT_FULL_REASON)
     return null
   }
 
@@ -527,7 +538,7 @@ export class ZookeeperListener {
     connection.traffic.sent += 1
     connection.send(packet)
     this.#awaitingFlush.add(connection)
-    this.#services.touched()
+    this.#services.scheduleIterationEnd()
   }
 
   pause(number: number): void {
@@ -556,8 +567,7 @@ export class ZookeeperListener {
   /** Sends the queued output of all connections. It is called at the end of an event loop iteration. */
   flush(): void {
     for (const connection of this.#awaitingFlush) {
-      if (connection.isOverfull)
-        this.#closeWithWarning(connection, 'its output buffer is full, because it does not read its replies')
+      if (connection.isOverfull) this.#closeWithWarning(connection, OUTPUT_FULL_REASON)
       else connection.flush()
     }
     this.#awaitingFlush.clear()
@@ -574,30 +584,37 @@ export class ZookeeperListener {
     this.#closing.delete(connection)
     this.#awaitingFlush.delete(connection)
     this.#slots.free(connection)
-    const number = connection.greeting?.number
+    const number = connection.handshake?.number
     if (number === undefined || !this.#connectionsByNumber.delete(number)) return
     this.#services.step({ type: 'connection-lost', connection: number })
-    this.#services.touched()
+    this.#services.scheduleIterationEnd()
   }
 
+  /** Retries delayed logins, closes the connections that are overdue, and logs the counted warnings. */
   #sweep(nowMs: number): void {
-    const { checkTicket } = this.#options.limits
     const apps = this.#apps
     for (const connection of this.#allConnections) {
       connection.retry()
       const isLate = this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS
-      if (isLate || (connection.greeting !== null && !mayHaveSession(connection, apps)))
+      if (isLate || (connection.handshake !== null && !mayHaveSession(connection, apps)))
         this.#closeUntrusted(connection, apps)
-      const stuckSinceMs = connection.stuckSinceMs ?? nowMs
-      if (connection.greeting === null && nowMs - connection.openedMs > GREETING_MS)
-        this.#closeWithWarning(connection, 'it sent no connect request in time')
-      else if (nowMs - stuckSinceMs > this.#options.limits.slowClientMs)
-        this.#closeWithWarning(connection, 'it does not read its replies')
-      else if (connection.ticket !== null && checkTicket?.(connection.ticket) === 'refused')
-        this.#closeWithWarning(connection, 'its user is no longer an admin, or has a new password')
+      const reason = this.#whyMustClose(connection, nowMs)
+      if (reason !== null) this.#closeWithWarning(connection, reason)
       else if ((this.#closing.get(connection) ?? nowMs) < nowMs) connection.destroy()
     }
     for (const warning of [this.#refusals, this.#delayedLogins]) warning.flush(this.#options.logger)
+  }
+
+  #whyMustClose(
+    { handshake, openedMs, stuckSinceMs, ticket }: ClientConnection,
+    nowMs: number,
+  ): string | null {
+    const { checkTicket, slowClientMs } = this.#options.limits
+    if (handshake === null && nowMs - openedMs > HANDSHAKE_MS) return 'it sent no connect request in time'
+    if (stuckSinceMs !== null && nowMs - stuckSinceMs > slowClientMs) return 'it does not read its replies'
+    if (ticket !== null && checkTicket?.(ticket) === 'refused')
+      return 'its user is no longer an admin, or has a new password'
+    return null
   }
 
   stop(): void {

@@ -1,6 +1,6 @@
 /** Decides what one node does next about the ensemble. The decision depends only on the present state. */
 
-import { lowestBy } from '../../coordinator/manager/view.ts'
+import { lowestBy } from '../../coordinator/manager/ranking.ts'
 import { rowToEnsembleMember } from '../../coordinator/process/fetch-members.ts'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import type { EnsembleRow } from '../../coordinator/znodes/ensemble-rows.ts'

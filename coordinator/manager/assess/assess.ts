@@ -1,7 +1,7 @@
 /** The first stage: turns the servers' reports into grades (docs/internals/manager.md). */
 import { type ServerIncarnation, toServerIds } from '../../../protocol/chain-config.ts'
 import { type ChainContext, hasLasted } from '../chain-context.ts'
-import { once } from '../view.ts'
+import { once } from '../once.ts'
 import { type Blame, blameStall, blameStayingMembers } from './blame.ts'
 import { findOwnFault, mayBeHead, whyRetiring } from './conditions.ts'
 import { estimateBytesToCopy, holdBackMsOf, isOutrun } from './copies.ts'

@@ -11,7 +11,8 @@
 import type { ServerIncarnation } from '../../../protocol/chain-config.ts'
 import { serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
 import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
-import { compareTuples, currentReplicaReport, formatServerIds } from '../view.ts'
+import { compareTuples } from '../ranking.ts'
+import { currentReplicaReport, formatServerIds } from '../view.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { isLinkCut, reportedLinkHealth, reportsUnreachable } from './reports.ts'
 

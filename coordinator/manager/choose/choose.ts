@@ -1,7 +1,9 @@
 /** The second stage: finds the chain with the lowest cost that safe steps can reach (cost.ts). */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import { type AssessedChain, type AssessedServer, isFit } from '../assess/grades.ts'
-import { compareTuples, isLoadBalancingEnabled, lowestBy, once } from '../view.ts'
+import { once } from '../once.ts'
+import { compareTuples, lowestBy } from '../ranking.ts'
+import { isLoadBalancingEnabled } from '../view.ts'
 import {
   costOf,
   decidingAim,

@@ -10,8 +10,9 @@ import { asChainId, asEpoch, type ChainId, type ServerId } from '../../../protoc
 import { type SlotRange, splitSlotsEvenly, subtractRanges } from '../../../protocol/slots.ts'
 import { mayBeHead } from '../assess/conditions.ts'
 import type { ChainContext } from '../chain-context.ts'
+import { compareTuples, lowestBy } from '../ranking.ts'
 import type { ServerLoads } from '../server-loads.ts'
-import { compareTuples, isMemberAlive, isServerDraining, lowestBy, type ManagerClusterView } from '../view.ts'
+import { isMemberAlive, isServerDraining, type ManagerClusterView } from '../view.ts'
 import {
   countMembersMissingInSites,
   countServersInSite,

@@ -23,8 +23,8 @@ import { hearingDurations } from '../assess/blame.ts'
 import type { AssessedChain, AssessedServer } from '../assess/grades.ts'
 import { hasHungDisk, reportsUnreachable } from '../assess/reports.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
+import { compareTuples } from '../ranking.ts'
 import {
-  compareTuples,
   formatServerIds,
   isInManagerElectionGracePeriod,
   isMemberAlive,
@@ -67,12 +67,12 @@ export function isChainDown(chain: AssessedChain): boolean {
   const { config } = chain
   const liveServing = liveServingMembers(chain)
   // Mutant: damaged-member-restores
-  const allGiveWay = liveServing.every((member) => givesWay(chain, member))
-  return liveServing.length === 0 || (allGiveWay && lastMembersOf(config).length > liveServing.length)
+  const areAllUnfit = liveServing.every((member) => isUnfitToContinue(chain, member))
+  return liveServing.length === 0 || (areAllUnfit && lastMembersOf(config).length > liveServing.length)
 }
 
 /** Whether a live member is unfit to continue the chain, so that another last member may restore it. */
-const givesWay = (chain: AssessedChain, member: AssessedServer): boolean =>
+const isUnfitToContinue = (chain: AssessedChain, member: AssessedServer): boolean =>
   member.grade === 'damaged' ||
   (awaitsSecondMember(chain.config) && reportedReplicaState(chain, member) === 'failed')
 
@@ -180,6 +180,7 @@ function restoreChainFromMember(
   }
 }
 
+/** Returns the position of the last entry on a server's disk, or the start of the log if it has no data. */
 export const lastEntryOf = (held: StoredChainData | undefined): LogPosition => ({
   epoch: held?.lastEpoch ?? held?.epoch ?? NO_EPOCH,
   seq: asSeq(held?.last ?? 0),
@@ -209,30 +210,30 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
   const { config, view } = chain
   const candidates = back
     .filter((one) => whyNotChosen(chain, one) === null)
-    .sort((a, b) => compareTuples(rank(chain, a), rank(chain, b)))
+    .sort((a, b) => compareTuples(newestLogFirst(chain, a), newestLogFirst(chain, b)))
   const doubt = whyLastMembersMayBeOld(view, config)
   const survivor = candidates.find((one) => hasNeverStopped(chain, one, back))
   if (survivor !== undefined && doubt === null) return { registration: survivor, basis: 'trusted' }
   const [registration] = candidates
-  if (registration !== undefined) {
-    if (lastMembersOf(config).length === 1 || !rebuildsDamagedMembers(view.options.replication))
-      return { registration, basis: 'trusted' }
-    // An empty or damaged member counts: if only one disk is bad, it is that one, and the chosen one is
-    // whole. A server that is too old does not, because its log may be the only whole one.
-    // Mutant: first-back-restores
-    const areTwoBack = back.filter((one) => !isTooOld(chain, one)).length >= 2
-    if (areTwoBack && doubt === null) return { registration, basis: 'compared' }
-    if (hasWaitedAlone(chain, registration, 'returned'))
-      return { registration, basis: areTwoBack ? 'compared' : 'alone', ...(doubt && { isInDoubt: true }) }
-    if (areTwoBack) {
-      const away = lastMembersAway(chain).join(' and ')
-      chain.waiting.push(
-        `${config.chain} is down: it waits for ${away}, because ${doubt}, so the coordinators may have been set back, too; it goes on without ${away} ${describeEndOfWait(chain, registration.server)}`,
-      )
-      return null
-    }
+  if (registration === undefined) {
+    chain.waiting.push(describeWait(chain, back, undefined))
+    return null
   }
-  chain.waiting.push(describeWait(chain, back, registration))
+  if (lastMembersOf(config).length === 1 || !rebuildsDamagedMembers(view.options.replication))
+    return { registration, basis: 'trusted' }
+  // An empty or damaged member counts: if only one disk is bad, it is that one, and the chosen one is
+  // whole. A server that is too old does not, because its log may be the only whole one.
+  // Mutant: first-back-restores
+  const areTwoBack = back.filter((one) => !isTooOld(chain, one)).length >= 2
+  if (areTwoBack && doubt === null) return { registration, basis: 'compared' }
+  if (hasWaitedAlone(chain, registration, 'returned'))
+    return { registration, basis: areTwoBack ? 'compared' : 'alone', ...(doubt && { isInDoubt: true }) }
+  const away = lastMembersAway(chain).join(' and ')
+  chain.waiting.push(
+    areTwoBack
+      ? `${config.chain} is down: it waits for ${away}, because ${doubt}, so the coordinators may have been set back, too; it goes on without ${away} ${describeEndOfWait(chain, registration.server)}`
+      : describeWait(chain, back, registration),
+  )
   return null
 }
 
@@ -243,7 +244,7 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
  * record.
  */
 // Mutant: longest-log-restores
-function rank({ config }: AssessedChain, { holds }: ServerRegistration): number[] {
+function newestLogFirst({ config }: AssessedChain, { holds }: ServerRegistration): number[] {
   const { epoch, seq } = lastEntryOf(holds[config.chain])
   return [-epoch, -seq]
 }
@@ -266,7 +267,7 @@ function hasNeverStopped(
   const isBehind = back.some(
     (other) =>
       (other.holds[config.chain]?.commit ?? 0) > held.last ||
-      compareTuples(rank(chain, other), rank(chain, registration)) < 0,
+      compareTuples(newestLogFirst(chain, other), newestLogFirst(chain, registration)) < 0,
   )
   return held.servedAs === findMember(config, server)?.incarnation && !isBehind
 }

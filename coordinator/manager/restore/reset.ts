@@ -21,6 +21,8 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
  * way to restore a chain from a damaged server, or from one that was not among its last members. Data that
  * only the replaced members had is lost. A reset is refused while a member can serve the chain, because that
  * member may have newer data. It waits for the leases of the former members, like every drop.
+ *
+ * @param index - the chain's position among all chains. It decides the slots if the configuration is lost.
  */
 export function planForcedChainReset(
   view: ManagerClusterView,
@@ -45,6 +47,8 @@ export function planForcedChainReset(
   if (protocolVersionOf(target) < protocolVersionOf(view.options))
     return { refused: `reset of ${chain}: ${target.server} runs an earlier release; upgrade it first` }
 
+  // Any live member forbids the reset, with two exceptions: the target itself if it does not serve yet, and a
+  // member that is out of service if the target is a last member.
   const isLastMember = config !== null && lastMembersOf(config).includes(target.server)
   const liveMember = config?.members.find(
     (member) =>

@@ -7,13 +7,8 @@
  */
 import { headOf, type SlotMove } from '../../../protocol/chain-config.ts'
 import { formatSlotRanges, rangesContainRanges } from '../../../protocol/slots.ts'
-import {
-  currentReplicaReport,
-  type ManagerClusterView,
-  type PlannerState,
-  type SlotMoveProgress,
-  type SlotMoveStatusNote,
-} from '../view.ts'
+import type { PlannerState, SlotMoveProgress } from '../planner-state.ts'
+import { currentReplicaReport, type ManagerClusterView, type SlotMoveStatusNote } from '../view.ts'
 
 /** The deadline and the pause stop doubling after this many attempts. */
 export const SLOT_MOVE_BACKOFF_DOUBLINGS_MAX = 4

@@ -1,12 +1,12 @@
 /** Removes chains that an operator no longer wants, once they have no slots (docs/internals/shards.md). */
 import { isChainMeantToExist } from '../../../protocol/cluster.ts'
 import { asEpoch, type ChainId } from '../../../protocol/ids.ts'
+import type { PlannerState } from '../planner-state.ts'
 import {
   type ChainConfigProposal,
   type ChainView,
   currentReplicaReport,
   type ManagerClusterView,
-  type PlannerState,
 } from '../view.ts'
 
 type RemovalStep =

@@ -66,9 +66,21 @@ const waitingPlan = (chain: ChainId, reason: string): SlotPlan => ({
   done: [],
 })
 
+const proposingPlan = (proposal: ChainConfigProposal | null): SlotPlan => ({
+  proposal,
+  waiting: null,
+  done: [],
+})
+
+/** Returns the operators' orders, followed by the manager's own. */
+const allOrders = (
+  view: ManagerClusterView,
+  chains: ReadonlyMap<ChainId, VersionedConfig>,
+): SlotMoveOrder[] => [...(view.slotOrders ?? []), ...ordersForRemainingSlots(view, chains)]
+
 function beginNextMove(view: ManagerClusterView, chains: ReadonlyMap<ChainId, VersionedConfig>): SlotPlan {
   const done: SlotMoveOrder[] = []
-  for (const order of [...(view.slotOrders ?? []), ...ordersForRemainingSlots(view, chains)]) {
+  for (const order of allOrders(view, chains)) {
     const to = chains.get(order.to)
     if (to === undefined)
       return { ...waitingPlan(order.to, `${order.to} is to get slots, and does not exist`), done }
@@ -144,6 +156,7 @@ function describeLaggingMember(
   return null
 }
 
+/** Ends a move, undoes it if it is overdue or no longer ordered, or orders its handover. */
 function continueMove(
   view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, VersionedConfig>,
@@ -154,24 +167,20 @@ function continueMove(
   const to = chains.get(move.to)
   if (from === undefined || to === undefined)
     return waitingPlan(move.to, `${describeSlotMove(move)}, and one of the two has no configuration`)
-  const earlierOutcome = outcomeAtOneChain(from.config, to.config, move)
   const isOrdered =
     takesSlots(view, to.config) &&
-    [...(view.slotOrders ?? []), ...ordersForRemainingSlots(view, chains)].some(
+    allOrders(view, chains).some(
       (order) => order.to === move.to && rangesContainRanges(order.slots, move.slots),
     )
+  const earlierOutcome = outcomeAtOneChain(from.config, to.config, move)
+  if (earlierOutcome === 'end') return proposingPlan(proposeEnd(view, from, to, move))
+  if (earlierOutcome === 'cancel' || !isOrdered)
+    return proposingPlan(proposeCancel(from, to, move, isOverdue))
+  if (isHandoverDurable(view, from.config, to.config, move))
+    return proposingPlan(proposeEnd(view, from, to, move))
   // Mutant: stalled-move-stays
-  const ifUnfinished = isOverdue ? 'cancel' : null
-  const decide = () => {
-    if (!isOrdered) return 'cancel'
-    return isHandoverDurable(view, from.config, to.config, move) ? 'end' : ifUnfinished
-  }
-  const decision = earlierOutcome ?? decide()
-  if (decision === null)
-    return { proposal: proposeHandover(view, from, to.config, move), waiting: null, done: [] }
-  const proposal =
-    decision === 'end' ? proposeEnd(view, from, to, move) : proposeCancel(from, to, move, isOverdue)
-  return { proposal, waiting: null, done: [] }
+  const cancellation = isOverdue ? proposeCancel(from, to, move, isOverdue) : null
+  return proposingPlan(cancellation ?? proposeHandover(view, from, to.config, move))
 }
 
 function proposeEnd(

@@ -1,4 +1,11 @@
-/** The steps by which a server joins a chain. Servers join at the tail, one at a time. */
+/**
+ * The steps by which a server joins a chain. Servers join at the tail, one at a time:
+ * 1. A *spare*, which is a server outside the chain, becomes the *joiner*, and copies the chain's data.
+ * 2. When it has caught up, it is appended as a member that does not serve yet.
+ * 3. When its predecessor has handed off to it, it is marked as serving.
+ *
+ * `chain.newcomer` is the server that is between these steps. An *aim* is a goal of choose/cost.ts.
+ */
 import { hasCaughtUp } from '../assess/copies.ts'
 import type { AssessedChain, AssessedServer } from '../assess/grades.ts'
 import { type ChainConfigChange, hasLasted, reportedReplicaState } from '../chain-context.ts'
@@ -6,6 +13,7 @@ import { chooseJoiner, chooseMembers } from '../choose/choose.ts'
 import { decidingAim } from '../choose/cost.ts'
 import { explainLeaving } from './leaving.ts'
 
+/** Makes a spare the joiner, if the best chain includes one. */
 export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
   const { config, staying } = chain
   // A leaving member may rejoin in a moment and still has its data, whereas another server would copy all.
@@ -70,6 +78,7 @@ export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
       `${server} cannot catch up with the writes: ${chosen.server} joins ${config.chain} instead`,
     )
   if (chosen !== joiner) {
+    // The joiner's copy has no finite size if it cannot finish, because no member has one of the rows.
     const why = Number.isFinite(joiner.bytesToCopy)
       ? 'lacks less'
       : 'may have a row that the members have lost'

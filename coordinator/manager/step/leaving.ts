@@ -5,7 +5,8 @@
  *    epoch, which shows that they are alive.
  * 3. The manager *drops* the member: it writes a configuration without that member.
  *
- * A member is *fit* if the chain can commit with it (see assess/grades.ts).
+ * A member is *fit* if the chain can commit with it (see assess/grades.ts). It is *in a hearing* while the
+ * manager still waits for more evidence against it (see assess/blame.ts).
  */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import { BASE_LEASE_MS } from '../../../protocol/leases.ts'
@@ -21,7 +22,8 @@ import { type ChainConfigChange, type Demotion, reportedReplicaState } from '../
 import { chooseAmong, chooseMembers } from '../choose/choose.ts'
 import { costOf, type Lineup, MEMBER_AIMS } from '../choose/cost.ts'
 import { hasFencedLeaseExpired } from '../fences.ts'
-import { formatServerIds, longestSessionTimeoutMs, lowestBy } from '../view.ts'
+import { lowestBy } from '../ranking.ts'
+import { formatServerIds, longestSessionTimeoutMs } from '../view.ts'
 
 const isServing = ({ serving }: AssessedServer): boolean => serving
 const leastUnfitness = (servers: Lineup): number => Math.min(...servers.filter(isServing).map(unfitness))
@@ -55,27 +57,40 @@ export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | nul
  * 3. A member leaves if an operator drains it by force, and another fit member serves.
  */
 export function askToLeaveAtOnce(chain: AssessedChain): ChainConfigChange | null {
-  const { staying, dispute } = chain
+  return askUnfitMembersToLeave(chain) ?? settleDispute(chain) ?? askForcedMemberToLeave(chain)
+}
+
+function askUnfitMembersToLeave(chain: AssessedChain): ChainConfigChange | null {
+  const { staying } = chain
   const fittest = lowestBy(staying.filter(isServing), (one) => [unfitness(one)])
   // Mutant: last-member-blamed
   const isReplaceable = (one: AssessedServer) =>
     one !== fittest && (!one.serving || one.grade === 'damaged' || unfitness(one) > leastUnfitness(staying))
   const unfit = staying.filter((one) => !isFit(one) && !one.isInHearing && isReplaceable(one))
-  if (unfit.length > 0) return askToLeave(chain, unfit, 'cannot serve')
-  const fitMembers = staying.filter(isFit)
-  const without = (one: AssessedServer) => fitMembers.filter((other) => other !== one)
-  const loser = lowestBy(dispute?.among.toReversed() ?? [], (one) => {
-    const best = chooseMembers(chain, without(one))
+  return unfit.length > 0 ? askToLeave(chain, unfit, 'cannot serve') : null
+}
+
+function settleDispute(chain: AssessedChain): ChainConfigChange | null {
+  const { staying, dispute } = chain
+  if (!dispute) return null
+  // The list is reversed, so that its last member leaves on a tie.
+  const loser = lowestBy(dispute.among.toReversed(), (one) => {
+    const best = chooseMembers(chain, otherFitMembers(chain, one))
     return [...costOf(MEMBER_AIMS, chain, best), chain.suspectedDelayOf(best)]
   })
-  if (dispute && loser) {
-    const unreached = fitMembers.filter((one) => chain.isCut(one, loser))
-    const why = `is cut off from ${formatServerIds(unreached, ' and ')}`
-    return askToLeave(chain, [{ ...loser, condition: { ...dispute.condition, why } }], why)
-  }
-  const forced = staying.find((one) => one.isForcedOut && without(one).some(isServing))
+  if (loser === undefined) return null
+  const unreached = staying.filter((one) => isFit(one) && chain.isCut(one, loser))
+  const why = `is cut off from ${formatServerIds(unreached, ' and ')}`
+  return askToLeave(chain, [{ ...loser, condition: { ...dispute.condition, why } }], why)
+}
+
+function askForcedMemberToLeave(chain: AssessedChain): ChainConfigChange | null {
+  const forced = chain.staying.find((one) => one.isForcedOut && otherFitMembers(chain, one).some(isServing))
   return forced ? askToLeave(chain, [{ ...forced, condition: null }], 'is being drained') : null
 }
+
+const otherFitMembers = ({ staying }: AssessedChain, member: AssessedServer): AssessedServer[] =>
+  staying.filter((other) => other !== member && isFit(other))
 
 /**
  * Asks one fit member to leave that is not part of the best chain. The best chain may include a server that
@@ -182,7 +197,8 @@ function mayFinishItsWrites(chain: AssessedChain, member: AssessedServer): boole
   const reported = reportedReplicaState(chain, member)
   if (member.grade === 'expired' || reported === 'left' || reported === 'failed') return false
   const cause = member.condition?.cause ?? member.probation
-  const delaysChain = cause === 'slow' ? member !== chain.members[0] : cause !== null && cause !== 'full'
+  const isSlowHead = cause === 'slow' && member === chain.members[0]
+  const delaysChain = cause !== null && cause !== 'full' && !isSlowHead
   if (delaysChain || chain.staying.some((other) => chain.isCut(other, member))) return false
   // Mutant: leaver-not-awaited
   return leavingForMs(chain, member) < chain.state.limits.leaveMs

@@ -1,5 +1,8 @@
 /**
  * The steps that change the order of a chain's members (docs/internals/failover.md, "Rotating a chain").
+ * There are two ways:
+ * - In a *rotation*, the head first *yields*: it stops accepting writes. Then it becomes the tail.
+ * - A member leaves, and joins again at the tail.
  */
 import {
   type ChainConfig,
@@ -13,7 +16,8 @@ import { type AssessedChain, isDelayInDoubt } from '../assess/grades.ts'
 import { type ChainConfigChange, reportedReplicaState } from '../chain-context.ts'
 import { chooseOrder } from '../choose/choose.ts'
 import { countStrays, preferredHeadSite, siteOfServer } from '../choose/sites.ts'
-import { isChainSettled, isChainSteady, type ManagerClusterView, type PlannerState } from '../view.ts'
+import type { PlannerState } from '../planner-state.ts'
+import { isChainSettled, isChainSteady, type ManagerClusterView } from '../view.ts'
 import { askToLeave } from './leaving.ts'
 
 /** Finishes a rotation, or begins one if the first member may not be the head. */
@@ -107,6 +111,7 @@ export function whyHeadOrderEnds(chain: AssessedChain): string | null {
   if (head === undefined || !isChainSettled(view, config) || config.yielding) return null
   const refusal = whyCannotBeHead(view, config, head)
   if (refusal !== null) return refusal
+  // Rotations are enough, unless a member stands apart from the others of its site.
   if (countStrays(view, toServerIds(config.members), head) === 0)
     return config.members[0]?.server === head ? `${head} is the head of ${config.chain}` : null
   return canSpareMember(chain)

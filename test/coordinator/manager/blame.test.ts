@@ -10,7 +10,7 @@
  * - The time is 100,000 ms unless `nowMs` is given.
  */
 import { describe, expect, test } from 'vitest'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { asIncarnation } from '../../../protocol/ids.ts'
 import { config, FOUR_SERVERS, health, planOnce, planUntilStep, report, THREE_SERVERS } from './sketch.ts'
 

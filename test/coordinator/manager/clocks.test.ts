@@ -9,7 +9,7 @@
  */
 import { expect, test } from 'vitest'
 import { predictBalancingMoves } from '../../../coordinator/manager/choose/balance.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import {
   C0,

@@ -8,7 +8,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { C0, config, health, planOnce, report, server, type ViewSketch, view } from './sketch.ts'
 

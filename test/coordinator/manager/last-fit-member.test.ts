@@ -12,7 +12,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { config, health, planOnce, planUntilStep, report, server, THREE_SERVERS, view } from './sketch.ts'
 
 const hungDisk = (id: string, links = {}) => health(id, links, { isDiskHung: true, syncMs: 2_000 })

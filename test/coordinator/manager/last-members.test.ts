@@ -11,8 +11,8 @@
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { recoverChainConfigs } from '../../../coordinator/manager/restore/recovery.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
 import { chainConfigToJson, parseChainConfigJson } from '../../../protocol/chain-config.ts'
 import { asIncarnation, asServerId } from '../../../protocol/ids.ts'
 import { C0, config, planOnce, planUntilStep, report, server, type ViewSketch, view } from './sketch.ts'

@@ -1,11 +1,8 @@
 /** A cluster whose servers have lasting conditions, report them truly, and obey the real planner at once. */
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { canManagerSleep } from '../../../coordinator/manager/planner-timers.ts'
-import {
-  type LeaseFenceView,
-  type ManagerClusterView,
-  newPlannerState,
-} from '../../../coordinator/manager/view.ts'
+import type { LeaseFenceView, ManagerClusterView } from '../../../coordinator/manager/view.ts'
 import {
   type ChainConfig,
   type Member,

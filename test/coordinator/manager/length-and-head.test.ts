@@ -10,7 +10,7 @@
  */
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { asChainId } from '../../../protocol/ids.ts'
 import { C0, config, planOnce, report, server, THREE_SERVERS, view } from './sketch.ts'
 

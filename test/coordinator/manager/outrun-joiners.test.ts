@@ -7,7 +7,7 @@
  * - The time is 100,000 ms unless `nowMs` is given.
  */
 import { expect, test } from 'vitest'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { config, health, planOnce, report, server } from './sketch.ts'
 
 const formerMember = (id: string) => server(id, { holds: { c0: { epoch: 1, last: 9 } } })

@@ -11,7 +11,7 @@
 import { describe, expect, test } from 'vitest'
 import { beginProbation, updateProbations } from '../../../coordinator/manager/assess/probation.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState, type PlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState, type PlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import type { DemotionCause } from '../../../protocol/probation.ts'
 import {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { FIRST_UPGRADABLE_PROTOCOL_VERSION } from '../../../protocol/versions.ts'
 import { config, planOnce, server, type ViewSketch, view } from './sketch.ts'

@@ -8,7 +8,7 @@
  * - The time is 100,000 ms unless `nowMs` is given.
  */
 import { describe, expect, test } from 'vitest'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import type { SpaceLevel } from '../../../protocol/space.ts'

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { asServerId } from '../../../protocol/ids.ts'
 import { placementFromText } from '../../../protocol/site-placement.ts'
 import { checkSites, sitesOf } from './site-checks.ts'

@@ -5,11 +5,8 @@
 
 import { expect } from 'vitest'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import {
-  type ChainView,
-  type ManagerClusterView,
-  newPlannerState,
-} from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
+import type { ChainView, ManagerClusterView } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration, StoredChainData } from '../../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'

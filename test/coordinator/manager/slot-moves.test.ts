@@ -6,12 +6,12 @@ import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { DEFAULT_PLANNER_LIMITS } from '../../../coordinator/manager/limits.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import {
   type ChainConfigProposal,
   type ChainView,
   type ManagerClusterView,
   NO_OPERATOR_ORDERS,
-  newPlannerState,
 } from '../../../coordinator/manager/view.ts'
 import type { ChainConfig, SlotMove } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'

@@ -10,7 +10,7 @@
 import { describe, expect, test } from 'vitest'
 import { checkConfigProposalSafety } from '../../../coordinator/manager/assertions.ts'
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
-import { newPlannerState } from '../../../coordinator/manager/view.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import {

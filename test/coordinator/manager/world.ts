@@ -1,4 +1,5 @@
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState, type PlannerState } from '../../../coordinator/manager/planner-state.ts'
 import { canManagerSleep } from '../../../coordinator/manager/planner-timers.ts'
 import type {
   ChainView,
@@ -6,12 +7,7 @@ import type {
   LeaseFenceWrite,
   ManagerClusterView,
 } from '../../../coordinator/manager/view.ts'
-import {
-  type ChainConfigProposal,
-  NO_OPERATOR_ORDERS,
-  newPlannerState,
-  type PlannerState,
-} from '../../../coordinator/manager/view.ts'
+import { type ChainConfigProposal, NO_OPERATOR_ORDERS } from '../../../coordinator/manager/view.ts'
 import { awaitsSecondMember, type ChainConfig, hasNeverOwnedSlots } from '../../../protocol/chain-config.ts'
 import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'

@@ -30,7 +30,7 @@ function newForwarder() {
         effects.push(`close ${connection}`)
         forwarder.drop(connection)
       },
-      touched: () => {},
+      scheduleIterationEnd: () => {},
       wallMs: () => WALL_MS,
     },
   })

@@ -22,7 +22,7 @@ function newListener(): ZookeeperListener {
     sessionCount: () => 0,
     nextConnection: () => CONNECTION_ID,
     passwordOf: () => new Uint8Array(16),
-    touched: noop,
+    scheduleIterationEnd: noop,
   }
   return new ZookeeperListener({
     limits: {

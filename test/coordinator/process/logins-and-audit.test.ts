@@ -45,7 +45,7 @@ function newListener({ isClosed }: { isClosed: boolean }) {
     sessionCount: () => 0,
     nextConnection: () => ++seen.sessions,
     znodeData: (path) => bytes(ZNODE_DATA[path] ?? ''),
-    touched: noop,
+    scheduleIterationEnd: noop,
   }
   const settings: Partial<CoordinatorMemberSettings> = {
     isClosed,

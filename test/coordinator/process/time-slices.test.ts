@@ -35,7 +35,7 @@ test('a client with slow requests yields to others, and then continues in order'
         taken.push(packet[0] ?? 0)
         nowMs += 2
       },
-      malformed: () => {},
+      failed: () => {},
       closed: () => {},
     },
     packetBytesMax: 100,

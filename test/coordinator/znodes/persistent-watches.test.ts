@@ -97,9 +97,14 @@ describe('persistent watches', () => {
   test('count towards the limits on the number and the bytes of watches', () => {
     // A persistent watch counts as two watches, one for data and one for children. So it exceeds a limit of
     // one.
-    expect(new ConnectionWatchRegistry(1).addPersistent('persistent', '/a', 1)).toBe(false)
+    expect(
+      new ConnectionWatchRegistry({ watchesPerConnectionMax: 1 }).addPersistent('persistent', '/a', 1),
+    ).toBe(false)
     // Each connection may have 100 watches, with 10 bytes of paths in all.
-    const watches = new ConnectionWatchRegistry(100, 10)
+    const watches = new ConnectionWatchRegistry({
+      watchesPerConnectionMax: 100,
+      watchBytesPerConnectionMax: 10,
+    })
     expect(watches.addPersistent('recursive', '/12345', 1)).toBe(true)
     expect(watches.add('data', '/1234', 1)).toBe(false)
     expect(watches.add('data', '/1234', 2)).toBe(true)

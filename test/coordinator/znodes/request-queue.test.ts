@@ -314,7 +314,7 @@ describe('watches', () => {
 
   test('one watch too many ends the connection, set alone or by setWatches', () => {
     const watchesPerConnectionMax = 1
-    const member = new QueueDriver([], 1, new ConnectionWatchRegistry(watchesPerConnectionMax))
+    const member = new QueueDriver([], 1, new ConnectionWatchRegistry({ watchesPerConnectionMax }))
     member.open(1)
     expect(member.request(1, 1, exists('/a', { watch: true }))).toEqual(['reply 1 xid=1 zxid=1 NoNode'])
     expect(member.request(1, 2, exists('/b', { watch: true }))).toEqual([
@@ -331,7 +331,15 @@ describe('watches', () => {
 
   test('where all watches together take too much memory, the connection that uses the most is closed', () => {
     // The last limit allows 1,000 bytes of memory for all watches, which is enough for three of them.
-    const member = new QueueDriver([], 1, new ConnectionWatchRegistry(100, 10_000, 1_000))
+    const member = new QueueDriver(
+      [],
+      1,
+      new ConnectionWatchRegistry({
+        watchesPerConnectionMax: 100,
+        watchBytesPerConnectionMax: 10_000,
+        watchMemoryMax: 1_000,
+      }),
+    )
     member.open(1)
     member.open(2)
     member.request(1, 1, exists('/a', { watch: true }))

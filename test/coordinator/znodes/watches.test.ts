@@ -94,7 +94,7 @@ describe('one-shot watches', () => {
 
   test('watches are limited for each connection, but an existing one may be set again', () => {
     const watchesPerConnectionMax = 2
-    const watches = new ConnectionWatchRegistry(watchesPerConnectionMax)
+    const watches = new ConnectionWatchRegistry({ watchesPerConnectionMax })
     expect(watches.add('data', '/a', 1)).toBe(true)
     expect(watches.add('child', '/a', 1)).toBe(true)
     expect(watches.add('data', '/b', 1)).toBe(false)
@@ -156,7 +156,12 @@ describe('setWatches after a reconnect', () => {
       child: [],
     } as const
     const fitsInto = (watchesMax: number) =>
-      new ConnectionWatchRegistry(watchesMax).restore(driver.tree, 1, request, () => {})
+      new ConnectionWatchRegistry({ watchesPerConnectionMax: watchesMax }).restore(
+        driver.tree,
+        1,
+        request,
+        () => {},
+      )
     expect(fitsInto(2)).toBe(true)
     expect(fitsInto(1)).toBe(false)
   })

@@ -4,6 +4,7 @@
  */
 
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import { newPlannerState } from '../../../coordinator/manager/planner-state.ts'
 import {
   type ChainConfigProposal,
   type ChainView,
@@ -11,7 +12,6 @@ import {
   type LeaseFenceView,
   type ManagerClusterView,
   NO_OPERATOR_ORDERS,
-  newPlannerState,
 } from '../../../coordinator/manager/view.ts'
 import type { Member } from '../../../protocol/chain-config.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'

@@ -673,7 +673,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       this.#reads.onSnapshotInstalled()
       this.flushStore()
     },
-    touched: () => {}, // the server flushes by itself after each iteration
+    scheduleIterationEnd: () => {}, // the server flushes by itself after each iteration
     failed: (error) => {
       throw error
     },

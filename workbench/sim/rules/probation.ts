@@ -1,9 +1,9 @@
 import { planClusterChanges } from '../../../coordinator/manager/planner.ts'
+import type { PlannerState } from '../../../coordinator/manager/planner-state.ts'
 import {
   type ClusterChangePlan,
   isMemberAlive,
   type ManagerClusterView,
-  type PlannerState,
 } from '../../../coordinator/manager/view.ts'
 import { desiredChainLength } from '../../../protocol/cluster.ts'
 import { describeChainConfig } from './configurations.ts'

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest'
-import { LeaderOverloadDetector } from '../../../coordinator/process/hand-over.ts'
+import { LeaderOverloadDetector } from '../../../coordinator/process/leader-overload.ts'
 
 /** Returns the times at which a member hands over its leadership, if its 50 ms ticks have these gaps. */
 function handOverTimesMs(gapsMs: readonly number[], { isLeader = true } = {}): number[] {

@@ -1,0 +1,39 @@
+/** A tick is late if the time since the last one is at least `LATE_MS`, and `LATE_INTERVALS` intervals. */
+const LATE_MS = 250
+const LATE_INTERVALS = 5
+/** A pause makes one tick late. Overload makes this many in a row late, for at least `OVERLOAD_MS`. */
+const OVERLOAD_TICKS = 5
+const OVERLOAD_MS = 3000
+/**
+ * The shortest time between two hand-overs by one member. If the load is too high for every member, frequent
+ * hand-overs would not help.
+ */
+const HAND_OVER_INTERVAL_MS_MIN = 60_000
+
+/**
+ * Notices that a leader's process has too little CPU time. Its heartbeats may still be just frequent enough
+ * to prevent an election, while each request waits for seconds, and a failover takes a minute.
+ */
+export class LeaderOverloadDetector {
+  readonly #lateThresholdMs: number
+  #tickedAtMs = 0
+  #lateStreak = { ticks: 0, ms: 0 }
+  #handedOverAtMs = Number.NEGATIVE_INFINITY
+
+  constructor(tickMs: number) {
+    this.#lateThresholdMs = Math.max(LATE_MS, LATE_INTERVALS * tickMs)
+  }
+
+  /** Counts a tick. Returns whether this member should hand its leadership over now. */
+  onTick(nowMs: number, isLeader: boolean): boolean {
+    const gapMs = nowMs - this.#tickedAtMs
+    const { ticks, ms } = this.#lateStreak
+    this.#tickedAtMs = nowMs
+    this.#lateStreak =
+      isLeader && gapMs >= this.#lateThresholdMs ? { ticks: ticks + 1, ms: ms + gapMs } : { ticks: 0, ms: 0 }
+    const isOverloaded = this.#lateStreak.ticks >= OVERLOAD_TICKS && this.#lateStreak.ms >= OVERLOAD_MS
+    if (!isOverloaded || nowMs - this.#handedOverAtMs < HAND_OVER_INTERVAL_MS_MIN) return false
+    this.#handedOverAtMs = nowMs
+    return true
+  }
+}
