@@ -1,29 +1,44 @@
 /** Tests that Raft's leases have no gaps at the distances of real cloud regions. */
 import { describe, expect, test } from 'vitest'
-import type { LeaseHolders } from '../../../../workbench/protocols/quorum/limits.ts'
+import {
+  CLOCK_DRIFT_BOUND,
+  type LeaseHolders,
+  QUORUM_TIMING,
+} from '../../../../workbench/protocols/quorum/limits.ts'
 import { groupWithKey } from './lease-stories.ts'
 import { get, put, type QuorumWorld } from './quorum-world.ts'
 
-/** Round trips in ms: from the leader to each follower, and between the followers. */
-const ROUND_TRIPS = [
-  [1, 1, 1],
-  [60, 70, 130],
-  [60, 400, 380],
-  [215, 329, 115],
-  [383, 413, 128],
-] as const
+/** The round trips from the leader to each of its two followers, and between the followers. */
+interface RoundTrips {
+  readonly toFirstMs: number
+  readonly toSecondMs: number
+  readonly betweenMs: number
+}
 
-async function groupInRegions(leases: LeaseHolders, roundTripsMs: readonly [number, number, number]) {
+const ROUND_TRIPS: readonly RoundTrips[] = [
+  { toFirstMs: 1, toSecondMs: 1, betweenMs: 1 },
+  { toFirstMs: 60, toSecondMs: 70, betweenMs: 130 },
+  { toFirstMs: 60, toSecondMs: 400, betweenMs: 380 },
+  { toFirstMs: 215, toSecondMs: 329, betweenMs: 115 },
+  { toFirstMs: 383, toSecondMs: 413, betweenMs: 128 },
+]
+/** A server's timer fires this often. A follower then renews its lease, and a leader notices that one has ended. */
+const TIMER_MS = QUORUM_TIMING.heartbeatMsMax + QUORUM_TIMING.timerSlackMs
+/** An allowance for disk syncs and the network's own latency. */
+const MARGIN_MS = 15
+
+async function groupInRegions(leases: LeaseHolders, roundTrips: RoundTrips) {
   const group = await groupWithKey(leases)
   const { world, leader, first, second } = group
   const links = [
-    [leader, first, roundTripsMs[0]],
-    [leader, second, roundTripsMs[1]],
-    [first, second, roundTripsMs[2]],
+    [leader, first, roundTrips.toFirstMs],
+    [leader, second, roundTrips.toSecondMs],
+    [first, second, roundTrips.betweenMs],
   ] as const
-  for (const [a, b, ms] of links) {
-    world.network.delay(a.name, b.name, 500 * ms)
-    world.network.delay(b.name, a.name, 500 * ms)
+  for (const [a, b, roundTripMs] of links) {
+    const oneWayUs = (1000 * roundTripMs) / 2
+    world.network.delay(a.name, b.name, oneWayUs)
+    world.network.delay(b.name, a.name, oneWayUs)
   }
   return group
 }
@@ -34,38 +49,46 @@ async function repeat(world: QuorumWorld, seconds: number, work: () => Promise<u
   while (world.scheduler.nowUs < untilUs) await work()
 }
 
-describe.each(ROUND_TRIPS)('with round trips of %i, %i and %i ms', (...roundTripsMs) => {
+describe.each(ROUND_TRIPS)('with round trips of $toFirstMs, $toSecondMs and $betweenMs ms', (roundTrips) => {
   test.each(['leader', 'quorum'] as const)(
     'the leader stays, and all reads of an unwritten key are local (leases: %s)',
     async (leases) => {
-      const { world, leader, first, second } = await groupInRegions(leases, roundTripsMs)
+      const { world, leader, first, second } = await groupInRegions(leases, roundTrips)
       const term = leader.host.raft?.term
       const readers = leases === 'leader' ? [leader] : [leader, first, second]
-      const work = async (check: (value: unknown) => void) => {
+      const writeOtherKeyAndRead = async () => {
         await put(world, leader, 'other', 'x')
-        for (const node of readers) check(await get(world, node, 'k'))
+        const values: unknown[] = []
+        for (const node of readers) values.push(await get(world, node, 'k'))
+        return values
       }
-      await repeat(world, 3, () => work(() => {}))
-      const waited = () => readers.map(({ host }) => host.status.counters.versionQueryReads)
-      const before = waited()
-      await repeat(world, 20, () => work((value) => expect(value).toBe('one')))
-      expect(waited()).toEqual(before)
+      const remoteReadCounts = () => readers.map(({ host }) => host.status.counters.versionQueryReads)
+
+      await repeat(world, 3, writeOtherKeyAndRead) // the readers get their leases
+      const before = remoteReadCounts()
+      await repeat(world, 20, async () =>
+        expect(await writeOtherKeyAndRead()).toEqual(readers.map(() => 'one')),
+      )
+      expect(remoteReadCounts()).toEqual(before)
       await world.pass(10_000) // an idle leader stays, too
       expect(leader.host.raft).toMatchObject({ term, role: { type: 'leader' } })
     },
   )
 
   test('a dead holder stops writes for about the length of its lease', async () => {
-    const { world, leader, second } = await groupInRegions('quorum', roundTripsMs)
+    const { world, leader, second } = await groupInRegions('quorum', roundTrips)
     await repeat(world, 4, () => get(world, second, 'k'))
-    const leaseMs = 250 + 1.25 * roundTripsMs[1]
+    const leaseMs = QUORUM_TIMING.leaseMs + QUORUM_TIMING.leaseRoundTrips * roundTrips.toSecondMs
     world.server(second.name).crash()
     const diedAtUs = world.scheduler.nowUs
     await put(world, leader, 'k', 'two')
     for (let ms = 0; ms < 5_000 && leader.host.status.dirty !== 0; ms++) await world.pass(1)
     const stallMs = (world.scheduler.nowUs - diedAtUs) / 1000
-    expect(stallMs).toBeGreaterThan(leaseMs - 105)
+    // The holder may have died just before its next renewal.
+    expect(stallMs).toBeGreaterThan(leaseMs - TIMER_MS)
     // Its last request may be on its way, the leader allows for drift, and it notices the end at a tick.
-    expect(stallMs).toBeLessThan(roundTripsMs[1] / 2 + leaseMs / 0.9 + 120)
+    const lastRequestMs = roundTrips.toSecondMs / 2
+    const leaseWithDriftMs = leaseMs / (1 - CLOCK_DRIFT_BOUND)
+    expect(stallMs).toBeLessThan(lastRequestMs + leaseWithDriftMs + TIMER_MS + MARGIN_MS)
   })
 })

@@ -19,6 +19,15 @@ import { raftCommandToStoreEntry } from '../../../../workbench/protocols/quorum/
 const KEY = asKey('k')
 const value = (text: string) => new TextEncoder().encode(text)
 
+interface SessionRequest {
+  readonly session: SessionId
+  readonly number: number
+  /** The client has the answers to all requests with lower numbers. */
+  readonly answeredBelow?: number
+  /** The number of a write that must take effect before this one. */
+  readonly after?: number
+}
+
 /** The state machine of a replica alone: it receives commands in the order of the log. */
 class Machine {
   readonly store = new MemoryStore()
@@ -34,14 +43,10 @@ class Machine {
     return answer
   }
 
-  /**
-   * Applies a write. In `request`, the client says that it has the answers to all numbers under `below`, and
-   * that this write must follow the one numbered `after`.
-   */
+  /** Applies a write at the time `wallMs`, as a request of a session if `request` is given. */
   write(
     command: WriteCommand,
-    request?: { session: SessionId; number: number; below?: number; after?: number },
-    wallMs = 1_000,
+    { request, wallMs = 1_000 }: { request?: SessionRequest; wallMs?: number } = {},
   ) {
     const identity =
       request === undefined
@@ -49,7 +54,7 @@ class Machine {
         : {
             session: request.session,
             requestNumber: asSessionRequestNumber(request.number),
-            answeredBelow: asSessionRequestNumber(request.below ?? 1),
+            answeredBelow: asSessionRequestNumber(request.answeredBelow ?? 1),
             ...(request.after !== undefined && { after: [asSessionRequestNumber(request.after)] }),
           }
     return this.apply({
@@ -62,11 +67,11 @@ class Machine {
   }
 }
 
-const put = (text: string, atWallMs = 0): WriteCommand => ({
+const put = (text: string, { expiresAtWallMs = 0 } = {}): WriteCommand => ({
   type: 'put',
   key: KEY,
   value: value(text),
-  expiry: { type: 'set', atWallMs: asMillis(atWallMs) },
+  expiry: { type: 'set', atWallMs: asMillis(expiresAtWallMs) },
   condition: null,
 })
 
@@ -75,10 +80,12 @@ describe('the state machine of a quorum', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
     const session = asSessionId(1)
-    expect(machine.write(put('2'), { session, number: 2, after: 1 })).toMatchObject({ code: 'OUT_OF_ORDER' })
+    expect(machine.write(put('2'), { request: { session, number: 2, after: 1 } })).toMatchObject({
+      code: 'OUT_OF_ORDER',
+    })
     expect(machine.store.get(KEY)).toBeNull()
-    machine.write(put('1'), { session, number: 1 })
-    machine.write(put('2'), { session, number: 2, after: 1 })
+    machine.write(put('1'), { request: { session, number: 1 } })
+    machine.write(put('2'), { request: { session, number: 2, after: 1 } })
     expect(machine.store.get(KEY)?.value).toEqual(value('2'))
   })
 
@@ -91,27 +98,32 @@ describe('the state machine of a quorum', () => {
     expect(machine.store.meta.applied).toEqual({ epoch: 1, seq: 3 })
   })
 
-  test('a request that comes twice takes effect once, and is answered alike', () => {
+  test('a request that comes twice takes effect once, and gets the same answer', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
     const session = asSessionId(1)
-    const by: WriteCommand = { type: 'increment', key: KEY, by: 5 }
-    const first = machine.write(by, { session, number: 1 })
-    expect(machine.write(by, { session, number: 1 })).toEqual(first)
-    expect(machine.write(by, { session, number: 2, below: 2 })).toMatchObject({ number: 10 })
-    expect(machine.write(by, { session, number: 1 })).toMatchObject({ code: 'BAD_ARGUMENT' })
+    const addFive: WriteCommand = { type: 'increment', key: KEY, by: 5 }
+    const first = machine.write(addFive, { request: { session, number: 1 } })
+    expect(machine.write(addFive, { request: { session, number: 1 } })).toEqual(first)
+    expect(machine.write(addFive, { request: { session, number: 2, answeredBelow: 2 } })).toMatchObject({
+      number: 10,
+    })
+    // The client has confirmed the answer to request 1, so it must not send that request again.
+    expect(machine.write(addFive, { request: { session, number: 1 } })).toMatchObject({
+      code: 'BAD_ARGUMENT',
+    })
   })
 
   test('an expired session cannot be resumed', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
     machine.apply({ type: 'expire-sessions', sessions: [asSessionId(1)] })
-    const answer = machine.write(put('a'), { session: asSessionId(1), number: 1 })
+    const answer = machine.write(put('a'), { request: { session: asSessionId(1), number: 1 } })
     expect(answer).toMatchObject({ code: 'SESSION_EXPIRED' })
     expect(machine.store.get(KEY)).toBeNull()
   })
 
-  test('too many sessions are refused by every replica alike', () => {
+  test('a session beyond the limit is refused', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
     const full = { ...CHAIN_LIMITS, sessionsMax: 1 }
@@ -126,18 +138,18 @@ describe('the state machine of a quorum', () => {
     expect(machine.store.sessionCount).toBe(1)
   })
 
-  test('a key expires by the time in a command, and that command deletes it', () => {
+  test('a write that finds its key expired at the time of the write deletes that key', () => {
     const machine = new Machine()
-    machine.write(put('old', 2_000))
+    machine.write(put('old', { expiresAtWallMs: 2_000 }))
     const extendExpiry: WriteCommand = { type: 'expire', key: KEY, atWallMs: asMillis(9_000) }
-    expect(machine.write(extendExpiry, undefined, 2_000)).toEqual({ type: 'unmatched', current: null })
+    expect(machine.write(extendExpiry, { wallMs: 2_000 })).toEqual({ type: 'unmatched', current: null })
     expect(machine.store.get(KEY)).toBeNull()
   })
 
   test('a key stays if it is written again after the leader has found it expired', () => {
     const machine = new Machine()
-    machine.write(put('old', 2_000))
-    machine.write(put('new', 9_000))
+    machine.write(put('old', { expiresAtWallMs: 2_000 }))
+    machine.write(put('new', { expiresAtWallMs: 9_000 }))
     machine.apply({ type: 'expire', wallMs: asMillis(3_000), keys: [KEY] })
     expect(machine.store.get(KEY)?.value).toEqual(value('new'))
     machine.apply({ type: 'expire', wallMs: asMillis(9_000), keys: [KEY] })

@@ -49,7 +49,7 @@ const contentOf = (store: MemoryStore) => ({
 })
 
 describe('a snapshot of a store', () => {
-  test('replaces what another store held', () => {
+  test('replaces the content of the receiving store', () => {
     const store = storeWithKeys(2_500)
     const other = storeWithKeys(7)
     replaceStoreFromSnapshot(other, encodeStoreSnapshot(store), storeSnapshotMeta(store))
@@ -57,7 +57,7 @@ describe('a snapshot of a store', () => {
     expect(storeSnapshotMeta(other)).toEqual({ lastIndex: 2_501, lastTerm: 2 })
   })
 
-  test('empties the receiving store if it is empty', () => {
+  test('empties the receiving store if the sending store was empty', () => {
     const other = storeWithKeys(7)
     replaceStoreFromSnapshot(other, encodeStoreSnapshot(new MemoryStore()), {
       lastIndex: asLogIndex(9),
@@ -67,30 +67,33 @@ describe('a snapshot of a store', () => {
     expect(other.sessionCount).toBe(0)
   })
 
-  test('parts of one snapshot make the whole, although the store has moved on', () => {
+  test('stays the same while it is read in parts, although the store applies another entry', () => {
     const store = storeWithKeys(100)
     const whole = encodeStoreSnapshot(store)
     const snapshots = new QuorumSnapshotStore(store, () => 0)
+    const deleteLastKey = { key: asKey('k99'), value: null, expiresAtWallMs: asMillis(0) } // the last in key order
     const parts: Uint8Array[] = []
     let part = snapshots.read({ meta: null, offset: 0, bytesMax: PART_BYTES })
-    store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [], sessions: null })
+    store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [deleteLastKey], sessions: null })
     parts.push(part.bytes)
     while (!part.done) {
       part = snapshots.read({ ...part, offset: part.offset + PART_BYTES, bytesMax: PART_BYTES })
       parts.push(part.bytes)
     }
+    expect(parts.length).toBeGreaterThan(1)
     expect(Buffer.concat(parts).equals(whole)).toBe(true)
   })
 
   test('is taken again and sent from its start if the log no longer continues it', () => {
     const store = storeWithKeys(100)
-    let logBegins = 0
-    const snapshots = new QuorumSnapshotStore(store, () => logBegins)
+    let logBaseIndex = 0
+    const snapshots = new QuorumSnapshotStore(store, () => logBaseIndex)
     const { meta } = snapshots.read({ meta: null, offset: 0, bytesMax: PART_BYTES })
     store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [], sessions: null })
-    const other = { lastIndex: asLogIndex(5), lastTerm: asTerm(2) }
-    logBegins = 102
-    const newer = snapshots.read({ meta: other, offset: 3 * PART_BYTES, bytesMax: PART_BYTES })
+    // The log drops entry 102. Then a follower asks for the fourth part of a snapshot that is no longer kept.
+    logBaseIndex = 102
+    const older = { lastIndex: asLogIndex(5), lastTerm: asTerm(2) }
+    const newer = snapshots.read({ meta: older, offset: 3 * PART_BYTES, bytesMax: PART_BYTES })
     expect(meta.lastIndex).toBe(101)
     expect(newer.meta.lastIndex).toBe(102)
     expect(newer.offset).toBe(0)

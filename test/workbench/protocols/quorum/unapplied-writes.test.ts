@@ -6,7 +6,7 @@ import { RaftLog } from '../../../../coordinator/raft/log.ts'
 import { EMPTY_SNAPSHOT_META } from '../../../../coordinator/raft/state.ts'
 import { NON_USER_SESSION_OWNER } from '../../../../protocol/access.ts'
 import type { WriteCommand } from '../../../../protocol/commands.ts'
-import { asEpoch, asKey, asMillis, asSeq } from '../../../../protocol/ids.ts'
+import { asEpoch, asKey, asMillis, asSeq, type Key } from '../../../../protocol/ids.ts'
 import { encodeQuorumCommand, type QuorumCommand } from '../../../../workbench/protocols/quorum/commands.ts'
 import { raftCommandToStoreEntry } from '../../../../workbench/protocols/quorum/state-machine.ts'
 import { UnappliedWrites } from '../../../../workbench/protocols/quorum/unapplied-writes.ts'
@@ -41,24 +41,28 @@ describe('the keys that an unapplied entry may write', () => {
     writes: [{ type: 'delete', key: c }],
   })
 
-  test.each<[string, QuorumCommand, string]>([
-    ['a transaction, which deletes the expired keys that it reads', transaction, 'abc'],
-    ['a program', write({ type: 'call', keys: [a, d], payload }), 'ad'],
-    ['a new time to live', write({ type: 'expire-in', key: b, ms: wallMs }), 'b'],
-    ['the deletion of expired keys', { type: 'expire', wallMs, keys: [c] }, 'c'],
-    ['the cleanup after a trim', { type: 'finish-trims' }, 'abcd'],
-    ['a new session', write({ type: 'open-session' }), ''],
+  test.each<[string, QuorumCommand, Key[]]>([
+    ['a transaction, which deletes the expired keys that it reads', transaction, [a, b, c]],
+    ['a program', write({ type: 'call', keys: [a, d], payload }), [a, d]],
+    ['a new time to live', write({ type: 'expire-in', key: b, ms: wallMs }), [b]],
+    ['the deletion of expired keys', { type: 'expire', wallMs, keys: [c] }, [c]],
+    ['the cleanup after a trim', { type: 'finish-trims' }, [a, b, c, d]],
+    ['a new session', write({ type: 'open-session' }), []],
   ])('%s', (_, command, expected) => {
-    const [log, writes] = [logOf(command), new UnappliedWrites()]
-    const written = (applied: number) =>
-      [a, b, c, d].filter((key) => writes.newestWriteOf([key], log, applied) !== null).join('')
-    expect([written(0), written(1)]).toEqual([expected, ''])
+    const log = logOf(command)
+    const writes = new UnappliedWrites()
+    const writtenKeys = ({ appliedIndex }: { appliedIndex: number }) =>
+      [a, b, c, d].filter((key) => writes.newestWriteOf([key], log, appliedIndex) !== null)
+    expect(writtenKeys({ appliedIndex: 0 })).toEqual(expected)
+    expect(writtenKeys({ appliedIndex: 1 })).toEqual([])
   })
 
   test('a key stays written until its newest entry is applied', () => {
     const log = logOf(...[a, b, a].map((key) => write({ type: 'increment', key, by: 1 })))
     const writes = new UnappliedWrites()
-    expect([0, 1, 2, 3].map((applied) => writes.newestWriteOf([a, b], log, applied))).toEqual([3, 3, 3, null])
+    // Entry 3 is the newest that writes one of the two keys.
+    for (const appliedIndex of [0, 1, 2]) expect(writes.newestWriteOf([a, b], log, appliedIndex)).toBe(3)
+    expect(writes.newestWriteOf([a, b], log, 3)).toBeNull()
   })
 
   test('WritesOnlyNamedKeys: a program that writes another key stops the member', () => {

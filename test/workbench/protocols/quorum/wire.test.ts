@@ -67,12 +67,26 @@ describe('messages of Raft', () => {
     expect(decodeQuorumMessage(encodeQuorumMessage(sent))).toEqual(sent)
   })
 
+  // A payload begins with `promiseMs` and `isIdle`. The third byte is the kind of the message.
+  const HEADER = [0, 0]
+  const KIND = { other: 0, append: 1, unknown: 9 }
+  const TAG = { count: 3, list: 5 }
+  // The term, the round, the previous index and term, and the commit index.
+  const APPEND_FIELDS = [1, 1, 0, 0, 0]
+  const TWO_HUNDRED = [200, 1] // as a varint
+
   test.each([
-    [bytes()],
-    [bytes(0, 0, 9)],
-    [bytes(0, 0, 0, 5, 1, 3, 200, 1)],
-    [bytes(0, 0, 1, 1, 1, 0, 0, 0, 3, 7, 1, 0)],
-  ])('garbage %# is refused', (payload) => {
+    { what: 'an empty payload', payload: bytes() },
+    { what: 'an unknown kind of message', payload: bytes(...HEADER, KIND.unknown) },
+    {
+      what: 'a list whose only item is not the code of a message',
+      payload: bytes(...HEADER, KIND.other, TAG.list, 1, TAG.count, ...TWO_HUNDRED),
+    },
+    {
+      what: 'an append with three bytes of garbage as its entries',
+      payload: bytes(...HEADER, KIND.append, ...APPEND_FIELDS, 3, 7, 1, 0),
+    },
+  ])('refuses $what', ({ payload }) => {
     expect(() => decodeQuorumMessage(payload)).toThrow(CodecError)
   })
 
