@@ -32,7 +32,7 @@ const leavesVersionsOpen = ({ input, output }: HistoryOperation) =>
 
 function expectAgreement({ severalKeys, isVersioned }: { severalKeys: boolean; isVersioned: boolean }): void {
   const runs = isVersioned ? 300 : 800 // fewer runs, because guessing the versions is slow
-  const count = { linearizable: 0, 'not-linearizable': 0, unknown: 0 }
+  const count = { linearizable: 0, 'not-linearizable': 0 }
   fc.assert(
     fc.property(
       callsOf({ severalKeys, maxLength: isVersioned ? 5 : 7 }),
@@ -43,15 +43,17 @@ function expectAgreement({ severalKeys, isVersioned }: { severalKeys: boolean; i
           twist: falsifiedIndex,
         })
         const expected = isLinearizable(operations, null) ? 'linearizable' : 'not-linearizable'
+        const mayBeMissed =
+          isVersioned && expected === 'not-linearizable' && operations.some(leavesVersionsOpen)
+        if (mayBeMissed) return
         count[expected]++
-        if (isVersioned && expected !== 'linearizable' && operations.some(leavesVersionsOpen)) return
         expect(conclusionFor(operations)).toBe(expected)
         expect(conclusionFor(operations, { partition: false })).toBe(expected)
       },
     ),
     { numRuns: runs },
   )
-  // Both verdicts must be common, or the comparison would prove little.
+  // Both verdicts must be common among the compared histories, or the comparison would prove little.
   expect(count.linearizable).toBeGreaterThan(runs / 5)
   expect(count['not-linearizable']).toBeGreaterThan(runs / 20)
 }
@@ -62,7 +64,7 @@ describe('the checker agrees with a search of every order', () => {
   test('for transactions without versions', () => expectAgreement({ severalKeys: true, isVersioned: false }))
   test('for transactions with versions', () => expectAgreement({ severalKeys: true, isVersioned: true }))
 
-  test('a transaction is newer than each key that it replaces, also where no answer told its version', () => {
+  test('a transaction is newer than each key that it replaces, also if no answer revealed its version', () => {
     const writes = [
       { key: 'x', value: null },
       { key: 'y', value: '5' },
@@ -93,6 +95,7 @@ describe('the checker agrees with a search of every order', () => {
         return: 3,
       },
     ]
+    // The transaction deleted x, which had version 2. So the version that it gave y must be higher.
     expect(conclusionFor(history(3))).toBe('linearizable')
     expect(conclusionFor(history(2))).toBe('not-linearizable')
   })
@@ -134,6 +137,7 @@ describe('explanations', () => {
       }),
       { numRuns: 600 },
     )
+    // At least a tenth of the runs must have had a violation to shrink.
     expect(violationCount).toBeGreaterThan(60)
   })
 })

@@ -30,10 +30,10 @@ describe('our format', () => {
       initial: null,
       isTruncated: false,
     })
-    expect(history.operations.map(({ id, return: end, output }) => [id, end, output])).toEqual([
-      [0, 2, { version: 1 }],
-      [2, Number.POSITIVE_INFINITY, null],
-      [3, Number.POSITIVE_INFINITY, null],
+    expect(history.operations).toMatchObject([
+      { id: 0, return: 2, output: { version: 1 } },
+      { id: 2, return: Number.POSITIVE_INFINITY, output: null },
+      { id: 3, return: Number.POSITIVE_INFINITY, output: null },
     ])
   })
 
@@ -165,7 +165,10 @@ describe('Jepsen’s logs', () => {
       '2\t:invoke\t:write\t3',
       '2\t:info\t:write\t:timed-out',
     )
-    expect(parseHistoryInAnyFormat(text).operations.map(({ output }) => output)).toEqual([null])
+    // Only the write is left. It stays open, because it may have happened.
+    expect(parseHistoryInAnyFormat(text).operations).toMatchObject([
+      { input: { f: 'write', value: '3' }, output: null },
+    ])
   })
 
   test('a cas may fail although the register has the value that it expects', () => {
@@ -181,19 +184,27 @@ describe('Jepsen’s logs', () => {
       'line 1, process: an answer to 0, which has no invoke',
     ],
     [
-      'a second call',
+      'a second call before the first is answered',
       jepsen('0\t:invoke\t:read\tnil', '0\t:invoke\t:read\tnil'),
       'line 2, process: 0 calls again, but the call of line 1 has no answer yet',
     ],
     [
-      'another answer',
+      'an answer to another function',
       jepsen('0\t:invoke\t:read\tnil', '0\t:ok\t:write\t1'),
       'line 2, f: an answer to "write", but the process called "read"',
     ],
-    ['no value', jepsen('0\t:invoke\t:write\tnil'), 'line 1, value: nil is not a value of a register'],
-    ['no pair', jepsen('0\t:invoke\t:cas\t3'), 'line 1, value: a cas has [old new], not "3"'],
+    [
+      'a write without a value',
+      jepsen('0\t:invoke\t:write\tnil'),
+      'line 1, value: nil is not a value of a register',
+    ],
+    [
+      'a cas without a pair of values',
+      jepsen('0\t:invoke\t:cas\t3'),
+      'line 1, value: a cas has [old new], not "3"',
+    ],
     ['an unknown function', jepsen('0\t:invoke\t:pop\t3'), 'line 1, f: "pop" is not one of read, write, cas'],
-  ])('%s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
+  ])('refuses %s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 
 describe('the variants of Jepsen’s files', () => {
@@ -213,8 +224,10 @@ describe('the variants of Jepsen’s files', () => {
     const errorField = error === '' ? '' : `, :error ${error}`
     return `:index ${i}, :time ${i}000000000000, :type ${type}, :process ${process}, :f ${f}, :value ${value}${errorField}`
   })
-  const log = (prefix: string, blank = '\t') =>
-    `${prefix}jepsen.core: Running test\n${events.map((event) => `${prefix}jepsen.util: ${event.join(blank)}\n`).join('')}Analysis invalid!\n`
+  const log = (prefix: string, blank = '\t') => {
+    const eventLines = events.map((event) => `${prefix}jepsen.util: ${event.join(blank)}`)
+    return [`${prefix}jepsen.core: Running test`, ...eventLines, 'Analysis invalid!', ''].join('\n')
+  }
 
   test.each([
     ['history.txt', `${events.map((event) => event.join('\t')).join('\n')}\n`],
@@ -225,7 +238,7 @@ describe('the variants of Jepsen’s files', () => {
     ['one vector', `[${maps.map((map) => `{${map}}`).join('\n ')}]\n`],
     ['records', maps.map((map) => `#jepsen.history.Op{${map}}\n`).join('')],
     ['pretty-printed', `[${maps.map((map) => `{${map.replaceAll(', ', ',\n  ')}}`).join('\n')}]`],
-  ])('%s', (_, text) => {
+  ])('the same operations are read from: %s', (_, text) => {
     const { model, operations, isTruncated } = parseHistoryInAnyFormat(text)
     expect({ model, isTruncated }).toEqual({ model: 'register', isTruncated: false })
     expect(operations.map(({ process, input, output }) => [process, input, output])).toEqual([
@@ -234,7 +247,7 @@ describe('the variants of Jepsen’s files', () => {
     ])
   })
 
-  test('many registers have keys', () => {
+  test('a history of several registers is read as one of keys', () => {
     const text =
       '0\t:invoke\t:cas\t[7 [4 1]]\n0\t:ok\t:cas\t[7 [4 1]]\n0\t:invoke\t:read\t[8 nil]\n0\t:ok\t:read\t[8 2]\n'
     const { model, operations } = parseHistoryInAnyFormat(text)
@@ -245,7 +258,7 @@ describe('the variants of Jepsen’s files', () => {
     ])
   })
 
-  test('nil is absent, or unknown where that is asked for', () => {
+  test('a read of nil means an absent value, unless the caller says that it means an unknown one', () => {
     const text = jepsen('0\t:invoke\t:read\tnil', '0\t:ok\t:read\tnil')
     expect(parseHistoryInAnyFormat(text)).toMatchObject({
       operations: [{ output: { value: null } }],
@@ -278,10 +291,10 @@ describe('EDN', () => {
   })
 
   test.each([
-    ['no process', call.replace(':process 0, ', ''), 'line 1, process: is missing'],
+    ['an event without a process', call.replace(':process 0, ', ''), 'line 1, process: is missing'],
     ['a process that is a string', call.replace('0', '"0"'), 'line 1, process: "0" is not a number'],
     [
-      'another key',
+      'an answer about another key',
       `${call}{:process 0, :type :ok, :f :get, :key "b", :value ""}\n`,
       'line 2, key: "b", but the process called "a"',
     ],
@@ -290,13 +303,13 @@ describe('EDN', () => {
       call.replace('get', 'pop'),
       'line 1, f: "pop" is not one of read, write, cas; with a key also get, put, append',
     ],
-    ['no map', `${call}7\n`, 'line 2: an event of a history is a map of keywords'],
-    ['half a map', `${call}{:process}\n`, 'line 2: a map has a key without a value'],
-  ])('%s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
+    ['an event that is not a map', `${call}7\n`, 'line 2: an event of a history is a map of keywords'],
+    ['a map with a key but no value', `${call}{:process}\n`, 'line 2: a map has a key without a value'],
+  ])('refuses %s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 
 test.each([
-  ['nothing', '', 'line 1: nothing is there'],
+  ['an empty text', '', 'line 1: nothing is there'],
   ['a poem', 'Roses are red\n', 'line 1: no format that is known begins like this: "Roses are red"'],
 ])('%s is refused as a history', (_, text, message) =>
   expect(() => parseHistoryInAnyFormat(text)).toThrow(message),

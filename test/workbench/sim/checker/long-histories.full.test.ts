@@ -5,8 +5,11 @@ import { historyOf, op } from './histories.ts'
 
 const CLIENTS = 10
 
-/** Builds a long history of ten clients on one key of a correct store. Some writes are never answered. */
-function longHistory(count: number, staleReadsFrom: number | null) {
+/**
+ * Builds a long history of ten clients on one key. Some writes are never answered. From the operation with
+ * the index `staleReadsFrom` on, reads return the first value. Without it, the history is correct.
+ */
+function longHistory(count: number, { staleReadsFrom = Number.POSITIVE_INFINITY } = {}) {
   // A linear congruential generator (constants from Numerical Recipes) makes the history repeatable.
   let bits = 1
   const random = () => {
@@ -34,8 +37,7 @@ function longHistory(count: number, staleReadsFrom: number | null) {
   const others = planned.map(({ client, call, end, isWrite, isOpen }, i) => {
     const who = `p${client}`
     if (!isWrite) {
-      const shown =
-        staleReadsFrom !== null && i >= staleReadsFrom ? { value: 'none', version: 1 } : { value, version }
+      const shown = i >= staleReadsFrom ? { value: 'none', version: 1 } : { value, version }
       return op<KvInput, KvOutput>(who, call, end, { f: 'get', key: 'k' }, { found: shown })
     }
     value = `v${i}`
@@ -48,16 +50,13 @@ function longHistory(count: number, staleReadsFrom: number | null) {
   return historyOf([first, ...others])
 }
 
-test.each([
-  ['right', null, 'linearizable'],
-  ['wrong at the end', 4900, 'not-linearizable'],
-] as const)(
-  'the checker decides 5,000 operations of ten clients on one key: %s',
-  (_, staleReadsFrom, expected) => {
-    const { conclusion, parts } = checkLinearizability(longHistory(5000, staleReadsFrom), {
-      model: 'key-value',
-    })
-    expect(conclusion).toBe(expected)
-    if (staleReadsFrom !== null) expect(parts[0]?.smallest?.length).toBeLessThan(10)
-  },
-)
+test('the checker accepts 5,000 correct operations of ten clients on one key', () => {
+  expect(checkLinearizability(longHistory(5000), { model: 'key-value' }).conclusion).toBe('linearizable')
+})
+
+test('the checker finds stale reads at the end of 5,000 operations, and shrinks the history to fewer than ten', () => {
+  const history = longHistory(5000, { staleReadsFrom: 4900 })
+  const { conclusion, parts } = checkLinearizability(history, { model: 'key-value' })
+  expect(conclusion).toBe('not-linearizable')
+  expect(parts[0]?.smallest?.length).toBeLessThan(10)
+})

@@ -10,12 +10,13 @@ import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts
 import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/parse-history.ts'
 
 const FOLDER = process.env['CATENARY_TEST_HISTORIES'] ?? ''
+/** The numbers of the etcd histories that Porcupine's own tests call linearizable. */
 const LINEARIZABLE_ETCD = ['002', '005', '007', '018', '025', '031', '038', '045', '048', '049']
 
 const filesIn = (folder: string) =>
   FOLDER === '' ? ['CATENARY_TEST_HISTORIES is not set'] : readdirSync(join(FOLDER, folder))
 
-function examine(path: string, options: { partition?: boolean } = {}) {
+function conclusionFor(path: string, options: { partition?: boolean } = {}) {
   const { operations, model, initial } = parseHistoryInAnyFormat(readFileSync(join(FOLDER, path), 'utf8'))
   return checkLinearizability(operations, { model, initial, ...options }).conclusion
 }
@@ -23,15 +24,15 @@ function examine(path: string, options: { partition?: boolean } = {}) {
 describe.skipIf(FOLDER === '')('recorded by Jepsen: one register of etcd', () => {
   test.each(filesIn('jepsen-etcd'))('%s', (name) => {
     const isGood = LINEARIZABLE_ETCD.some((number) => name === `etcd_${number}.log`)
-    expect(examine(`jepsen-etcd/${name}`)).toBe(isGood ? 'linearizable' : 'not-linearizable')
+    expect(conclusionFor(`jepsen-etcd/${name}`)).toBe(isGood ? 'linearizable' : 'not-linearizable')
   })
 })
 
 describe.skipIf(FOLDER === '')('recorded from key-value stores', () => {
   const files = filesIn('kv')
   const expected = (name: string) => (name.includes('-ok') ? 'linearizable' : 'not-linearizable')
-  test.each(files)('%s, key by key', (name) => expect(examine(`kv/${name}`)).toBe(expected(name)))
+  test.each(files)('%s, key by key', (name) => expect(conclusionFor(`kv/${name}`)).toBe(expected(name)))
   test.each(files)('%s, all keys together', (name) =>
-    expect(examine(`kv/${name}`, { partition: false })).toBe(expected(name)),
+    expect(conclusionFor(`kv/${name}`, { partition: false })).toBe(expected(name)),
   )
 })

@@ -8,7 +8,7 @@ import type {
   KvVersionedValue,
 } from '../../../../workbench/sim/checker/operations.ts'
 import { historyOf, op } from './histories.ts'
-import { callsOf, record } from './workload.ts'
+import { type Call, callsOf, record } from './workload.ts'
 
 type OperationWithoutId = Omit<HistoryOperation<KvInput, KvOutput>, 'id'>
 
@@ -29,8 +29,8 @@ interface AnswerBuilders {
 
 const put = (key: string, value: string): KvInput => ({ f: 'put', key, value })
 const get = (key: string): KvInput => ({ f: 'get', key })
-const add = (key: string): KvInput => ({ f: 'increment', key, by: 1 })
-const both: KvInput = { f: 'multi-get', keys: ['k', 'l'] }
+const increment = (key: string): KvInput => ({ f: 'increment', key, by: 1 })
+const getBoth: KvInput = { f: 'multi-get', keys: ['k', 'l'] }
 const setBoth = (value: string): KvInput => ({
   f: 'txn',
   compares: [],
@@ -65,8 +65,8 @@ const WRONG_STORES: readonly WrongStore[] = [
     mistake: 'an update is lost: two increments give the same number',
     says: /both made 1/,
     story: ({ done }) => [
-      op('a', 0, 4, add('k'), { ...done(1), number: 1 }),
-      op('b', 1, 3, add('k'), { ...done(2), number: 1 }),
+      op('a', 0, 4, increment('k'), { ...done(1), number: 1 }),
+      op('b', 1, 3, increment('k'), { ...done(2), number: 1 }),
     ],
   },
   {
@@ -97,9 +97,9 @@ const WRONG_STORES: readonly WrongStore[] = [
   },
   {
     mistake: 'an increment is done twice by a retry',
-    says: /which nothing wrote|no order/,
+    says: /found 2.*which nothing wrote/,
     story: ({ found, done }) => [
-      op('a', 0, 10, add('k'), { ...done(1), number: 1 }),
+      op('a', 0, 10, increment('k'), { ...done(1), number: 1 }),
       op('b', 11, 12, get('k'), found('2', 2)),
     ],
   },
@@ -115,7 +115,8 @@ const WRONG_STORES: readonly WrongStore[] = [
   },
   {
     mistake: 'two replicas disagree about the order of two writes',
-    says: /the other way round|although get k/,
+    // The first explanation is given without versions, and the second with them.
+    says: /the other way round|found version 1, although get k .* had found version 2/,
     story: ({ found, done }) => [
       op('a', 0, 20, put('k', 'one'), done(1)),
       op('b', 0, 20, put('k', 'two'), done(2)),
@@ -127,16 +128,16 @@ const WRONG_STORES: readonly WrongStore[] = [
   },
   {
     mistake: 'a transaction is seen in part',
-    says: /no order|although/,
+    says: /no order of these operations explains them/,
     story: ({ shown, done }) => [
       op('a', 0, 1, setBoth('old'), { applied: true, reads: [], ...done(1) }),
       op('a', 2, 9, setBoth('new'), { applied: true, reads: [], ...done(2) }),
-      op('b', 3, 4, both, { values: [shown('new', 2), shown('old', 1)] }),
+      op('b', 3, 4, getBoth, { values: [shown('new', 2), shown('old', 1)] }),
     ],
   },
   {
     mistake: 'an acknowledged write is lost',
-    says: /found absent|no order|found kept/,
+    says: /found kept.*although put k=lost.*had ended before/,
     story: ({ found, done }) => [
       op('a', 0, 1, put('k', 'kept'), done(1)),
       op('a', 2, 3, put('k', 'lost'), done(2)),
@@ -172,23 +173,26 @@ function embedInNoise(
   return historyOf([...noise.map((each) => ({ ...each, process: `n${each.process}` })), ...moved])
 }
 
+/** Records the calls on a correct store. Without versions, it leaves out the calls that compare one. */
+function recordCorrectHistory(calls: readonly Call[], { isVersioned }: { isVersioned: boolean }) {
+  const comparesVersion = ({ input }: Call) => JSON.stringify(input).includes('"version"')
+  return record(isVersioned ? calls : calls.filter((call) => !comparesVersion(call)), { isVersioned })
+}
+
 const noise = callsOf({ severalKeys: true, maxLength: 12 })
 const position = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3) })
 
 describe.each([
-  ['with versions', VERSIONED, true],
-  ['without versions', PLAIN, false],
-] as const)('the checker catches faulty stores, %s', (_, answers, isVersioned) => {
+  { history: 'with versions', answers: VERSIONED, isVersioned: true },
+  { history: 'without versions', answers: PLAIN, isVersioned: false },
+])('the checker catches faulty stores, $history', ({ answers, isVersioned }) => {
   test.each(WRONG_STORES)('$mistake', ({ story, says }) => {
     const alone = checkLinearizability(historyOf(story(answers)), { model: 'transactions' })
     expect(alone.conclusion).toBe('not-linearizable')
     expect(alone.parts.find(({ conclusion }) => conclusion === 'not-linearizable')?.reason).toMatch(says)
     fc.assert(
       fc.property(noise, position, fc.boolean(), (calls, { at, stretch }, partition) => {
-        const usable = isVersioned
-          ? calls
-          : calls.filter((call) => !JSON.stringify(call).includes('"version"'))
-        const others = record(usable, { isVersioned })
+        const others = recordCorrectHistory(calls, { isVersioned })
         const operations = embedInNoise(story(answers), others, at, stretch)
         const verdict = checkLinearizability(operations, { model: 'transactions', partition })
         expect(verdict.conclusion).toBe('not-linearizable')
@@ -204,10 +208,7 @@ describe('correct stores with operations that stay open for long', () => {
   test('are accepted, whether or not those operations took effect', () => {
     fc.assert(
       fc.property(callsOf({ severalKeys: true, maxLength: 60 }), fc.boolean(), (calls, isVersioned) => {
-        const usable = calls.filter(
-          ({ input }) => isVersioned || !JSON.stringify(input).includes('"version"'),
-        )
-        const operations = record(usable, { isVersioned })
+        const operations = recordCorrectHistory(calls, { isVersioned })
         expect(checkLinearizability(operations, { model: 'transactions' }).conclusion).toBe('linearizable')
       }),
       { numRuns: 300 },
@@ -250,9 +251,8 @@ describe('limits', () => {
   ])
 
   test('a violation at one key is found, although the search at another would never end', () => {
-    const [key, wrong] = ['z', { found: { value: 'never written' } }]
-    const both = historyOf([...operations, op('s', 0, 1, get(key), wrong)])
-    const { conclusion, parts } = checkLinearizability(both, {
+    const wrongRead = op('s', 0, 1, get('z'), { found: { value: 'never written' } })
+    const { conclusion, parts } = checkLinearizability(historyOf([...operations, wrongRead]), {
       model: 'key-value',
       limits: { configurationsMax: 100_000 },
     })
@@ -264,21 +264,21 @@ describe('limits', () => {
     const appends = Array.from({ length: 50 }, (_, i) =>
       op(`p${i}`, 0, 100, { f: 'append', key: 'k', value: `v${i}` } as const, {}),
     )
-    const reset = [
+    const overwriteAndRead = [
       op('a', 101, 102, put('k', 'x'), {}),
       op('a', 103, 104, get('k'), { found: { value: 'x' } }),
+      op('a', 105, 106, get('k'), { found: { value: 'x' } }),
     ]
     const limits = { configurationsMax: 1000 }
-    const examine = (last: ReturnType<typeof op>) =>
-      checkLinearizability(historyOf([...appends, ...reset, last]), { model: 'key-value', limits }).conclusion
-    expect(examine(op('a', 105, 106, get('k'), { found: { value: 'x' } }))).toBe('linearizable')
+    const history = historyOf([...appends, ...overwriteAndRead])
+    expect(checkLinearizability(history, { model: 'key-value', limits }).conclusion).toBe('linearizable')
   })
 
   test.each([
     ['configurations', { configurationsMax: 1000 }, /limit of 1000 configurations/],
     ['memory', { cacheBytesMax: 100_000 }, /what is remembered/],
     ['time', { expired: () => true }, /time was over/],
-  ] as const)('%s makes the verdict unknown, with the reason', (_, limits, reason) => {
+  ] as const)('the limit on %s makes the verdict unknown, with the reason', (_, limits, reason) => {
     const { conclusion, parts } = checkLinearizability(operations, { model: 'key-value', limits })
     expect(conclusion).toBe('unknown')
     expect(parts[0]?.reason).toMatch(reason)

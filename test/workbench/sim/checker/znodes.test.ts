@@ -28,8 +28,11 @@ const set = (path: string, data: string, version = ANY_VERSION): ZnodeInput => (
 const remove = (path: string): ZnodeInput => ({ f: 'remove', path, version: ANY_VERSION })
 const read = (path: string): ZnodeInput => ({ f: 'read', path })
 const children = (path: string): ZnodeInput => ({ f: 'children', path })
+
+// Every answer has a zxid: that of the write, or that of the state which a read has seen.
 const done = (zxid: number, more: object = {}): ZnodeOutput => ({ zxid, error: null, ...more })
-const data = (zxid: number, text: string, version: number): ZnodeOutput => done(zxid, { data: text, version })
+const found = (data: string, { zxid, version }: { zxid: number; version: number }): ZnodeOutput =>
+  done(zxid, { data, version })
 const failed = (zxid: number, error: string): ZnodeOutput => ({ zxid, error })
 const checkStory = (story: readonly Draft[], { partition = true } = {}) =>
   checkLinearizability(historyOf(story), { model: 'znodes', partition })
@@ -40,26 +43,37 @@ const SET_A = op('s1', 2, 3, set('/a', 'two'), done(7, { version: 1 }))
 
 describe('the znode checker accepts', () => {
   test.each<[string, readonly Draft[]]>([
-    ['a stale read in another session', [CREATE_A, SET_A, op('s2', 10, 11, read('/a'), data(5, 'one', 0))]],
-    ['a read before anything', [op('s2', 0, 9, read('/a'), failed(3, 'NO_NODE')), CREATE_A, SET_A]],
+    [
+      'a stale read in another session',
+      [CREATE_A, SET_A, op('s2', 10, 11, read('/a'), found('one', { zxid: 5, version: 0 }))],
+    ],
+    [
+      'a read of the state before the first write',
+      [op('s2', 0, 9, read('/a'), failed(3, 'NO_NODE')), CREATE_A, SET_A],
+    ],
     [
       'two replicas at one zxid',
       [
         CREATE_A,
-        op('s2', 4, 5, read('/a'), data(6, 'one', 0)),
-        op('s3', 4, 5, read('/a'), data(6, 'one', 0)),
+        op('s2', 4, 5, read('/a'), found('one', { zxid: 6, version: 0 })),
+        op('s3', 4, 5, read('/a'), found('one', { zxid: 6, version: 0 })),
       ],
     ],
     [
       'an open write that nobody sees',
-      [CREATE_A, op('s2', 2, 3, set('/a', 'never')), SET_A, op('s3', 9, 10, read('/a'), data(9, 'two', 1))],
+      [
+        CREATE_A,
+        op('s2', 2, 3, set('/a', 'never')),
+        SET_A,
+        op('s3', 9, 10, read('/a'), found('two', { zxid: 9, version: 1 })),
+      ],
     ],
     [
       'an open write that shows up later, between others',
       [
         CREATE_A,
         op('s2', 2, 3, set('/a', 'late')),
-        op('s3', 4, 5, read('/a'), data(6, 'late', 1)),
+        op('s3', 4, 5, read('/a'), found('late', { zxid: 6, version: 1 })),
         op('s1', 6, 7, set('/a', 'three'), done(8, { version: 2 })),
       ],
     ],
@@ -91,12 +105,9 @@ describe('the znode checker accepts', () => {
       ],
     ],
   ])('%s', (_, story) => {
-    expect(
-      checkStory(story)
-        .parts.map(({ reason }) => reason)
-        .filter((reason) => reason !== null),
-    ).toEqual([])
-    expect(checkStory(story).conclusion).toBe('linearizable')
+    const { conclusion, parts } = checkStory(story)
+    expect(parts.flatMap(({ reason }) => reason ?? [])).toEqual([])
+    expect(conclusion).toBe('linearizable')
     expect(checkStory(story, { partition: false }).conclusion).toBe('linearizable')
   })
 })
@@ -106,7 +117,7 @@ describe('the znode checker rejects', () => {
     [
       'a session goes back in time',
       /its session had seen zxid 7/,
-      [CREATE_A, SET_A, op('s1', 4, 5, read('/a'), data(5, 'one', 0))],
+      [CREATE_A, SET_A, op('s1', 4, 5, read('/a'), found('one', { zxid: 5, version: 0 }))],
     ],
     [
       'an own write is not seen',
@@ -120,7 +131,7 @@ describe('the znode checker rejects', () => {
         CREATE_A,
         SET_A,
         op('s2', 4, 5, { f: 'sync' }, done(6)),
-        op('s2', 6, 7, read('/a'), data(6, 'one', 0)),
+        op('s2', 6, 7, read('/a'), found('one', { zxid: 6, version: 0 })),
       ],
     ],
     [
@@ -136,17 +147,17 @@ describe('the znode checker rejects', () => {
     [
       'an answer from the future',
       /set .a.* had been seen before it began, by read/,
-      [CREATE_A, op('s2', 1.2, 1.8, read('/a'), data(7, 'two', 1)), SET_A],
+      [CREATE_A, op('s2', 1.2, 1.8, read('/a'), found('two', { zxid: 7, version: 1 })), SET_A],
     ],
     [
       'a read that is not the state of its zxid',
       /tree says data "two"/,
-      [CREATE_A, SET_A, op('s2', 4, 5, read('/a'), data(8, 'one', 0))],
+      [CREATE_A, SET_A, op('s2', 4, 5, read('/a'), found('one', { zxid: 8, version: 0 }))],
     ],
     [
       'a value that nobody wrote',
       /data "ghost"/,
-      [CREATE_A, SET_A, op('s2', 4, 5, read('/a'), data(7, 'ghost', 1))],
+      [CREATE_A, SET_A, op('s2', 4, 5, read('/a'), found('ghost', { zxid: 7, version: 1 }))],
     ],
     [
       'a lost update: two sets over one version',
@@ -173,18 +184,18 @@ describe('the znode checker rejects', () => {
       [
         CREATE_A,
         op('s2', 2, 3, set('/a', 'maybe')),
-        op('s3', 4, 5, read('/a'), data(6, 'maybe', 1)),
-        op('s4', 4, 5, read('/a'), data(6, 'one', 0)),
+        op('s3', 4, 5, read('/a'), found('maybe', { zxid: 6, version: 1 })),
+        op('s4', 4, 5, read('/a'), found('one', { zxid: 6, version: 0 })),
       ],
     ],
     [
-      'no room for the open write that would explain it',
+      'a value of an open write for which no zxid is free',
       /tree says/,
       [
         CREATE_A,
         op('s2', 2, 3, set('/a', 'maybe')),
         op('s1', 2, 4, create('/a/b'), done(6, { path: '/a/b' })),
-        op('s3', 5, 6, read('/a'), data(6, 'maybe', 1)),
+        op('s3', 5, 6, read('/a'), found('maybe', { zxid: 6, version: 1 })),
       ],
     ],
     [
@@ -193,8 +204,8 @@ describe('the znode checker rejects', () => {
       [
         CREATE_A,
         op('s2', 2, 3, set('/a', 'maybe')),
-        op('s3', 4, 5, read('/a'), data(6, 'maybe', 1)),
-        op('s3', 6, 7, read('/a'), data(7, 'one', 0)),
+        op('s3', 4, 5, read('/a'), found('maybe', { zxid: 6, version: 1 })),
+        op('s3', 6, 7, read('/a'), found('one', { zxid: 7, version: 0 })),
       ],
     ],
     [
@@ -278,6 +289,7 @@ test('the histories of a correct ensemble are accepted, with lagging replicas an
     fc.property(calls, fc.boolean(), (drawnCalls, partition) => {
       const verdict = checkStory(recordCorrectHistory(drawnCalls), { partition })
       expect(verdict.parts.flatMap(({ reason }) => reason ?? [])).toEqual([])
+      expect(verdict.conclusion).toBe('linearizable')
     }),
     { numRuns: 400 },
   )

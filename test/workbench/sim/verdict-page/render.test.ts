@@ -23,6 +23,7 @@ const partIn = ({ parts }: LinearizabilityVerdict) => parts[0] ?? expect.fail('t
 const stepsOf = (verdict: LinearizabilityVerdict) => explainFullHistory(verdict.model, partIn(verdict))
 
 test('each step of the order has the state after it', () => {
+  // The order is: put 0, put 2, get 2, put 1, get 1.
   const remarks = stepsOf(lectureLinearizable()).map(({ remark }) => remark)
   expect(remarks).toEqual(['0', '2', '2', '1', '1'].map((value) => `⇒ x = ${value}`))
 })
@@ -30,13 +31,14 @@ test('each step of the order has the state after it', () => {
 test('the smallest failing history ends with the read that contradicts the state', () => {
   const part = partIn(checkLinearizability(partIn(lectureCycle()).operations, { model: 'key-value' }))
   const steps = explainShrunkHistory('key-value', part.smallest ?? [])
+  // Five operations fit into an order. The sixth has no position in it.
   expect(steps.map(({ position }) => position)).toEqual([1, 2, 3, 4, 5, null])
   expect(steps.filter(({ isCulprit }) => isCulprit)).toMatchObject([
     { remark: expect.stringMatching(/^read \d, but here the value is \d$/) },
   ])
 })
 
-test('where states cannot be followed, all operations that contradict each other are marked', () => {
+test('in a history of znodes, which has no single order, all operations that contradict each other are marked', () => {
   // Each row has the session, the input, the output, the call time and the return time.
   const operations = operationsOf([
     ['s1', { f: 'create', path: '/a', data: '1' }, { zxid: 1, error: null, path: '/a' }, 0, 5],
@@ -44,7 +46,13 @@ test('where states cannot be followed, all operations that contradict each other
     ['s2', { f: 'read', path: '/a' }, { zxid: 1, error: null, data: '1', version: 0 }, 15, 17],
   ])
   const steps = stepsOf(checkLinearizability(operations, { model: 'znodes' }))
-  expect(steps.map(({ isCulprit }) => isCulprit)).toEqual([false, true, true])
+  // The read of s2 shows an older state than its own write.
+  const [, write, staleRead] = operations
+  expect(steps).toHaveLength(operations.length)
+  expect(steps.filter(({ isCulprit }) => isCulprit).map(({ operation }) => operation)).toEqual([
+    write,
+    staleRead,
+  ])
 })
 
 test('a search that was stopped marks no operation as wrong', () => {
@@ -59,11 +67,15 @@ test('a search that was stopped marks no operation as wrong', () => {
 test('bars overlap exactly if their operations do, and the labels of a client do not', () => {
   const steps = stepsOf(mixed())
   const bars = layOutOperations(steps).operations
-  const timesOf = (id: number) => steps.find(({ operation }) => operation.id === id)?.operation
+  const operationOf = (id: number) =>
+    steps.find(({ operation }) => operation.id === id)?.operation ?? expect.fail(`no operation ${id}`)
+  expect(steps.length).toBeGreaterThan(1)
   expect(bars).toHaveLength(steps.length)
   for (const a of bars)
     for (const b of bars) {
-      expect((a.to ?? Infinity) < b.from).toBe(Number(timesOf(a.id)?.return) < Number(timesOf(b.id)?.call))
+      const isDrawnBefore = (a.to ?? Infinity) < b.from
+      const hasEndedBefore = operationOf(a.id).return < operationOf(b.id).call
+      expect(isDrawnBefore).toBe(hasEndedBefore)
       if (a.client === b.client && a.from < b.from)
         expect(a.from + a.text.length * CHARACTER_WIDTH_PX).toBeLessThan(b.from)
     }
@@ -81,7 +93,8 @@ test('of 1,000 operations, the page shows those around the failure', () => {
 })
 
 test('of sixty keys, the page shows the one that failed', () => {
-  expect(pageOf(long(1200, 60, 17)).match(/<h2>.*?<\/h2>/g)).toEqual(['<h2>user:17</h2>'])
+  const [keyCount, staleKeyIndex] = [60, 17]
+  expect(pageOf(long(1200, keyCount, staleKeyIndex)).match(/<h2>.*?<\/h2>/g)).toEqual(['<h2>user:17</h2>'])
 })
 
 test('markup in a history is shown as text', () => {

@@ -8,8 +8,8 @@ import {
 } from '../../../../workbench/sim/checker/explain/text.ts'
 import { found, get, put } from './verdicts.ts'
 
-test('the label of a bar shows the operation and its result', () => {
-  const rows: [unknown, unknown, string][] = [
+describe('the label of a bar shows the operation and its result', () => {
+  const rows: [input: unknown, output: unknown, label: string][] = [
     [put('x', '1'), {}, 'put x=1'],
     [get('x'), found('1', 7), 'get x → 1 (v7)'],
     [get('x'), null, 'get x → ?'],
@@ -36,9 +36,12 @@ test('the label of a bar shows the operation and its result', () => {
     [{ f: 'read', path: '/a' }, { zxid: 2, error: 'NO_NODE' }, 'read /a ✗ NO_NODE'],
     [{ f: 'dance' }, {}, '{"f":"dance"}'],
   ]
-  for (const [input, output, label] of rows) {
-    expect(operationLabel({ id: 0, process: 'c', input, output, call: 0, return: 1 })).toBe(label)
-  }
+  test.each(rows.map(([input, output, label]) => ({ input, output, label })))(
+    '$label',
+    ({ input, output, label }) => {
+      expect(operationLabel({ id: 0, process: 'c', input, output, call: 0, return: 1 })).toBe(label)
+    },
+  )
 })
 
 describe('texts', () => {
@@ -47,10 +50,13 @@ describe('texts', () => {
     expect(escapeUnprintable('\xff\n\0')).toBe('\\xff\\n\\x00')
     expect(escapeUnprintable('\u202e')).toBe('\\u{202e}')
     expect(escapeUnprintable('\\x41')).toBe('\\\\x41')
+  })
+
+  test('a long value is cut to the given length, including its ellipsis', () => {
     expect(formatLabelValue('x'.repeat(99), 9)).toBe('xxxxxxxx…')
   })
 
-  test('special characters are escaped, so that a text cannot end its quotes', () => {
+  test('no markup character and no control character is left after escaping', () => {
     fc.assert(
       fc.property(fc.array(fc.integer({ min: 0, max: 0x20ff }), { maxLength: 40 }), (codes) => {
         const text = String.fromCharCode(...codes)
