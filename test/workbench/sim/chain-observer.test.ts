@@ -90,7 +90,7 @@ class World {
   }
 
   at(name: string): Replica {
-    return this.replicas.get(name) as Replica
+    return this.replicas.get(name) ?? expect.fail(`${name} is down`)
   }
 
   /** Lets the observer check these replicas. It throws if an invariant is violated. */
@@ -118,12 +118,13 @@ class World {
   }
 
   /** Appends entries to a replica's log as durable, without committing them. */
-  hold(name: string, ...entries: Entry[]): void {
+  appendDurably(name: string, ...entries: Entry[]): void {
     const replica = this.at(name)
     for (const one of entries) replica.log.push(one, asMillis(0))
     replica.walDurable = replica.log.last
   }
 
+  /** Commits and applies the whole log of a replica, and lets the observer check it. */
   commit(name: string): void {
     const replica = this.at(name)
     while (replica.log.commit.seq < replica.log.last)
@@ -135,7 +136,7 @@ class World {
   static withThreeMembers(options: InvariantObserverOptions = {}): World {
     const world = new World(options)
     world.adopt(world.publish(config(1, 'n1 n2 n3')), 'n1', 'n2', 'n3')
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(1))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(1))
     for (const name of ['n3', 'n2', 'n1']) world.commit(name)
     return world
   }
@@ -148,13 +149,13 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     // The tail dies, and the others commit an entry without it.
     world.replicas.delete('n3')
     world.adopt(world.publish(config(2, 'n1 n2')), 'n1', 'n2')
-    for (const name of ['n1', 'n2']) world.hold(name, entry(2, { epoch: 2 }))
+    for (const name of ['n1', 'n2']) world.appendDurably(name, entry(2, { epoch: 2 }))
     for (const name of ['n2', 'n1']) world.commit(name)
 
     // It returns in a new incarnation, catches up, and begins to serve.
     world.replicas.set('n3', world.newReplica('n3', 2))
     world.adopt(world.publish(config(3, 'n1 n2 n3/2*')), 'n1', 'n2', 'n3')
-    world.hold('n3', entry(1), entry(2, { epoch: 2 }))
+    world.appendDurably('n3', entry(1), entry(2, { epoch: 2 }))
     world.commit('n3')
     world.at('n3').serving = true
     world.checkAfterEvent('n3')
@@ -163,38 +164,38 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(world.observer.committed('c0').last).toBe(2)
   })
 
-  test('CleanMeansCommitted: another entry is called committed under the same seq', () => {
+  test('CleanMeansCommitted: two members commit different entries at one seq', () => {
     const world = World.withThreeMembers()
-    world.hold('n1', entry(2))
-    world.hold('n2', entry(2))
-    world.hold('n3', entry(2))
+    world.appendDurably('n1', entry(2))
+    world.appendDurably('n2', entry(2))
+    world.appendDurably('n3', entry(2))
     world.commit('n3')
     world.replicas.set('n2', world.newReplica('n2', 2))
-    world.hold('n2', entry(1), entry(2, { epoch: 7 }))
+    world.appendDurably('n2', entry(1), entry(2, { epoch: 7 }))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*epoch 7 committed.*epoch 1/)
   })
 
-  test('CleanMeansCommitted: the same entry with another value', () => {
+  test('CleanMeansCommitted: two members commit the same entry with different values', () => {
     const world = World.withThreeMembers()
     world.replicas.set('n2', world.newReplica('n2', 2))
-    world.hold('n2', entry(1, { text: 'forged' }))
+    world.appendDurably('n2', entry(1, { text: 'forged' }))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2/)
   })
 
   test('CleanMeansCommitted: a member other than the tail commits first', () => {
     const world = World.withThreeMembers()
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     expect(() => world.commit('n2')).toThrow(/CleanMeansCommitted.*n2.*not a serving tail of c0@1/)
   })
 
-  test('CleanMeansCommitted: what was committed is taken back', () => {
+  test('CleanMeansCommitted: a member’s commit point moves back', () => {
     const world = World.withThreeMembers()
     const { log } = world.at('n2')
     log.reset({ epoch: asEpoch(0), seq: asSeq(0) })
     expect(() => world.checkAfterEvent('n2')).toThrow(/CleanMeansCommitted.*n2.*commit 0 after 1/)
   })
 
-  test('CleanMeansCommitted: a clean store that differs is found by the slow check', () => {
+  test('CleanMeansCommitted: the check of the whole state finds a store that differs', () => {
     const world = World.withThreeMembers()
     world.observer.checkWholeState()
     world.at('n2').store.putSnapshotItem({
@@ -206,9 +207,9 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(() => world.observer.checkWholeState()).toThrow(/CleanMeansCommitted.*n2.*"k" differs/)
   })
 
-  test('CleanMeansCommitted: a new tail knows less than the dead one has shown', () => {
+  test('CleanMeansCommitted: a new tail serves before it has committed what the dead tail had', () => {
     const world = World.withThreeMembers()
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.commit('n3')
     world.replicas.delete('n3')
     const next = world.publish(config(2, 'n1 n2'))
@@ -221,30 +222,30 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
 
   test('AckAfterDurable: an upstream member has not synced a committed entry', () => {
     const world = World.withThreeMembers()
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.at('n1').walDurable = asSeq(1)
     expect(() => world.commit('n3')).toThrow(/AckAfterDurable.*n3.*n1 might lose it/)
   })
 
   test('AckAfterDurable: a crashed member has lost a committed entry with its page cache', () => {
     const world = World.withThreeMembers()
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.at('n2').walDurable = asSeq(1)
     world.checkAfterEvent('n2')
     world.replicas.delete('n2')
     expect(() => world.commit('n3')).toThrow(/AckAfterDurable.*n2 might lose it/)
   })
 
-  test('AckAfterDurable is not promised without sync', () => {
+  test('AckAfterDurable is not checked with the durability `memory`', () => {
     const world = World.withThreeMembers({ durability: 'memory' })
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.at('n1').walDurable = asSeq(1)
     expect(() => world.commit('n3')).not.toThrow()
   })
 
   test('ExactlyOnce: one request takes effect twice', () => {
     const world = World.withThreeMembers()
-    for (const name of ['n1', 'n2', 'n3']) world.hold(name, entry(2, { text: 'again', request: 1 }))
+    for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2, { text: 'again', request: 1 }))
     expect(() => world.commit('n3')).toThrow(
       /ExactlyOnce.*request 1 of session 1 took effect at 1 and again at 2/,
     )
@@ -252,23 +253,23 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
 
   test('UpdatePropagation: a successor holds what its predecessor does not', () => {
     const world = World.withThreeMembers()
-    world.hold('n2', entry(2))
+    world.appendDurably('n2', entry(2))
     expect(() => world.checkAfterEvent('n2')).toThrow(/UpdatePropagation.*n2.*1\/2.*n1/)
   })
 
-  test('UpdatePropagation: an old epoch commits what a serving newcomer lacks', () => {
+  test('UpdatePropagation: a member of an old epoch commits an entry that a new serving member lacks', () => {
     const world = new World()
     world.adopt(world.publish(config(1, 'n1')), 'n1')
-    world.hold('n1', entry(1))
+    world.appendDurably('n1', entry(1))
     world.commit('n1')
     const two = world.publish(config(2, 'n1 n2*'))
-    world.hold('n2', entry(1))
+    world.appendDurably('n2', entry(1))
     world.commit('n2')
     world.adopt(two, 'n2')
     world.at('n2').serving = true
     world.checkAfterEvent('n2')
     // n1 is cut off, and still believes that it is the only member.
-    world.hold('n1', entry(2))
+    world.appendDurably('n1', entry(2))
     expect(() => world.commit('n1')).toThrow(/UpdatePropagation.*n1.*commits 2 of epoch 1, which n2 lacks/)
   })
 
@@ -283,19 +284,27 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     } as never
     world.at('n2').upstream = { ...link(4), server: asServerId('n1'), linked: true } as never
     expect(() => world.checkAfterEvent('n1', 'n2')).not.toThrow()
-    world.hold('n1', entry(2))
-    world.hold('n2', entry(2))
+    world.appendDurably('n1', entry(2))
+    world.appendDurably('n2', entry(2))
     expect(() => world.checkAfterEvent('n2')).toThrow(/InprocessRequests.*n1 to n2.*held 2 <= sent 1/)
   })
 
-  test('EpochFence: a replica adopts an older or an uncommitted configuration', () => {
+  test('EpochFence: a replica adopts an epoch that the coordinators have not committed', () => {
     const world = World.withThreeMembers()
     world.at('n1').config = config(2, 'n1 n2')
     expect(() => world.checkAfterEvent('n1')).toThrow(/EpochFence.*n1.*committed is nothing/)
-    world.publish(config(2, 'n1 n2'))
-    world.checkAfterEvent('n1')
+  })
+
+  test('EpochFence: a replica returns to an older epoch', () => {
+    const world = World.withThreeMembers()
+    world.adopt(world.publish(config(2, 'n1 n2')), 'n1')
     world.at('n1').config = config(1, 'n1 n2 n3')
     expect(() => world.checkAfterEvent('n1')).toThrow(/EpochFence.*c0@1.*after c0@2/)
+  })
+
+  test('EpochFence: a replica adopts other members than those committed for its epoch', () => {
+    const world = World.withThreeMembers()
+    world.publish(config(2, 'n1 n2'))
     world.at('n2').config = config(2, 'n2')
     expect(() => world.checkAfterEvent('n2')).toThrow(/EpochFence.*n2.*committed is c0@2: n1\/1 -> n2\/1/)
   })
@@ -310,14 +319,14 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(() => world.checkAfterEvent('n3')).toThrow(
       /HandoffBeforeServing.*n3.*0 durable of 0; committed is up to 1/,
     )
-    world.hold('n3', entry(1))
+    world.appendDurably('n3', entry(1))
     world.at('n3').walDurable = asSeq(0)
     expect(() => world.checkAfterEvent('n3')).toThrow(/HandoffBeforeServing.*n3.*0 durable of 1/)
     world.at('n3').walDurable = asSeq(1)
     expect(() => world.commit('n3')).not.toThrow()
   })
 
-  test('an override may lose what is committed, once', () => {
+  test('after an operator’s override, only the next configuration may skip epochs and lose committed entries', () => {
     const world = World.withThreeMembers()
     world.observer.overridden('c0')
     world.replicas.set('n3', world.newReplica('n3', 2))

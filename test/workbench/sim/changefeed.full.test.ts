@@ -4,9 +4,15 @@
 import { expect, test } from 'vitest'
 import type { OperationResult } from '../../../client/core/events.ts'
 import { type Change, Watch, watchWaitMs } from '../../../client/watch.ts'
-import type { ChangefeedPage, ReadResult } from '../../../protocol/commands.ts'
+import type {
+  ChangefeedCommand,
+  ChangefeedPage,
+  ReadCommand,
+  ReadResult,
+} from '../../../protocol/commands.ts'
 import { type Entry, entryVersion } from '../../../protocol/entry.ts'
 import { asChainId, asKey, type ChainId } from '../../../protocol/ids.ts'
+import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import type { SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
 import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
@@ -33,12 +39,12 @@ function startWatch(
   const client = cluster.clients[0]
   if (client === undefined) throw new Error('the cluster has no client')
   const prefix = asKey(options.prefix ?? '')
-  const submit = <Result>(chain: ChainId, command: unknown) =>
+  const submit = <Result>(chain: ChainId, command: ReadCommand | ChangefeedCommand) =>
     new Promise<Result>((resolve, reject) => {
       const operation = {
         type: 'read',
         destination: { type: 'chain', chain },
-        command: command as { type: 'changes' } & never,
+        command,
         consistency: { type: 'strong' },
         policy: 'spread',
         timeoutMs: 10_000,
@@ -115,6 +121,9 @@ function emptyLogsInMemory({ servers }: SimCluster): void {
   for (const { replicas } of servers) for (const { log } of replicas?.values() ?? []) log.trim(0)
 }
 
+/** A watch must show more changes than this, or the run has tested too little. */
+const CHANGES_MIN = 100
+
 test.each([21, 22, 23])(
   'a watch shows every committed write once and in order, through the death of each member (seed %i)',
   async (seed) => {
@@ -122,10 +131,10 @@ test.each([21, 22, 23])(
     const all = startWatch(cluster, { fromSeq: 1 })
     for (const role of [HEAD, MIDDLE, TAIL]) {
       await cluster.runForSeconds(1)
-      const victim = cluster.members()[role]
-      victim?.crash()
+      const victim = cluster.members()[role] ?? expect.fail('the chain is too short')
+      victim.crash()
       await cluster.runForSeconds(3)
-      victim?.boot()
+      victim.boot()
       expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
@@ -133,7 +142,7 @@ test.each([21, 22, 23])(
 
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
-    expect(all.shown.length).toBeGreaterThan(100)
+    expect(all.shown.length).toBeGreaterThan(CHANGES_MIN)
     expect(all.shown.map(formatChange)).toEqual(committedWrites(cluster))
 
     // A watch that begins at a later position receives the same changes from there on, including the entry at
@@ -146,7 +155,7 @@ test.each([21, 22, 23])(
   },
 )
 
-test('a snapshot and the changes after it give the state at any time', async () => {
+test('a snapshot that is taken during writes, and the changes after it, add up to the committed state', async () => {
   const cluster = await startCluster(24, { clients: 6 })
   await cluster.runForSeconds(2)
   const { shown, state } = startWatch(cluster, { snapshot: true })
@@ -192,17 +201,17 @@ test.each([
       { slotsStay: false },
     )
     const watchAll = () => startWatch(cluster, { fromSeq: 1, chains: cluster.chains })
-    const early = isFromDisk ? null : watchAll()
+    const watchFromStart = isFromDisk ? null : watchAll()
 
     for (const to of ['c1', 'c0']) {
-      cluster.operator.moveSlots(to, [[0, 16_383]])
+      cluster.operator.moveSlots(to, [[0, SLOT_COUNT - 1]])
       await cluster.runForSeconds(1)
       expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
 
     if (isFromDisk) emptyLogsInMemory(cluster)
-    const all = early ?? watchAll()
+    const all = watchFromStart ?? watchAll()
     await cluster.runForSeconds(8)
     expect(cluster.failure).toBeNull()
     expect(all.state.error).toBeNull()
@@ -216,7 +225,7 @@ test.each([
         .flatMap((entry) => entry.writes.map((write) => formatChange({ ...write, seq: entryVersion(entry) })))
         .filter((line) => !line.includes('catenary')),
     )
-    expect(all.shown.length).toBeGreaterThan(100)
+    expect(all.shown.length).toBeGreaterThan(CHANGES_MIN)
     expect(all.shown.map(formatChange).sort()).toEqual(committed.sort())
   },
 )

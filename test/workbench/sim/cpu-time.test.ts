@@ -3,8 +3,11 @@ import { LAN_TIMING_MODEL } from '../../../workbench/sim/kernel/network-model.ts
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { SimWorld } from '../../../workbench/sim/kernel/world.ts'
 
+const LATENCY_US = 100
+
+/** Starts one process. `work` queues an action that runs after `us` of its CPU time. */
 function machine(iterationUs = 0) {
-  const network = { ...LAN_TIMING_MODEL, latencyUs: [100, 100], slowShare: 0 } as const
+  const network = { ...LAN_TIMING_MODEL, latencyUs: [LATENCY_US, LATENCY_US], slowShare: 0 } as const
   const world = new SimWorld({ rng: new Rng(1), network, iterationUs })
   const process = world.addProcess('a')
   process.start(() => {})
@@ -24,7 +27,7 @@ describe('work that takes CPU time', () => {
     expect(done).toBe(Math.floor(200_000 / 48.66))
   })
 
-  test('an idle processor takes work at once', () => {
+  test('an idle CPU takes work at once', () => {
     const { scheduler, work } = machine()
     const doneUs: number[] = []
     for (const atUs of [1000, 5000]) scheduler.at(atUs, () => work(30, () => doneUs.push(scheduler.nowUs)))
@@ -33,14 +36,22 @@ describe('work that takes CPU time', () => {
   })
 
   test.each([
-    ['each event is an iteration of its own', 0, ['1 at 10', '1 at 20', '1 at 30', '1 at 40']],
-    ['an iteration that gathers ends after the work that waits', 1, ['4 at 40']],
-  ])('%s', (_, iterationUs, expected) => {
+    {
+      title: 'without batching, each event is an iteration of its own',
+      iterationUs: 0,
+      expected: [10, 20, 30, 40].map((endUs) => ({ events: 1, endUs })),
+    },
+    {
+      title: 'with batching, an iteration ends only after all waiting work',
+      iterationUs: 1,
+      expected: [{ events: 4, endUs: 40 }],
+    },
+  ])('$title', ({ iterationUs, expected }) => {
     const { scheduler, process, work } = machine(iterationUs)
-    const iterations: string[] = []
+    const iterations: { events: number; endUs: number }[] = []
     let inIteration = 0
     const endIteration = () => {
-      iterations.push(`${inIteration} at ${scheduler.nowUs}`)
+      iterations.push({ events: inIteration, endUs: scheduler.nowUs })
       inIteration = 0
     }
     for (let i = 0; i < 4; i++)
@@ -52,7 +63,7 @@ describe('work that takes CPU time', () => {
     expect(iterations).toEqual(expected)
   })
 
-  test('a transit decides when a message leaves, and is told when it is handled', () => {
+  test('the network’s `transit` hook can delay a message, and charge its receiver CPU time', () => {
     const { world, scheduler, process } = machine()
     const heardUs: number[] = []
     const events = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
@@ -60,10 +71,13 @@ describe('work that takes CPU time', () => {
     receiver.start(() => world.network.listen(receiver, 'listener', () => events))
     const link = world.network.dial(process, 'b', 'listener', events)
     scheduler.runFor(1000)
+    // Each message leaves after as many microseconds as its payload says.
+    const handlingUs = 70
+    const sentAtUs = scheduler.nowUs
     world.network.transit = {
       carry: ({ payload }, leave) => {
         scheduler.after(Number(payload), leave)
-        return () => receiver.occupy(70)
+        return () => receiver.occupy(handlingUs)
       },
       waitingBytes: () => 0,
       passedBytes: () => 0,
@@ -71,10 +85,12 @@ describe('work that takes CPU time', () => {
     link.send(50)
     link.send(60)
     scheduler.runFor(1000)
-    expect(heardUs).toEqual([1000 + 50 + 100, 1000 + 50 + 100 + 70])
+    // The second message arrives 10 µs after the first, and waits until the receiver is idle again.
+    const firstHeardUs = sentAtUs + 50 + LATENCY_US
+    expect(heardUs).toEqual([firstHeardUs, firstHeardUs + handlingUs])
   })
 
-  test('a process that crashes forgets what waited, and works again', () => {
+  test('a process that crashes loses its waiting work, and is idle after its restart', () => {
     const { scheduler, process, work } = machine()
     const done: string[] = []
     work(1000, () => done.push('before'))

@@ -21,7 +21,7 @@ import { DurableEntryIndex } from '../../../workbench/sim/server/durable-entries
 
 const RECORD_TYPE = 1
 const C0 = asChainId('c0')
-const entry = (seq: number, epoch = 1): Entry => emptyEntry(asEpoch(epoch), asSeq(seq))
+const entry = (seq: number, { epoch = 1 } = {}): Entry => emptyEntry(asEpoch(epoch), asSeq(seq))
 const filled = (count: number, byte: number) => new Uint8Array(count).fill(byte)
 
 function machine(seed: number, { segmentBytes = 1024 } = {}) {
@@ -66,7 +66,7 @@ describe('a simulated file system', () => {
     expect([...outcomes].sort()).toEqual(['1,,', '1,0,2', '1,2,', '1,2,2'])
   })
 
-  test('a name needs a sync of its directory, and a sync covers only the writes before it', async () => {
+  test('a new file survives a crash only if its directory was synced, and a sync covers only the writes before it', async () => {
     const { world, process, disk, start } = machine(1)
     const { files } = start().environment
     const file = files.open('/kept', 'new')
@@ -83,7 +83,7 @@ describe('a simulated file system', () => {
     expect([...after.read('/kept')]).toEqual([1])
   })
 
-  test('a process that has ended changes nothing, and gets no result', async () => {
+  test('the file handles of a crashed process have no effect, and its pending sync never resolves', async () => {
     const { world, process, disk, start } = machine(1)
     const { files } = start().environment
     const file = files.open('/file', 'new')
@@ -190,7 +190,7 @@ describe('the real log on a simulated disk', () => {
     expect(wal.durablePosition).toBe(0)
   })
 
-  test('a violation in `onDurable` ends the process, and is not a failure of the disk', async () => {
+  test('an exception in `onDurable` ends the process, and is not a failure of the disk', async () => {
     const { world, startLog } = machine(1)
     const error = new Error('a broken invariant')
     const { wal } = startLog({
@@ -205,8 +205,7 @@ describe('the real log on a simulated disk', () => {
   })
 })
 
-// `holds` returns 'entry' for an entry in the synced log, 'state' if a snapshot covers it, and otherwise
-// null.
+// `holds` returns 'entry' for an entry in the synced log, 'state' if a snapshot covers it, or else null.
 test('the index of durable entries counts only what is synced, whatever the log reports', async () => {
   const { world, process, directory, startLog } = machine(1, { segmentBytes: 100 })
   const { wal } = startLog({ fsync: 'never' })
@@ -217,29 +216,35 @@ test('the index of durable entries counts only what is synced, whatever the log 
     await world.runForSeconds(1)
   }
 
+  // Without fsync, the log calls a record durable at once. The index must wait for a real sync.
   writer.append(C0, { type: 'entries', entries: EntryBatch.of([1, 2, 3].map((seq) => entry(seq))) })
   await world.runForSeconds(1)
   expect(wal.durablePosition).toBe(1)
   expect(index.holds(C0, entry(1))).toBeNull()
   await sync()
   expect(index.holds(C0, entry(3))).toBe('entry')
-  expect(index.holds(C0, entry(3, 2))).toBeNull()
+  expect(index.holds(C0, entry(3, { epoch: 2 }))).toBeNull()
 
+  // Entries 2 and 3 are replaced by an entry of epoch 2.
   writer.append(C0, { type: 'truncate', to: entry(1) })
-  writer.append(C0, { type: 'entries', entries: EntryBatch.of([entry(2, 2)]) })
+  writer.append(C0, { type: 'entries', entries: EntryBatch.of([entry(2, { epoch: 2 })]) })
   await sync()
-  const held = [entry(1), entry(2), entry(2, 2), entry(3)].map((one) => index.holds(C0, one))
-  expect(held).toEqual(['entry', null, 'entry', null])
+  expect(index.holds(C0, entry(1))).toBe('entry')
+  expect(index.holds(C0, entry(2, { epoch: 2 }))).toBe('entry')
+  expect(index.holds(C0, entry(2))).toBeNull()
+  expect(index.holds(C0, entry(3))).toBeNull()
 
+  // One more record lets the log drop the segments before it.
   writer.append(C0, { type: 'member', epoch: asEpoch(2) })
   await sync()
   process.run(() => wal.dropBefore(wal.lastPosition))
   await world.runForSeconds(1)
   expect(index.holds(C0, entry(1)), 'a deleted segment holds nothing').toBeNull()
 
+  // A snapshot up to entry 9 covers all earlier entries.
   writer.append(C0, { type: 'reset', to: entry(9) })
   await sync()
-  expect(index.holds(C0, entry(2, 2))).toBe('state')
+  expect(index.holds(C0, entry(2, { epoch: 2 }))).toBe('state')
 })
 
 test('a configuration that a killed server left in the page cache is synced at the start', async () => {
@@ -253,9 +258,11 @@ test('a configuration that a killed server left in the page cache is synced at t
   await world.runForSeconds(1)
 
   const newer = { ...config, epoch: asEpoch(config.epoch + 1) }
+  // The newer configuration is written, but its sync never ends.
   disk.hang()
   process.run(() => savedState.learn(newer))
   await world.runForSeconds(1)
+  // The first crash is a kill, which keeps the page cache. The second is a power cut, which loses it.
   for (const keeps of ['all', 'none'] as const) {
     disk.keeps = keeps
     process.crash()

@@ -30,6 +30,7 @@ const OPTIONS: Omit<FaultGeneratorOptions, 'seed'> = {
 }
 const drawPlan = (seed: number, options: Partial<FaultGeneratorOptions> = {}) =>
   generateFaultPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, ...options })
+/** The tests of frequencies count in these 300 plans. */
 const plans = Array.from({ length: 300 }, (_, seed) => drawPlan(seed))
 
 describe('the fault plan of a seed', () => {
@@ -66,7 +67,7 @@ describe('the fault plan of a seed', () => {
     })
   })
 
-  test('no clock runs faster than another by more than the bound', () => {
+  test('lets no clock run faster than another by more than the drift bound', () => {
     for (const { actions, environment } of plans) {
       const rates = [1, ...Object.values(environment.clockRates)]
       for (const { fault } of actions) if (fault.type === 'clock-rate') rates.push(fault.rate)
@@ -75,7 +76,7 @@ describe('the fault plan of a seed', () => {
     }
   })
 
-  test('actions are in order, and leave time to heal', () => {
+  test('has its actions in order, and none in the last 5 % of the run', () => {
     for (const { actions, durationMs } of plans) {
       expect(actions.map(({ atMs }) => atMs)).toEqual(
         actions.map(({ atMs }) => atMs).toSorted((a, b) => a - b),
@@ -84,9 +85,11 @@ describe('the fault plan of a seed', () => {
     }
   })
 
-  test('leaving out one kind of fault does not change the others', () => {
+  test('keeps its other faults if one kind is left out', () => {
     const all = drawPlan(9, { everyKind: true, kinds: ['partition', 'slow-disk'] })
     const one = drawPlan(9, { everyKind: true, kinds: ['slow-disk'] })
+    expect(one.actions.length).toBeGreaterThan(0)
+    expect(all.actions.length).toBeGreaterThan(one.actions.length)
     expect(one.actions).toEqual(all.actions.filter(({ kind }) => kind === 'slow-disk'))
   })
 })
@@ -111,7 +114,7 @@ describe('the plan of an election storm', () => {
       expect(faults.some((fault) => fault.type === 'old-leader' && fault.meanwhile === meanwhile)).toBe(true)
   })
 
-  test('has no data servers, also where its plan is repeated', async () => {
+  test('is marked as a storm, and gives the same run when it is read back from JSON', async () => {
     const { plan, failure, traceHash } = await simulate({ seed: 3, faults: ['elections'] })
     expect(failure).toBeNull()
     expect(plan.storm).toBe(true)
@@ -145,7 +148,8 @@ describe('a plan as text', () => {
 
   test('has a readable line for each action', () => {
     const lines = plans.flatMap(({ actions }) => actions.map(describeScheduledFault))
-    expect(lines.every((line) => line.length > 3 && !line.includes('[object'))).toBe(true)
+    expect(lines.length).toBeGreaterThan(0)
+    expect(lines.filter((line) => line.length <= 3 || line.includes('[object'))).toEqual([])
     const action = {
       kind: 'crash',
       atMs: 5,
@@ -156,23 +160,34 @@ describe('a plan as text', () => {
 
   const validJson = planToJson(drawPlan(3, { kinds: ['crash'], everyKind: true }))
   test.each([
-    ['{', /plan: not JSON/],
-    ['[]', /plan: \[\] is not an object/],
-    [validJson.replace('"seed": 3', '"seed": -3'), /plan\.seed: -3 is not a whole number from 0 on/],
+    ['text that is not JSON', '{', /plan: not JSON/],
+    ['a list', '[]', /plan: \[\] is not an object/],
     [
+      'a negative seed',
+      validJson.replace('"seed": 3', '"seed": -3'),
+      /plan\.seed: -3 is not a whole number from 0 on/,
+    ],
+    [
+      'an unknown kind',
       validJson.replace('"kind":"crash"', '"kind":"meteor"'),
       /plan\.actions\.0\.kind: "meteor" is not one of/,
     ],
     [
+      'an unknown type',
       validJson.replace('"type":"crash"', '"type":"hit"'),
       /plan\.actions\.0\.fault\.type: "hit" is not one of/,
     ],
-    [validJson.replace(/"role":"[a-z]+"/, '"role":"boss"'), /fault\.targets\.0\.role: "boss" is not one of/],
     [
+      'an unknown role',
+      validJson.replace(/"role":"[a-z]+"/, '"role":"boss"'),
+      /fault\.targets\.0\.role: "boss" is not one of/,
+    ],
+    [
+      'a time that is not a number',
       validJson.replace(/"atMs":\d+/, '"atMs":"soon"'),
       /plan\.actions\.0\.atMs: "soon" is not a number from 0 on/,
     ],
-  ])('says what is wrong with %#', (text, message) => {
+  ])('says what is wrong with %s', (_, text, message) => {
     expect(() => planFromJson(text)).toThrow(RangeError)
     expect(() => planFromJson(text)).toThrow(message)
   })
@@ -196,7 +211,7 @@ describe('shrinking', () => {
     // The plan ends soon after the last action that is needed.
     expect(small.durationMs).toBeLessThan((needed[1]?.atMs ?? 0) * 1.2 + 600)
     expect(smallest).toBe(true)
-    expect(runs).toBeLessThan(120)
+    expect(runs, 'the number of simulations that shrinking needs').toBeLessThan(120)
   })
 
   test('a failure that needs no fault at all is found by one run', async () => {
@@ -219,11 +234,10 @@ describe('shrinking', () => {
 
 describe('cuts that overlap', () => {
   test('a link heals when the last cut has ended', () => {
-    // `a-b` records that the link from a to b is cut, and `a+b` that it heals.
-    const cuts: string[] = []
+    const calls: string[] = []
     const network = {
-      cut: (a: string, b: string) => cuts.push(`${a}-${b}`),
-      heal: (a: string, b: string) => cuts.push(`${a}+${b}`),
+      cut: (from: string, to: string) => calls.push(`cut ${from} to ${to}`),
+      heal: (from: string, to: string) => calls.push(`heal ${from} to ${to}`),
     }
     const links = new LinkFaultTracker(network as never)
     links.cut([['a', 'b']])
@@ -232,11 +246,11 @@ describe('cuts that overlap', () => {
       ['b', 'a'],
     ])
     links.restore([['a', 'b']])
-    expect(cuts).toEqual(['a-b', 'b-a'])
+    expect(calls).toEqual(['cut a to b', 'cut b to a'])
     links.restore([
       ['a', 'b'],
       ['b', 'a'],
     ])
-    expect(cuts).toEqual(['a-b', 'b-a', 'a+b', 'b+a'])
+    expect(calls).toEqual(['cut a to b', 'cut b to a', 'heal a to b', 'heal b to a'])
   })
 })

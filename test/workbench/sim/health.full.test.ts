@@ -3,7 +3,7 @@
  * member leaves and the reports alone are tested.
  */
 
-import { expect, test, vi } from 'vitest'
+import { afterAll, expect, test, vi } from 'vitest'
 import type { HealthReport } from '../../../protocol/health.ts'
 import { ClusterMembershipAgent } from '../../../server/data/membership/membership.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
@@ -12,8 +12,9 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../workbench/sim/server/sim-data-server.ts'
 
 const published = vi.spyOn(ClusterMembershipAgent.prototype, 'reportHealth')
+afterAll(() => published.mockRestore())
 
-async function begin() {
+async function startCluster() {
   published.mockClear()
   const shape = { coordinators: 1, servers: 4, sessionTimeoutMs: 30_000 }
   // A cut connection stays open. If it broke, each end would have to notice the silence by itself.
@@ -28,71 +29,74 @@ async function begin() {
 
 const reportsOf = ({ id }: SimDataServer): HealthReport[] =>
   published.mock.calls.flatMap(([report]) => (report.server === id ? [report] : []))
-const newest = (server: SimDataServer) => reportsOf(server).at(-1)
-const stateOf = (from: SimDataServer, to: SimDataServer) => newest(from)?.links[to.id]?.state
-const hasAccused = (server: SimDataServer) =>
+const newestReport = (server: SimDataServer) => reportsOf(server).at(-1)
+const linkState = (from: SimDataServer, to: SimDataServer) => newestReport(from)?.links[to.id]?.state
+const hasReportedBadLink = (server: SimDataServer) =>
   reportsOf(server).some(({ links }) => Object.values(links).some(({ state }) => state !== 'answers'))
 
 test('a healthy cluster measures all links, also those of its spare, and then writes no report', async () => {
-  const { cluster } = await begin()
-  for (const server of cluster.servers) expect(Object.keys(newest(server)?.links ?? {})).toHaveLength(3)
+  const { cluster } = await startCluster()
+  for (const server of cluster.servers) {
+    const others = cluster.servers.filter((other) => other !== server).map(({ id }) => id)
+    expect(Object.keys(newestReport(server)?.links ?? {}).sort()).toEqual(others)
+  }
   published.mockClear()
   await cluster.runForSeconds(5)
   expect(published).not.toHaveBeenCalled()
 })
 
 test('a killed server is reported within milliseconds', async () => {
-  const { cluster, head, middle, tail } = await begin()
+  const { cluster, head, middle, tail } = await startCluster()
   tail.crash()
   await cluster.runForSeconds(0.02)
-  expect(stateOf(head, tail)).toBe('refuses')
-  expect(stateOf(middle, tail)).toBe('refuses')
+  expect(linkState(head, tail)).toBe('refuses')
+  expect(linkState(middle, tail)).toBe('refuses')
 })
 
-test('a frozen server is silent after half a second, and accuses nobody when it wakes', async () => {
-  const { cluster, head, middle, tail } = await begin()
+test('a frozen server is silent after half a second, and reports no fault when it wakes', async () => {
+  const { cluster, head, middle, tail } = await startCluster()
   middle.process.pause()
   await cluster.runForSeconds(0.7)
-  expect(stateOf(head, middle)).toBe('silent')
-  expect(stateOf(tail, middle)).toBe('silent')
+  expect(linkState(head, middle)).toBe('silent')
+  expect(linkState(tail, middle)).toBe('silent')
   await cluster.runForSeconds(3)
   middle.process.resume()
   await cluster.runForSeconds(1)
-  expect(stateOf(head, middle)).toBe('answers')
-  expect(stateOf(tail, middle)).toBe('answers')
-  expect(hasAccused(middle)).toBe(false)
+  expect(linkState(head, middle)).toBe('answers')
+  expect(linkState(tail, middle)).toBe('answers')
+  expect(hasReportedBadLink(middle)).toBe(false)
   expect(reportsOf(middle).filter(({ isDiskHung, lagMs }) => isDiskHung || lagMs > 0)).toEqual([])
 })
 
 test('a cut in one direction is reported by both ends', async () => {
-  const { cluster, head, middle, tail } = await begin()
+  const { cluster, head, middle, tail } = await startCluster()
   cluster.network.cut(middle.id, head.id)
   await cluster.runForSeconds(0.7)
-  expect(stateOf(head, middle)).toBe('silent')
-  expect(stateOf(middle, head)).toBe('silent')
-  expect(hasAccused(tail)).toBe(false)
+  expect(linkState(head, middle)).toBe('silent')
+  expect(linkState(middle, head)).toBe('silent')
+  expect(hasReportedBadLink(tail)).toBe(false)
 })
 
-test('a hung disk is reported within 2.5 s, and so is its return', async () => {
-  const { cluster, head, middle } = await begin()
+test('a hung disk is reported within 2.5 s, and its recovery within 1 s', async () => {
+  const { cluster, head, middle } = await startCluster()
   middle.disk.hang()
   await cluster.runForSeconds(2.5)
-  expect(newest(middle)?.isDiskHung).toBe(true)
-  expect(newest(head)?.isDiskHung).toBe(false)
-  expect(hasAccused(head)).toBe(false)
+  expect(newestReport(middle)?.isDiskHung).toBe(true)
+  expect(newestReport(head)?.isDiskHung).toBe(false)
+  expect(hasReportedBadLink(head)).toBe(false)
   middle.disk.release()
   await cluster.runForSeconds(1)
-  expect(newest(middle)?.isDiskHung).toBe(false)
-  expect(newest(middle)?.syncMs).toBeLessThan(20)
+  expect(newestReport(middle)?.isDiskHung).toBe(false)
+  expect(newestReport(middle)?.syncMs).toBeLessThan(20)
 })
 
-test('slow syncs and a process that hardly runs show in the own report', async () => {
-  const { cluster, head, tail } = await begin()
+test('a server reports its own slow syncs, and that its process hardly runs', async () => {
+  const { cluster, head, tail } = await startCluster()
   head.disk.extraUs = 200_000
-  tail.process.throttle(10, 200)
+  tail.process.throttle(10, 200) // it runs for 10 ms of every 200
   await cluster.runForSeconds(3)
-  expect(newest(head)?.syncMs).toBeGreaterThan(190)
-  expect(newest(tail)?.lagMs).toBeGreaterThan(100)
-  expect(newest(tail)?.isBusy).toBe(false)
-  expect(hasAccused(head)).toBe(false)
+  expect(newestReport(head)?.syncMs).toBeGreaterThan(190)
+  expect(newestReport(tail)?.lagMs).toBeGreaterThan(100)
+  expect(newestReport(tail)?.isBusy).toBe(false)
+  expect(hasReportedBadLink(head)).toBe(false)
 })

@@ -80,7 +80,7 @@ describe('time', () => {
     expect(seen).toEqual(['promise', 'next event'])
   })
 
-  test('a clock that runs fast fires its timers early, in true time', async () => {
+  test('a clock that runs fast fires its timers early, by the scheduler’s time', async () => {
     const { scheduler, addProcess } = world()
     const fast = addProcess('fast')
     let firedUs = 0
@@ -91,8 +91,8 @@ describe('time', () => {
       })
     })
     await scheduler.runUntil(1_000_000)
-    expect(firedUs).toBe(80_000)
-    expect(fast.nowMs()).toBeCloseTo(1250, 3)
+    expect(firedUs).toBe(100_000 / 1.25)
+    expect(fast.nowMs()).toBeCloseTo(1000 * 1.25, 3)
   })
 })
 
@@ -138,8 +138,8 @@ describe('iterations', () => {
     expect(scheduler.count - before).toBe(1)
   })
 
-  test('no iteration outlives its process, and none goes on for ever', async () => {
-    const { scheduler, addProcess, bugs } = world({ iterationUs: 0 })
+  test('a crash cancels the remaining work of its iteration', () => {
+    const { addProcess } = world({ iterationUs: 0 })
     const subject = addProcess('it')
     const seen: string[] = []
     subject.start(() => {
@@ -148,7 +148,11 @@ describe('iterations', () => {
     })
     expect(subject.alive).toBe(false)
     expect(seen).toEqual([])
+  })
 
+  test('an endless series of iterations is reported as a bug', async () => {
+    const { scheduler, addProcess, bugs } = world({ iterationUs: 0 })
+    const subject = addProcess('it')
     const repeatForever = () => subject.atIterationEnd(repeatForever)
     subject.start(repeatForever)
     await scheduler.runUntil(1_000)
@@ -157,15 +161,15 @@ describe('iterations', () => {
 })
 
 describe('processes', () => {
-  test('a crash ends what the incarnation had planned', async () => {
+  test('a crash cancels the timers of a process, and a restart begins a new incarnation', async () => {
     const { scheduler, addProcess } = world()
     const subject = addProcess('it')
     const seen: string[] = []
     subject.start(() => subject.timers.every(1, () => seen.push('tick')))
     scheduler.at(3_500, () => subject.crash())
     await scheduler.runUntil(10_000)
-    expect(seen).toHaveLength(3)
-    subject.start(() => seen.push('again'))
+    expect(seen).toEqual(['tick', 'tick', 'tick']) // at 1, 2 and 3 ms
+    subject.start(() => {})
     expect(subject.incarnation).toBe(2)
   })
 
@@ -229,12 +233,13 @@ describe('links', () => {
     for (let i = 1; i < 10; i++) sim.scheduler.at(800 + i * 100, () => a.send('b', i))
     sim.scheduler.at(4_000, () => sim.network.heal('a', 'b'))
     await sim.scheduler.runUntil(3_999)
+    // At most the three messages that were sent up to the cut have arrived.
     expect(b.heard.length).toBeLessThan(4)
     await sim.scheduler.runUntil(10_000)
     expect(b.heard).toEqual(Array.from({ length: 10 }, (_, i) => `a:${i}`))
   })
 
-  test('a cut that lasts breaks the link: both ends hear of it, what was sent is lost', async () => {
+  test('a cut that lasts breaks the link: both ends are told, and its messages are lost', async () => {
     const sim = world()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
@@ -248,7 +253,7 @@ describe('links', () => {
     expect(a.heard).toEqual(['b down: timed out'])
   })
 
-  test('a crash is heard as a break; the next incarnation hears nothing of what was sent to the last', async () => {
+  test('a crash resets its links, and the next incarnation gets no message that was sent to the last', async () => {
     const sim = world()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
@@ -264,7 +269,7 @@ describe('links', () => {
     expect(a.heard).toEqual(['b down: reset'])
   })
 
-  test('a crash behind a cut is heard once the cut heals', async () => {
+  test('a crash behind a cut resets the link once the cut heals', async () => {
     const sim = world()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
@@ -297,7 +302,8 @@ describe('links', () => {
         events: { onPayload: (from) => senders.push(from), onDown: () => {} },
       })
     })
-    const answer = (to: string, payload: string) => transport?.send(to, payload, true)
+    const toClient = true
+    const answer = (to: string, payload: string) => transport?.send(to, payload, toClient)
     const startClient = () =>
       client.start(() =>
         new SimTransport({
@@ -342,7 +348,8 @@ test('the same seed gives the same trace, and another seed a different one', asy
     const kernel: SimKernelServices = { scheduler, trace, onBug: () => {} }
     const rng = new Rng(seed)
     const network = new Network(scheduler, rng.fork('network'), MODEL)
-    const nodes = ['a', 'b', 'c'].map((name) => {
+    // Three processes pass numbers to random peers, and count them up to 50.
+    for (const name of ['a', 'b', 'c']) {
       const process = new SimProcess(kernel, name, rng.fork(name))
       process.start(() => {
         const transport = new SimTransport({
@@ -360,13 +367,11 @@ test('the same seed gives the same trace, and another seed a different one', asy
         })
         transport.send('a', 0)
       })
-      return process
-    })
-    expect(nodes).toHaveLength(3)
+    }
     await scheduler.runUntil(1_000_000)
     return trace.hash
   }
-  const hashes = await Promise.all([1, 1, 2].map(run))
-  expect(hashes[0]).toBe(hashes[1])
-  expect(hashes[0]).not.toBe(hashes[2])
+  const hash = await run(1)
+  expect(await run(1)).toBe(hash)
+  expect(await run(2)).not.toBe(hash)
 })

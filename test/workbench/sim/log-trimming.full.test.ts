@@ -12,7 +12,8 @@ import type { SimDataServer } from '../../../workbench/sim/server/sim-data-serve
 const [QUIET, BUSY] = [asChainId('c0'), asChainId('c1')]
 const KEYS = Array.from({ length: 20 }, (_, i) => asKey(`key ${i}`))
 
-async function begin(replication: ReplicationProtocolName) {
+/** Starts two chains and one writer, and writes to both chains. */
+async function startCluster(replication: ReplicationProtocolName) {
   const shape = { replication, chains: 2, clients: 0, codec: true, segmentBytes: 2000 }
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   expect(await cluster.begin()).toBe(true)
@@ -27,7 +28,9 @@ async function begin(replication: ReplicationProtocolName) {
     tickMs: CLIENT_TICK_MS,
   })
   client.boot()
+  /** Writes a value to a chain, and lets half a second pass. The write may time out. */
   const put = async (chain: ChainId) => {
+    // The client learns which chain has which key only with its first request.
     const key = KEYS.find((one) => client.chainOf(one) === chain) ?? asKey('first')
     const expiry = { type: 'set', atWallMs: asMillis(0) } as const
     const command = { type: 'put', key, value: new Uint8Array(300), expiry, condition: null } as const
@@ -53,20 +56,24 @@ async function begin(replication: ReplicationProtocolName) {
     cluster.start(server.name)
     await cluster.runForSeconds(0.001)
   }
+  const quietReplicaAt = (server: SimDataServer) =>
+    server.hosted(QUIET) ?? expect.fail(`${server.name} has no replica of the quiet chain`)
   /** Makes a replica of the quiet chain ignore all messages, until its server restarts. */
-  const mute = (server: SimDataServer) => Object.assign(server.hosted(QUIET) ?? {}, { receive: () => {} })
-  return { cluster, put, expectTrimmed, cutPower, mute }
+  const mute = (server: SimDataServer) => Object.assign(quietReplicaAt(server), { receive: () => {} })
+  const unmute = (server: SimDataServer) => Reflect.deleteProperty(quietReplicaAt(server), 'receive')
+  return { cluster, put, expectTrimmed, cutPower, mute, unmute }
 }
 
 // With the other protocols, a replica that serves again writes to its store, and that flush trims the log.
 test.each(['raft', 'abd'] as const)(
   'a chain that is idle after a restart does not prevent the trimming of the log: %s',
   async (replication) => {
-    const { cluster, expectTrimmed, cutPower } = await begin(replication)
+    const { cluster, expectTrimmed, cutPower } = await startCluster(replication)
     await cluster.runForSeconds(6)
     for (const server of cluster.servers) await cutPower(server)
     expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     await expectTrimmed(cluster.server('n1'))
+    // The key of the quiet chain survives a power cut, although its records have been dropped.
     await cutPower(cluster.server('n1'))
     await cluster.runForSeconds(5)
     expect(cluster.server('n1').hosted(QUIET)?.keyCount).toBe(1)
@@ -76,7 +83,7 @@ test.each(['raft', 'abd'] as const)(
 test.each(['craq', 'primary-backup', 'raft'] as const)(
   'a chain that is stuck keeps its uncommitted entries: %s',
   async (replication) => {
-    const { cluster, put, expectTrimmed, cutPower, mute } = await begin(replication)
+    const { cluster, put, expectTrimmed, cutPower, mute } = await startCluster(replication)
     const [head = cluster.server('n1'), ...others] = cluster.members(QUIET)
     cluster.process('coordinator-1')?.crash() // so that nobody repairs the chain
     others.forEach(mute)
@@ -84,24 +91,26 @@ test.each(['craq', 'primary-backup', 'raft'] as const)(
     const held = head.hosted(QUIET)?.held
     expect(held?.last).toBeGreaterThan(held?.commit ?? Number.NaN)
     await expectTrimmed(head)
+    // The uncommitted entry survives a power cut, although its original record has been dropped.
     cluster.start('coordinator-1')
     await cluster.runForSeconds(0.001)
     await cutPower(head)
-    await cluster.until(() => head.hosted(QUIET)?.status.last !== 0)
+    expect(await cluster.until(() => head.hosted(QUIET)?.status.last !== 0)).toBe(true)
     expect(head.hosted(QUIET)?.held).toMatchObject({ last: held?.last, commit: held?.commit })
   },
 )
 
 test('a replica that was dropped with uncommitted entries does not prevent the trimming of the log', async () => {
-  const { cluster, put, expectTrimmed, cutPower, mute } = await begin('craq')
+  const { cluster, put, expectTrimmed, cutPower, mute, unmute } = await startCluster('craq')
   const [head = cluster.server('n1'), ...others] = cluster.members(QUIET)
   others.forEach(mute)
   await put(QUIET)
   await cutPower(head)
   mute(head) // it cannot join again
-  for (const server of others) Reflect.deleteProperty(server.hosted(QUIET) ?? {}, 'receive')
+  others.forEach(unmute)
   await cluster.runForSeconds(10)
   await expectTrimmed(head)
   const { serving, last = 0, commit = 0 } = head.hosted(QUIET)?.status ?? {}
-  expect({ serving, isDirty: last > commit }).toEqual({ serving: false, isDirty: true })
+  expect(serving).toBe(false)
+  expect(last).toBeGreaterThan(commit)
 })

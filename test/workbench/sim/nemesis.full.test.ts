@@ -3,9 +3,18 @@ import { describe, expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { createClusterFaults } from '../../../workbench/sim/cluster-faults.ts'
 import { generateFaultPlan } from '../../../workbench/sim/faults/generate-plan.ts'
-import { DEFAULT_FAULT_KINDS, type FaultKind } from '../../../workbench/sim/faults/kinds.ts'
+import {
+  CLIENT_CACHE_FAULT_KINDS,
+  DEFAULT_FAULT_KINDS,
+  type FaultKind,
+} from '../../../workbench/sim/faults/kinds.ts'
 import { Nemesis } from '../../../workbench/sim/faults/nemesis.ts'
-import { type Fault, type FaultPlan, guaranteesUnderFaultPlan } from '../../../workbench/sim/faults/plan.ts'
+import {
+  describeScheduledFault,
+  type Fault,
+  type FaultPlan,
+  guaranteesUnderFaultPlan,
+} from '../../../workbench/sim/faults/plan.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
 
@@ -14,22 +23,29 @@ const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 const SERVERS = ['n1', 'n2', 'n3', 'n4']
 const CHAINS = ['c0']
 
-/** Starts a cluster, waits until it serves, and starts the fault plan. */
+/** Starts a cluster, waits until it serves, and starts the fault plan. `traceLines` collects the nemesis's trace. */
 async function startWithFaults(plan: FaultPlan) {
-  const faults: string[] = []
+  const traceLines: string[] = []
+  const needsCaches = plan.kinds.some((kind) => CLIENT_CACHE_FAULT_KINDS.includes(kind))
   const cluster = new SimCluster({
     rng: new Rng(plan.seed),
     environment: plan.environment,
     leasesHold: guaranteesUnderFaultPlan(plan).leasesHold,
     trace: new HashedEventTrace((_, who, what) => {
-      if (who === 'nemesis') faults.push(what)
+      if (who === 'nemesis') traceLines.push(what)
     }),
-    shape: { coordinators: 3, servers: 4, clients: plan.clients, sessionTimeoutMs: SESSION_TIMEOUT_MS },
+    shape: {
+      coordinators: 3,
+      servers: 4,
+      clients: plan.clients,
+      cachingClients: needsCaches ? 1 : 0,
+      sessionTimeoutMs: SESSION_TIMEOUT_MS,
+    },
   })
   expect(await cluster.begin()).toBe(true)
   const nemesis = new Nemesis(createClusterFaults(cluster), plan)
   nemesis.begin()
-  return { cluster, nemesis, faults }
+  return { cluster, nemesis, traceLines }
 }
 
 /** Builds a plan from the first faults of one kind that a seed draws, one every 1.5 seconds. */
@@ -42,6 +58,7 @@ function planOf(kind: FaultKind, seed = 4): FaultPlan {
     clients: 1,
     chains: CHAINS,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
+    clientsCache: CLIENT_CACHE_FAULT_KINDS.includes(kind), // or no fault of such a kind is drawn
     kinds: [kind],
     everyKind: true,
   })
@@ -52,20 +69,22 @@ function planOf(kind: FaultKind, seed = 4): FaultPlan {
   return { ...plan, durationMs, actions, environment }
 }
 
-const withFaults = (plan: FaultPlan, ...faults: [number, Fault][]): FaultPlan => ({
+/** Replaces the actions of a plan. Their `kind` is only a label here. */
+const withFaults = (plan: FaultPlan, ...faults: [atMs: number, fault: Fault][]): FaultPlan => ({
   ...plan,
   actions: faults.map(([atMs, fault]) => ({ kind: 'crash', atMs, fault })),
 })
 
 describe('each kind of fault', () => {
   test.each(DEFAULT_FAULT_KINDS)(
-    '%s takes effect, violates no guarantee, and is gone after healing',
+    '%s is injected, violates no guarantee, and is gone after healing',
     async (kind) => {
       const plan = planOf(kind)
-      const { cluster, nemesis, faults } = await startWithFaults(plan)
+      const { cluster, nemesis, traceLines } = await startWithFaults(plan)
       await cluster.runForSeconds(plan.durationMs / 1000)
       expect(cluster.failure).toBeNull()
-      expect(faults.length).toBeGreaterThanOrEqual(plan.actions.length)
+      expect(plan.actions.length).toBeGreaterThan(0)
+      for (const action of plan.actions) expect(traceLines).toContain(describeScheduledFault(action))
       nemesis.heal()
       expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
       cluster.observer.checkWholeState()
@@ -87,6 +106,7 @@ describe('faults that overlap', () => {
     })
     const plan = withFaults(planOf('crash'), [1_000, down(3_000)], [2_000, down(500)])
     const { cluster } = await startWithFaults(plan)
+    // The second crash ends at 2.5 s, and the first at 4 s.
     await cluster.runForSeconds(3.9)
     expect(cluster.process('n4')?.alive).toBe(false)
     await cluster.runForSeconds(0.2)
@@ -114,14 +134,15 @@ describe('faults that overlap', () => {
       [2_000, { type: 'crash', targets: [follower], downMs: [60_000] }],
       [3_900, { type: 'bit-rot', target: follower, downMs: 3_000 }],
     )
-    const { cluster, nemesis, faults } = await startWithFaults(plan)
-    const hasLine = (text: string) => faults.some((line) => line.includes(text))
+    const { cluster, nemesis, traceLines } = await startWithFaults(plan)
+    const hasLine = (text: string) => traceLines.some((line) => line.includes(text))
     expect(await cluster.until(() => hasLine('the operator replaces'))).toBe(true)
     expect(
       cluster.coordinators.filter(({ member }) => member?.status().admission === 'refused'),
     ).toHaveLength(1)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
+    // Two of the three members have stayed, and the third has a new name.
     expect(cluster.observer.raft.members.map(({ id }) => id).slice(2)).toEqual(['coordinator-4'])
     cluster.observer.checkWholeState()
   })
@@ -143,11 +164,11 @@ describe('faults that overlap', () => {
       [4_000, down('n3')],
       ...bitRotFaults,
     )
-    const { cluster, nemesis, faults } = await startWithFaults(plan)
+    const { cluster, nemesis, traceLines } = await startWithFaults(plan)
     await cluster.runForSeconds(16)
     nemesis.heal()
     expect(await cluster.until(() => nemesis.healed && cluster.isWhole)).toBe(true)
-    expect(faults.filter((line) => line.includes('the fault spares')).length).toBeGreaterThan(1)
+    expect(traceLines.filter((line) => line.includes('the fault spares')).length).toBeGreaterThan(1)
     cluster.observer.checkWholeState()
   })
 })

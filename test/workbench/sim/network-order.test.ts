@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import type { SimConnectionEndpoint } from '../../../workbench/sim/kernel/connection.ts'
 import { Network } from '../../../workbench/sim/kernel/network.ts'
-import { SimProcess } from '../../../workbench/sim/kernel/process.ts'
+import { type SimKernelServices, SimProcess } from '../../../workbench/sim/kernel/process.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { VirtualTimeScheduler } from '../../../workbench/sim/kernel/scheduler.ts'
 import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
@@ -13,6 +13,13 @@ const MODEL = {
   dialTimeoutUs: 5_000,
 } as const
 
+/** Creates a kernel in which an exception of a process fails the test. */
+const createKernel = (scheduler: VirtualTimeScheduler): SimKernelServices => ({
+  scheduler,
+  trace: new HashedEventTrace(),
+  onBug: (_, error) => expect.fail(`a process has thrown ${error}`),
+})
+
 /** Sends five messages before a link is cut, and a sixth after it heals. Returns those that arrive. */
 async function sentThroughCut(options: {
   seed: number
@@ -20,15 +27,11 @@ async function sentThroughCut(options: {
   healAtUs: number
 }): Promise<unknown[]> {
   const scheduler = new VirtualTimeScheduler()
-  const kernel = {
-    scheduler,
-    trace: new HashedEventTrace(),
-    onBug: (_: unknown, error: unknown) => expect(error).toBeNull(),
-  }
+  const kernel = createKernel(scheduler)
   const network = new Network(scheduler, new Rng(options.seed), MODEL)
-  const [a, b] = ['a', 'b'].map((name) => new SimProcess(kernel, name, new Rng(7)))
+  const a = new SimProcess(kernel, 'a', new Rng(7))
+  const b = new SimProcess(kernel, 'b', new Rng(7))
   const heard: unknown[] = []
-  if (a === undefined || b === undefined) throw new Error('two processes')
   let link: SimConnectionEndpoint | null = null
   b.start(() =>
     network.listen(b, 'listener', () => ({
@@ -61,11 +64,7 @@ test('a cut that heals while messages are in flight does not reorder them', asyn
 
 test('a process that is busy and then paused accepts a connection before it reads from it', async () => {
   const scheduler = new VirtualTimeScheduler()
-  const kernel = {
-    scheduler,
-    trace: new HashedEventTrace(),
-    onBug: (_: unknown, error: unknown) => expect(error).toBeNull(),
-  }
+  const kernel = createKernel(scheduler)
   const network = new Network(scheduler, new Rng(1), MODEL)
   const client = new SimProcess(kernel, 'client', new Rng(2))
   const server = new SimProcess(kernel, 'server', new Rng(3))
@@ -77,6 +76,7 @@ test('a process that is busy and then paused accepts a connection before it read
       onDown: () => heard.push('down'),
     })),
   )
+  // The connection arrives while the server is busy, and the message while it is paused.
   server.occupy(20_000)
   client.start(() => {
     const link = network.dial(client, 'server', 'listener', { onReceive: () => {}, onDown: () => {} })

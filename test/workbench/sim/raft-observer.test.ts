@@ -10,7 +10,7 @@ import {
 import { RaftInvariantObserver } from '../../../workbench/sim/observer/raft-observer.ts'
 
 const MEMBERS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
-/** The indexes of the members. */
+/** The indexes of the members in `MEMBERS`. */
 const [C1, C2, C3] = [0, 1, 2]
 
 const entry = (index: number, term: number, command = `${index} of ${term}`): LogEntry => ({
@@ -107,7 +107,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
     observer.checkWholeState()
   })
 
-  test('accepts a leader that lacks what a later term committed (Raft §5.4.2)', () => {
+  test('requires a committed entry only of leaders that are elected after its commit (Raft §5.4.2)', () => {
     const { checkAfterEvent, at, committed } = world({ term: 2 }, log(2), log(2), [])
     // C3 leads term 3, and is the only one with that term's entry. Then C1 leads term 4, and
     // commits the entry of term 2 together with its own entry.
@@ -147,7 +147,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
     expect(() => checkAfterEvent(C2)).toThrow(/ElectionSafety.*coordinator-2.*coordinator-1 leads term 3/)
   })
 
-  test('ElectionSafety: catches two votes in one term, and a term that goes back', () => {
+  test('ElectionSafety: catches two votes in one term', () => {
     const { checkAfterEvent, at } = world({ term: 3 })
     at(C1).votedFor = asRaftMemberId('coordinator-2')
     checkAfterEvent(C1)
@@ -155,11 +155,15 @@ describe('the Raft observer, which checks all members over a whole run', () => {
     expect(() => checkAfterEvent(C1)).toThrow(
       /ElectionSafety.*voted for coordinator-2 and then for coordinator-3/,
     )
+  })
+
+  test('ElectionSafety: catches a term that goes back', () => {
+    const { checkAfterEvent, at } = world({ term: 3 })
     at(C2).term = asTerm(2)
     expect(() => checkAfterEvent(C2)).toThrow(/ElectionSafety.*term 2 after term 3/)
   })
 
-  test('a vote may change with its term, and in another incarnation', () => {
+  test('accepts another vote in the same term after a restart that lost the first vote', () => {
     const { checkAfterEvent, at, restart } = world({ term: 3 })
     at(C1).votedFor = asRaftMemberId('coordinator-2')
     checkAfterEvent(C1)
@@ -221,7 +225,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
     expect(() => checkAfterEvent(C1)).toThrow(/AckAfterDurable.*coordinator-1.*durable at 1 of 3/)
   })
 
-  test('the log of a member that is down still counts', () => {
+  test('AckAfterDurable: counts the disk of a member that is down', () => {
     const { checkAfterEvent, at, crash } = world({ term: 1 }, log(1), log(1), [])
     crash(C2)
     commit(at(C1), 1)

@@ -13,16 +13,18 @@ const CHAIN = asChainId('c0')
 const KEY = asKey('k')
 const ROUND_TRIP_MS = 150
 const READS_PER_MS = 5
+/** Positions in the list that `form` returns. */
+const [FIRST, LAST] = [0, 2]
 
 /** Three servers in three sites. The test hands its requests directly to the replicas. */
 class ThreeSites extends SimCluster {
   #requests = 0
   readonly #askedAtUs = new Map<RequestId, number>()
-  /** How long each answered read has taken. */
+  /** How many round trips each answered read has taken. */
   roundTrips: number[] = []
 
   constructor(replication: SimClusterShape['replication']) {
-    const sites = { homes: ['a', 'b', 'c'], placement: [], distanceUs: ROUND_TRIP_MS * 500 }
+    const sites = { homes: ['a', 'b', 'c'], placement: [], distanceUs: (1000 * ROUND_TRIP_MS) / 2 }
     super({
       rng: new Rng(1),
       shape: { replication, clients: 0, sites },
@@ -35,12 +37,14 @@ class ThreeSites extends SimCluster {
     return this.server(name).server?.hosted(CHAIN) as BaseHost<unknown>
   }
 
-  /** Returns the servers in the order of the chain, or with the leader first. */
+  /** Waits until the group serves. Returns its servers in the order of the chain, or with the leader first. */
   async form(): Promise<string[]> {
     await this.until(() => this.isWhole, 60)
     await this.runForSeconds(3)
-    expect([this.failure, this.isWhole]).toEqual([null, true])
+    expect(this.failure).toBeNull()
+    expect(this.isWhole).toBe(true)
     const names: string[] = this.config(CHAIN)?.members.map(({ server }) => server) ?? []
+    // The requests have no client connection, so intercept the replies, and measure them here.
     for (const host of names.map((name) => this.#hostAt(name))) {
       host.isWanted = () => true
       host.later = (_, piece) => piece()
@@ -78,36 +82,39 @@ class ThreeSites extends SimCluster {
 }
 
 test.each([
-  { who: 'the head of a chain', replication: 'craq', reader: 0, needed: 1 },
-  { who: 'a backup', replication: 'primary-backup-local', reader: 2, needed: 1 },
-  { who: 'a follower of a leader with a lease', replication: 'raft-lease', reader: 2, needed: 1 },
-  { who: 'a leader without a lease', replication: 'raft', reader: 0, needed: 1 },
-  { who: 'a follower of a leader without a lease', replication: 'raft', reader: 2, needed: 2 },
-] as const)('a read at $who waits for no earlier query', async ({ replication, reader, needed }) => {
-  const world = new ThreeSites(replication)
-  const names = await world.form()
-  const [first = '', second = ''] = names
-  // Servers have leases only while they have readers.
-  for (let round = 0; round < 30; round++) {
-    for (const name of names) world.read(name)
-    await world.runForSeconds(0.1)
-  }
-  // This write cannot reach the second server, so its key stays dirty, and no ack answers a read.
-  world.cut(first, second)
-  world.write(first)
-  await world.runForSeconds(0.35)
-  world.roundTrips = []
+  { who: 'the head of a chain', replication: 'craq', reader: FIRST, roundTrips: 1 },
+  { who: 'a backup', replication: 'primary-backup-local', reader: LAST, roundTrips: 1 },
+  { who: 'a follower of a leader with a lease', replication: 'raft-lease', reader: LAST, roundTrips: 1 },
+  { who: 'a leader without a lease', replication: 'raft', reader: FIRST, roundTrips: 1 },
+  { who: 'a follower of a leader without a lease', replication: 'raft', reader: LAST, roundTrips: 2 },
+] as const)(
+  'a read at $who takes $roundTrips round trip(s), and waits for no earlier query',
+  async ({ replication, reader, roundTrips }) => {
+    const world = new ThreeSites(replication)
+    const names = await world.form()
+    const [first = '', second = ''] = names
+    // Servers have leases only while they have readers.
+    for (let round = 0; round < 30; round++) {
+      for (const name of names) world.read(name)
+      await world.runForSeconds(0.1)
+    }
+    // This write cannot reach the second server, so its key stays dirty, and no ack answers a read.
+    world.cut(first, second)
+    world.write(first)
+    await world.runForSeconds(0.35)
+    world.roundTrips = []
 
-  // The burst begins and ends suddenly, so its last reads cannot count on later events to send their query.
-  const readCount = 2 * ROUND_TRIP_MS * READS_PER_MS
-  for (let count = 0; count < readCount; count++) {
-    world.read(names[reader] ?? '')
-    await world.runForSeconds(0.001 / READS_PER_MS)
-  }
-  await world.runForSeconds(0.7)
+    // The burst begins and ends suddenly, so its last reads cannot count on later events to send their query.
+    const readCount = 2 * ROUND_TRIP_MS * READS_PER_MS
+    for (let count = 0; count < readCount; count++) {
+      world.read(names[reader] ?? '')
+      await world.runForSeconds(0.001 / READS_PER_MS)
+    }
+    await world.runForSeconds(0.7)
 
-  expect(world.failure).toBe(null)
-  expect(world.roundTrips).toHaveLength(readCount)
-  expect(Math.min(...world.roundTrips)).toBeGreaterThanOrEqual(needed)
-  expect(Math.max(...world.roundTrips)).toBeLessThan(1.1 * needed)
-})
+    expect(world.failure).toBe(null)
+    expect(world.roundTrips).toHaveLength(readCount)
+    expect(Math.min(...world.roundTrips)).toBeGreaterThanOrEqual(roundTrips)
+    expect(Math.max(...world.roundTrips)).toBeLessThan(1.1 * roundTrips)
+  },
+)

@@ -10,7 +10,8 @@ async function startCluster() {
     shape: { chains: 2, clients: 2, thinkMs: [100, 400] },
     slotsStay: false,
   })
-  await cluster.begin()
+  expect(await cluster.begin()).toBe(true)
+  /** Waits until exactly these chains exist, and no slots move. */
   const untilChains = async (...names: string[]) =>
     expect(await cluster.until(() => cluster.chains.join() === names.join() && cluster.slotsRest)).toBe(true)
   const finishAndCheck = async () => {
@@ -27,14 +28,15 @@ test('a removed chain leaves no store, also at a server that was away, and its n
   cluster.server('n3').crash()
   cluster.operator.scaleChains(1)
   await untilChains('c0')
-  expect(cluster.server('n3').stores.size).toBe(2)
+  expect(cluster.server('n3').stores.size, 'n3 was away, so it still has the store of c1').toBe(2)
 
   cluster.start('n3')
-  await cluster.until(() => cluster.isWhole)
+  expect(await cluster.until(() => cluster.isWhole)).toBe(true)
   cluster.server('n3').crash() // its log still has records of c1
   cluster.start('n3')
   expect(cluster.servers.map(({ stores }) => [...stores.keys()].join())).toEqual(['c0', 'c0', 'c0'])
 
+  // The next new chain is not called c1 again.
   cluster.operator.scaleChains(2)
   await untilChains('c0', 'c2')
   await finishAndCheck()

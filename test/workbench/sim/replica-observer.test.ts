@@ -7,9 +7,11 @@ import { LeaseInvariantObserver } from '../../../workbench/sim/observer/lease-ob
 import { ReplicaRuleObserver } from '../../../workbench/sim/observer/replica-observer.ts'
 
 const CHAIN = asChainId('c0')
+/** The server's clock shows this time in all tests. */
+const NOW_MS = 1_000
 
 /** Parses a list of members such as `n1 n2-`, in which `-` marks a member that is leaving. */
-const config = (names: string, epoch = 1): ChainConfig => ({
+const config = (names: string, { epoch = 1 } = {}): ChainConfig => ({
   chain: CHAIN,
   epoch: asEpoch(epoch),
   members: names.split(' ').map((name) => ({
@@ -32,7 +34,7 @@ function world() {
   })
   replica.config = config('n1 n2')
   replica.serving = true
-  const server = { name: 'n2', replicas: new Map([[CHAIN, replica]]), nowMs: () => 1_000 }
+  const server = { name: 'n2', replicas: new Map([[CHAIN, replica]]), nowMs: () => NOW_MS }
   const known = { committed: 0, config: replica.config }
   const observer = new ReplicaRuleObserver(
     { coordinators: [], servers: [server] },
@@ -48,33 +50,35 @@ function world() {
 
 test('a lease must end within 90 % of the length that its server has stated', () => {
   const { replica, leases, server } = world()
-  const checkAfterEvent = () => leases.look(server)
+  const checkLeases = () => leases.look(server)
   // At 1000 ms, n2 states a lease of 1000 ms. With 10 % taken off for clock drift, it may last until 1900 ms.
-  leases.onLeaseStated('n2', 1_000, true)
+  const isRenewal = true
+  leases.onLeaseStated('n2', 1_000, isRenewal)
   replica.leaseUntil = asMillis(1_900)
-  expect(checkAfterEvent).not.toThrow()
+  expect(checkLeases).not.toThrow()
   replica.leaseUntil = asMillis(1_950)
-  expect(checkAfterEvent).toThrow(/ReadUnderLease.*lease ends at 1950/)
+  expect(checkLeases).toThrow(/ReadUnderLease.*lease ends at 1950/)
 })
 
 test('a tail may answer a version query only under its lease, and not while it is leaving', () => {
   const { replica, observer } = world()
-  replica.nowMs = asMillis(1_000)
-  expect(() => observer.versionAnswered(replica, 1)).toThrow(/ReadUnderLease.*without a lease/)
-  replica.leaseUntil = asMillis(1_500)
-  expect(() => observer.versionAnswered(replica, 1)).not.toThrow()
-  replica.config = config('n1 n2-', 2)
-  expect(() => observer.versionAnswered(replica, 2)).toThrow(/ReadUnderLease.*leaves/)
+  const answerQuery = ({ epoch }: { epoch: number }) => observer.versionAnswered(replica, epoch)
+  replica.nowMs = asMillis(NOW_MS)
+  expect(() => answerQuery({ epoch: 1 })).toThrow(/ReadUnderLease.*without a lease/)
+  replica.leaseUntil = asMillis(NOW_MS + 500)
+  expect(() => answerQuery({ epoch: 1 })).not.toThrow()
+  replica.config = config('n1 n2-', { epoch: 2 })
+  expect(() => answerQuery({ epoch: 2 })).toThrow(/ReadUnderLease.*leaves/)
 })
 
-test('a member must stop answering before it is dropped', () => {
+test('a member may be dropped only after its lease has ended', () => {
   const { replica, leases } = world()
-  replica.leaseUntil = asMillis(1_500)
-  expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).toThrow(
+  replica.leaseUntil = asMillis(NOW_MS + 500)
+  expect(() => leases.onConfig(config('n1 n2'), config('n1', { epoch: 2 }))).toThrow(
     /ReadUnderLease.*still has its lease/,
   )
-  replica.leaseUntil = asMillis(1_000)
-  expect(() => leases.onConfig(config('n1 n2'), config('n1', 2))).not.toThrow()
+  replica.leaseUntil = asMillis(NOW_MS)
+  expect(() => leases.onConfig(config('n1 n2'), config('n1', { epoch: 2 }))).not.toThrow()
 })
 
 test('a new tail must know of every entry that was committed', () => {
@@ -86,28 +90,19 @@ test('a new tail must know of every entry that was committed', () => {
   expect(checkAfterEvent).not.toThrow()
 })
 
-test('a serving replica must be named by its configuration', () => {
+test('a serving replica must have the incarnation that its configuration names', () => {
   const { replica, checkAfterEvent } = world()
   replica.incarnation = asIncarnation(2)
   expect(checkAfterEvent).toThrow(/HandoffBeforeServing.*incarnation 2/)
 })
 
-test('no read joins a query in flight', () => {
+test('a read must not join a version query that was sent before the read arrived', () => {
   const { replica, checkAfterEvent } = world()
-  const read = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
-  replica.queries = [
-    { id: 1, kind: 'version', askedAt: asMillis(5), requestedAt: asMillis(5), reads: [read(5)] },
-  ]
+  const readSince = (since: number) => ({ request: 1, command: {}, options: {}, since }) as never
+  const query = { id: 1, kind: 'version', askedAt: asMillis(5), requestedAt: asMillis(5) } as const
+  replica.queries = [{ ...query, reads: [readSince(5)] }]
   expect(checkAfterEvent).not.toThrow()
-  replica.queries = [
-    {
-      id: 1,
-      kind: 'version',
-      askedAt: asMillis(5),
-      requestedAt: asMillis(5),
-      reads: [read(5), read(6)],
-    },
-  ]
+  replica.queries = [{ ...query, reads: [readSince(5), readSince(6)] }]
   expect(checkAfterEvent).toThrow(
     /sent after it arrived.*a read that arrived at 6.000 ms joined a version query sent at 5.000 ms/,
   )

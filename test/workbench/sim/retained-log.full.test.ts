@@ -1,15 +1,18 @@
 /**
  * A member of a simulated cluster returns after its neighbours have dropped what it has missed from their
- * logs.
+ * memory. Their disks still retain those entries.
  */
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
-test.each(['sound', 'damaged'])(
-  'a returning member gets a snapshot only if the retained logs of the others are damaged: %s',
-  async (state) => {
+test.each([
+  { logs: 'sound', catchUp: 'entries' },
+  { logs: 'damaged', catchUp: 'snapshot' },
+])(
+  'if the retained logs of the others are $logs, a returning member catches up by $catchUp',
+  async ({ logs, catchUp }) => {
     const shape = { servers: 3, chains: 1, clients: 4, retainedBytesMax: 2_000 }
     const cluster = new SimCluster({
       rng: new Rng(1),
@@ -18,14 +21,16 @@ test.each(['sound', 'damaged'])(
     })
     expect(await cluster.begin()).toBe(true)
     await cluster.runForSeconds(1)
-    const victim = cluster.members()[0]
-    victim?.crash()
-    await cluster.runForSeconds(8)
-    if (state === 'damaged') for (const server of cluster.servers) server.damageRetainedLog()
-    victim?.boot()
+    const victim = cluster.members()[0] ?? expect.fail('there is no head')
+    victim.crash()
+    await cluster.runForSeconds(8) // the others write more than they retain in memory
+    if (logs === 'damaged') for (const server of cluster.servers) server.damageRetainedLog()
+    victim.boot()
     expect(await cluster.until(() => cluster.isWhole)).toBe(true)
     const replicas = cluster.servers.flatMap((server) => [...(server.replicas?.values() ?? [])])
-    expect(replicas.some(({ transfers }) => transfers > 0)).toBe(state === 'damaged')
+    const hasSentSnapshot = replicas.some(({ transfers }) => transfers > 0)
+    expect(hasSentSnapshot ? 'snapshot' : 'entries').toBe(catchUp)
+    // Damage in a retained log does not make a replica count as damaged.
     expect(cluster.servers.flatMap(({ damage }) => [...damage.marks()])).toEqual([])
     await stopClientsAndRunFinalChecks(cluster)
     expect(cluster.failure).toBeNull()

@@ -6,6 +6,9 @@ import type { SimClusterShape } from '../../../workbench/sim/cluster-shape.ts'
 import { checkKvClientHistory, stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
+/** A run must answer more operations than this, or it has tested too little. */
+const OPERATIONS_MIN = 300
+
 async function startCluster(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
   const cluster = new SimCluster({ rng: new Rng(seed), shape })
   expect(await cluster.begin()).toBe(true)
@@ -26,12 +29,12 @@ async function expectNoViolation(cluster: SimCluster): Promise<void> {
 /** A run in which the head, the middle and the tail crash one after the other. */
 async function crashEachMember(seed: number, shape: Partial<SimClusterShape> = {}): Promise<SimCluster> {
   const cluster = await startCluster(seed, shape)
-  for (const role of [0, 1, 2]) {
+  for (const position of [0, 1, 2]) {
     await cluster.runForSeconds(1)
-    const victim = cluster.members()[role]
-    victim?.crash()
+    const victim = cluster.members()[position] ?? expect.fail('the chain is too short')
+    victim.crash()
     await cluster.runForSeconds(3)
-    victim?.boot()
+    victim.boot()
     await expectWhole(cluster)
   }
   await expectNoViolation(cluster)
@@ -43,7 +46,7 @@ describe('a chain of simulated servers', () => {
     const cluster = await startCluster(1)
     await cluster.runForSeconds(10)
     await expectNoViolation(cluster)
-    expect(cluster.history.counts.ok).toBeGreaterThan(300)
+    expect(cluster.history.counts.ok).toBeGreaterThan(OPERATIONS_MIN)
     const [chain] = cluster.chains
     if (chain === undefined) throw new Error('there is no chain')
     const committed = cluster.observer.chains.committed(chain)
@@ -59,7 +62,7 @@ describe('a chain of simulated servers', () => {
 
   test('loses nothing when the head, the middle and the tail crash', async () => {
     const cluster = await crashEachMember(2)
-    expect(cluster.history.counts.ok).toBeGreaterThan(300)
+    expect(cluster.history.counts.ok).toBeGreaterThan(OPERATIONS_MIN)
   })
 
   test('a client without a session gets unknown outcomes when members crash', async () => {
@@ -67,11 +70,12 @@ describe('a chain of simulated servers', () => {
     expect(cluster.history.counts.unknown).toBeGreaterThan(0)
   })
 
-  test('works with encoded messages and records', async () => {
-    await crashEachMember(4, { codec: true })
+  test('loses nothing through the same crashes if messages and records are encoded', async () => {
+    const cluster = await crashEachMember(4, { codec: true })
+    expect(cluster.history.counts.ok).toBeGreaterThan(OPERATIONS_MIN)
   })
 
-  test('a client that crashes leaves its operations open, and restarts under a new identity', async () => {
+  test('a client that crashes leaves its operations open, and the history stays linearizable', async () => {
     const cluster = await startCluster(5, { clients: 2, thinkMs: [0, 1] })
     for (let i = 0; i < 20; i++) {
       await cluster.runForSeconds(0.2)
@@ -83,7 +87,7 @@ describe('a chain of simulated servers', () => {
   })
 
   test.each(['interval', 'memory'] as const)(
-    'durability %s survives the end of processes',
+    'with the durability %s, loses nothing when all servers are killed but keep their page caches',
     async (durability) => {
       const cluster = await startCluster(6, { durability })
       for (const { disk } of cluster.servers) disk.keeps = 'all'
@@ -114,6 +118,8 @@ describe('a chain of simulated servers', () => {
     n2.disk.full = true
     expect(await cluster.until(() => cluster.members().length === 2)).toBe(true)
     expect(n2.server?.storageError?.message).toContain('no space')
+
+    // The server restarts with free space, but with a flipped bit in its log.
     n2.crash()
     n2.disk.full = false
     n2.flipBitOnDisk()
@@ -134,8 +140,8 @@ describe('a chain of simulated servers', () => {
   })
 })
 
-describe('what servers do because coordinators may be restored from an old copy', () => {
-  test('a spare registers the newest epoch that it has seen, although it holds no data', async () => {
+describe('a server that is added to the cluster', () => {
+  test('registers the newest epoch that it has seen, although it holds no data', async () => {
     const cluster = await startCluster(10)
     cluster.addServer().boot()
     await cluster.runForSeconds(3)
@@ -145,15 +151,17 @@ describe('what servers do because coordinators may be restored from an old copy'
     expect(registration?.seen).toEqual({ c0: cluster.config('c0')?.epoch })
   })
 
-  test('a server that was never announced is looked up when it sends a message, and can join', async () => {
+  test('is looked up when it sends a message, and can join, although it was never announced', async () => {
     const cluster = await startCluster(11)
-    const missed = cluster.servers.map(
+    // The three old servers miss the announcement of n4.
+    const spies = cluster.servers.map(
       ({ server }) => server && vi.spyOn(server, 'learnServer').mockImplementation(() => {}),
     )
     cluster.addServer().boot()
     await cluster.runForSeconds(3)
-    for (const spy of missed) spy?.mockRestore()
-    expect(cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))).toHaveLength(1)
+    for (const spy of spies) spy?.mockRestore()
+    const knowingN4 = cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))
+    expect(knowingN4.map(({ name }) => name)).toEqual(['n4'])
     cluster.operator.scale(4)
     expect(await cluster.until(() => cluster.members().length === 4, 10)).toBe(true)
     await expectNoViolation(cluster)

@@ -41,6 +41,7 @@ const stat = (mzxid: number) => ({
 class Conversation {
   /** The zxids at which a znode's data (`data /a`) or its children (`child /a`) have changed. */
   readonly changes: Record<string, number[]> = {}
+  /** The zxid up to which the coordinators have committed. */
   committed = 0
   readonly observer = new SessionGuaranteeObserver('shell', this.#tree())
   #member: CoordinatorSocketEvents | null = null
@@ -57,10 +58,10 @@ class Conversation {
   })
 
   #tree(): CommittedZnodeTreeHistory {
-    const story = this
+    const self = this
     return {
       get zxid() {
-        return story.committed
+        return self.committed
       },
       firstChange: (kind, path, after) =>
         (this.changes[`${kind} ${path}`] ?? []).find((zxid) => zxid > after) ?? null,
@@ -113,96 +114,123 @@ class Conversation {
 
 describe('the session observer', () => {
   test('accepts a correct session over two connections', () => {
-    const story = new Conversation().connect()
-    story.changes['data /a'] = [5, 9]
-    story
+    const conversation = new Conversation().connect()
+    conversation.changes['data /a'] = [5, 9]
+    conversation
       .sendRead(1, '/a', { watch: true })
       .sendRead(2, '/b')
       .answerRead(1, { zxid: 4 })
       .answerRead(2, { zxid: 4 })
-    story
+    conversation
       .event(WATCH_EVENT_TYPES.dataChanged, '/a')
       .sendRead(3, '/a', { watch: true })
       .answerRead(3, { zxid: 6, mzxid: 5 })
-    story.connect({ lastZxidSeen: 6 })
-    story.send(SET_WATCHES_XID, { type: 'setWatches', relativeZxid: 6, data: ['/a'], exist: [], child: [] })
-    story.event(WATCH_EVENT_TYPES.dataChanged, '/a').answer(SET_WATCHES_XID, { zxid: 9 }, null)
-    story.sendRead(1, '/b').answerRead(1, { zxid: 9 })
-    expect(story.observer.zxid).toBe(9)
+    conversation.connect({ lastZxidSeen: 6 })
+    conversation.send(SET_WATCHES_XID, {
+      type: 'setWatches',
+      relativeZxid: 6,
+      data: ['/a'],
+      exist: [],
+      child: [],
+    })
+    conversation.event(WATCH_EVENT_TYPES.dataChanged, '/a').answer(SET_WATCHES_XID, { zxid: 9 }, null)
+    conversation.sendRead(1, '/b').answerRead(1, { zxid: 9 })
+    expect(conversation.observer.zxid).toBe(9)
   })
 
   test('requires no event for a znode that was created and deleted while the client was disconnected', () => {
-    const story = new Conversation().connect()
-    story.changes['data /a'] = [5, 6]
-    story.send(1, { type: 'exists', path: '/a', watch: true }).answer(1, { zxid: 4 }, null, NO_NODE)
-    story.connect({ lastZxidSeen: 4 })
-    story.send(SET_WATCHES_XID, { type: 'setWatches', relativeZxid: 4, data: [], exist: ['/a'], child: [] })
-    story.answer(SET_WATCHES_XID, { zxid: 6 }, null).sendRead(2, '/b').answerRead(2, { zxid: 6 })
-    story.changes['data /a'] = [5, 6, 8]
-    story.sendRead(3, '/b')
-    expect(() => story.answerRead(3, { zxid: 8 })).toThrow(/WatchBeforeRead/)
+    const conversation = new Conversation().connect()
+    conversation.changes['data /a'] = [5, 6]
+    conversation.send(1, { type: 'exists', path: '/a', watch: true }).answer(1, { zxid: 4 }, null, NO_NODE)
+    conversation.connect({ lastZxidSeen: 4 })
+    conversation.send(SET_WATCHES_XID, {
+      type: 'setWatches',
+      relativeZxid: 4,
+      data: [],
+      exist: ['/a'],
+      child: [],
+    })
+    conversation.answer(SET_WATCHES_XID, { zxid: 6 }, null).sendRead(2, '/b').answerRead(2, { zxid: 6 })
+    // The restored watch is still set, so a later change does need its event.
+    conversation.changes['data /a'] = [5, 6, 8]
+    conversation.sendRead(3, '/b')
+    expect(() => conversation.answerRead(3, { zxid: 8 })).toThrow(/WatchBeforeRead/)
   })
 
   test('ZxidMonotone: catches a sync whose answer is older than the commit at its call', () => {
     const sync = { type: 'sync', path: '/' } as const
-    const story = new Conversation().connect()
-    story.committed = 7
-    story.send(1, sync)
-    story.committed = 9
-    story.answer(1, { zxid: 7 }, sync)
-    story.send(2, sync)
-    expect(() => story.answer(2, { zxid: 8 }, sync)).toThrow(/ZxidMonotone.*sync is answered at 8, and 9 was/)
+    const conversation = new Conversation().connect()
+    conversation.committed = 7
+    conversation.send(1, sync)
+    conversation.committed = 9
+    conversation.answer(1, { zxid: 7 }, sync)
+    conversation.send(2, sync)
+    expect(() => conversation.answer(2, { zxid: 8 }, sync)).toThrow(
+      /ZxidMonotone.*sync is answered at 8, and 9 was/,
+    )
   })
 
   test('ZxidMonotone: catches a later reply with an earlier state', () => {
-    const story = new Conversation().connect().sendRead(1, '/a').sendRead(2, '/a').answerRead(1, { zxid: 5 })
-    expect(() => story.answerRead(2, { zxid: 4 })).toThrow(/ZxidMonotone.*shell.*has seen 5.*answered at 4/)
+    const conversation = new Conversation()
+      .connect()
+      .sendRead(1, '/a')
+      .sendRead(2, '/a')
+      .answerRead(1, { zxid: 5 })
+    expect(() => conversation.answerRead(2, { zxid: 4 })).toThrow(
+      /ZxidMonotone.*shell.*has seen 5.*answered at 4/,
+    )
   })
 
   test('ZxidMonotone: catches an earlier state from a lagging member after a reconnect', () => {
-    const story = new Conversation()
+    const conversation = new Conversation()
       .connect()
       .sendRead(1, '/a')
       .answerRead(1, { zxid: 5 })
       .connect({ lastZxidSeen: 5 })
       .sendRead(1, '/a')
-    expect(() => story.answerRead(1, { zxid: 3 })).toThrow(/ZxidMonotone/)
+    expect(() => conversation.answerRead(1, { zxid: 3 })).toThrow(/ZxidMonotone/)
   })
 
   test('ZxidMonotone: catches a client that does not report the zxid that it has seen', () => {
-    const story = new Conversation().connect().sendRead(1, '/a').answerRead(1, { zxid: 5 })
-    expect(() => story.connect({ lastZxidSeen: 4 })).toThrow(/ZxidMonotone.*offers zxid 4.*seen 5/)
+    const conversation = new Conversation().connect().sendRead(1, '/a').answerRead(1, { zxid: 5 })
+    expect(() => conversation.connect({ lastZxidSeen: 4 })).toThrow(/ZxidMonotone.*offers zxid 4.*seen 5/)
   })
 
-  test('ZxidMonotone: catches a znode that goes back, or shows a future state', () => {
-    const story = new Conversation()
+  test('ZxidMonotone: catches a znode whose mzxid goes back', () => {
+    const conversation = new Conversation()
       .connect()
       .sendRead(1, '/a')
       .sendRead(2, '/a')
       .answerRead(1, { zxid: 5, mzxid: 5 })
-    expect(() => story.answerRead(2, { zxid: 6, mzxid: 4 })).toThrow(
+    expect(() => conversation.answerRead(2, { zxid: 6, mzxid: 4 })).toThrow(
       /ZxidMonotone.*\/a at 6 shows its change 4 after 5/,
     )
-    const future = new Conversation().connect().sendRead(1, '/a')
-    expect(() => future.answerRead(1, { zxid: 5, mzxid: 6 })).toThrow(
+  })
+
+  test('ZxidMonotone: catches a znode that is newer than the state in which it was read', () => {
+    const conversation = new Conversation().connect().sendRead(1, '/a')
+    expect(() => conversation.answerRead(1, { zxid: 5, mzxid: 6 })).toThrow(
       /ZxidMonotone.*\/a at 5 shows its change 6/,
     )
   })
 
-  test('a new session knows nothing of the old one', () => {
-    const story = new Conversation()
+  test('lets a new session see an earlier state than the old one has seen', () => {
+    const conversation = new Conversation()
       .connect()
       .sendRead(1, '/a')
       .answerRead(1, { zxid: 5 })
       .connect({ session: SESSION_ID + 1n })
-    expect(() => story.sendRead(1, '/a').answerRead(1, { zxid: 3 })).not.toThrow()
+    expect(() => conversation.sendRead(1, '/a').answerRead(1, { zxid: 3 })).not.toThrow()
   })
 
-  test('SessionFifo: catches replies that are out of order, or have no request', () => {
-    const story = new Conversation().connect().sendRead(1, '/a').sendRead(2, '/b')
-    expect(() => story.answerRead(2, { zxid: 4 })).toThrow(
+  test('SessionFifo: catches replies that are out of order', () => {
+    const conversation = new Conversation().connect().sendRead(1, '/a').sendRead(2, '/b')
+    expect(() => conversation.answerRead(2, { zxid: 4 })).toThrow(
       /SessionFifo.*request 2 is answered where 1 is next/,
     )
+  })
+
+  test('SessionFifo: catches a reply without a request', () => {
     expect(() => new Conversation().connect().answerRead(3, { zxid: 4 })).toThrow(
       /SessionFifo.*where none is awaited/,
     )
@@ -210,62 +238,76 @@ describe('the session observer', () => {
 
   test('SessionFifo: catches writes that take effect out of order', () => {
     const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: -1 })
-    const story = new Conversation().connect().send(1, write('/a')).send(2, write('/b'))
-    story.answer(1, { zxid: 9 }, { type: 'setData', stat: stat(9) })
-    expect(() => story.answer(2, { zxid: 9 }, { type: 'setData', stat: stat(8) })).toThrow(
+    const conversation = new Conversation().connect().send(1, write('/a')).send(2, write('/b'))
+    conversation.answer(1, { zxid: 9 }, { type: 'setData', stat: stat(9) })
+    expect(() => conversation.answer(2, { zxid: 9 }, { type: 'setData', stat: stat(8) })).toThrow(
       /SessionFifo.*\/b took effect at 8.*at 9/,
     )
   })
 
   test('WatchBeforeRead: catches a reply that shows a watched change before its event', () => {
-    const story = new Conversation()
+    const conversation = new Conversation()
       .connect()
       .sendRead(1, '/ready', { watch: true })
       .answerRead(1, { zxid: 4 })
-    story.changes['data /ready'] = [6]
-    story.sendRead(2, '/b').answerRead(2, { zxid: 5 })
-    story.sendRead(3, '/b')
-    expect(() => story.answerRead(3, { zxid: 6 })).toThrow(
+    conversation.changes['data /ready'] = [6]
+    conversation.sendRead(2, '/b').answerRead(2, { zxid: 5 })
+    conversation.sendRead(3, '/b')
+    expect(() => conversation.answerRead(3, { zxid: 6 })).toThrow(
       /WatchBeforeRead.*\/ready, watched since 4, changed at 6: no event yet/,
     )
   })
 
-  test('WatchBeforeRead: also covers watches of children and of missing znodes', () => {
-    const children = new Conversation().connect().send(1, { type: 'getChildren', path: '/a', watch: true })
-    children.answer(1, { zxid: 4 }, { type: 'getChildren', children: [] })
-    children.changes['child /a'] = [5]
-    expect(() => children.sendRead(2, '/b').answerRead(2, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
-    const absent = new Conversation().connect().send(1, { type: 'exists', path: '/a', watch: true })
-    absent.answer(1, { zxid: 4 }, null, NO_NODE)
-    absent.changes['data /a'] = [5]
-    expect(() => absent.sendRead(2, '/b').answerRead(2, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
+  test('WatchBeforeRead: also covers a watch of children', () => {
+    const conversation = new Conversation()
+      .connect()
+      .send(1, { type: 'getChildren', path: '/a', watch: true })
+    conversation.answer(1, { zxid: 4 }, { type: 'getChildren', children: [] })
+    conversation.changes['child /a'] = [5]
+    expect(() => conversation.sendRead(2, '/b').answerRead(2, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
+  })
+
+  test('WatchBeforeRead: also covers a watch of a missing znode', () => {
+    const conversation = new Conversation().connect().send(1, { type: 'exists', path: '/a', watch: true })
+    conversation.answer(1, { zxid: 4 }, null, NO_NODE)
+    conversation.changes['data /a'] = [5]
+    expect(() => conversation.sendRead(2, '/b').answerRead(2, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
   })
 
   test('WatchBeforeRead: also covers a change between two connections', () => {
-    const story = new Conversation()
+    const conversation = new Conversation()
       .connect()
       .sendRead(1, '/a', { watch: true })
       .answerRead(1, { zxid: 4 })
       .connect({ lastZxidSeen: 4 })
-    story.changes['data /a'] = [5]
-    story.send(SET_WATCHES_XID, { type: 'setWatches', relativeZxid: 4, data: ['/a'], exist: [], child: [] })
-    story.answer(SET_WATCHES_XID, { zxid: 5 }, null)
-    expect(() => story.sendRead(1, '/b').answerRead(1, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
+    conversation.changes['data /a'] = [5]
+    conversation.send(SET_WATCHES_XID, {
+      type: 'setWatches',
+      relativeZxid: 4,
+      data: ['/a'],
+      exist: [],
+      child: [],
+    })
+    conversation.answer(SET_WATCHES_XID, { zxid: 5 }, null)
+    expect(() => conversation.sendRead(1, '/b').answerRead(1, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
   })
 
-  test('a read that failed leaves no watch, and one that its client has dropped is not awaited', () => {
-    const story = new Conversation()
+  test('requires no event for the watch of a read that failed', () => {
+    const conversation = new Conversation()
       .connect()
       .sendRead(1, '/a', { watch: true })
       .answer(1, { zxid: 4 }, null, NO_NODE)
-    story.changes['data /a'] = [5]
-    expect(() => story.sendRead(2, '/b').answerRead(2, { zxid: 5 })).not.toThrow()
-    const dropped = new Conversation()
+    conversation.changes['data /a'] = [5]
+    expect(() => conversation.sendRead(2, '/b').answerRead(2, { zxid: 5 })).not.toThrow()
+  })
+
+  test('requires no event for a watch that the client has not restored after a reconnect', () => {
+    const conversation = new Conversation()
       .connect()
       .sendRead(1, '/a', { watch: true })
       .answerRead(1, { zxid: 4 })
       .connect({ lastZxidSeen: 4 })
-    dropped.changes['data /a'] = [5]
-    expect(() => dropped.sendRead(1, '/b').answerRead(1, { zxid: 5 })).not.toThrow()
+    conversation.changes['data /a'] = [5]
+    expect(() => conversation.sendRead(1, '/b').answerRead(1, { zxid: 5 })).not.toThrow()
   })
 })

@@ -16,31 +16,22 @@ import { SimStore } from '../../../workbench/sim/server/sim-store.ts'
 
 const C0 = asChainId('c0')
 const KEY = asKey('k')
+const BATCH_DELAY_MS = 100
 
-const entry = (seq: number, epoch = 1): Entry => ({
-  epoch: asEpoch(epoch),
+const entry = (seq: number): Entry => ({
+  epoch: asEpoch(1),
   seq: asSeq(seq),
   origin: null,
   writes: [{ key: KEY, value: new Uint8Array([seq]), expiresAtWallMs: asMillis(0) }],
   sessions: null,
 })
 
-function machine(seed: number) {
-  const scheduler = new VirtualTimeScheduler()
-  const bugs: unknown[] = []
-  const kernel = {
-    scheduler,
-    trace: new HashedEventTrace(),
-    onBug: (_: SimProcess, error: unknown) => bugs.push(error),
-  }
-  const process = new SimProcess(kernel, 'n1', new Rng(seed))
-  const disk = new SimDisk(process)
-  return { scheduler, process, disk, bugs }
-}
-
 function startStore(seed: number) {
-  const { disk, process, ...rest } = machine(seed)
-  const store = new SimStore(disk, 100)
+  const scheduler = new VirtualTimeScheduler()
+  const onBug = (_: SimProcess, error: unknown) => expect.fail(`the process has thrown ${error}`)
+  const process = new SimProcess({ scheduler, trace: new HashedEventTrace(), onBug }, 'n1', new Rng(seed))
+  const disk = new SimDisk(process)
+  const store = new SimStore(disk, BATCH_DELAY_MS)
   const flushed: number[] = []
   const failures: string[] = []
   const begin = () =>
@@ -53,11 +44,11 @@ function startStore(seed: number) {
       }),
     )
   begin()
-  return { ...rest, disk, process, store, flushed, failures, begin }
+  return { scheduler, disk, process, store, flushed, failures, begin }
 }
 
 describe('a simulated store', () => {
-  test('reaches the disk by itself, batch by batch', async () => {
+  test('writes applied entries to the disk in one batch, without a call of `flush`', async () => {
     const { store, scheduler, flushed } = startStore(1)
     for (let seq = 1; seq <= 3; seq++) store.apply(entry(seq))
     expect(store.get(KEY)?.version).toBe(3)
@@ -92,7 +83,7 @@ describe('a simulated store', () => {
       expect(store.keyCount).toBe(1)
       kept.add(seq)
     }
-    expect(kept.size).toBe(3)
+    expect(kept).toEqual(new Set([1, 3, 5]))
   })
 
   test('a process that is killed leaves behind what it has written', async () => {
@@ -114,7 +105,7 @@ describe('a simulated store', () => {
     disk.full = false
     store.apply(entry(2))
     await scheduler.runUntil(2_000_000)
-    expect(failures).toHaveLength(1)
+    expect(failures).toEqual([expect.stringContaining('no space')])
     expect(flushed).toEqual([])
   })
 })
@@ -168,7 +159,7 @@ describe('the checker of weak reads', () => {
   ])('rejects %s', (_, read) => expect(() => check(read)).toThrow(WeakReadViolation))
 })
 
-test('a store that copies a stale row counts as tampered with, so a scrub may accuse it', () => {
+test('a store that copies a stale row counts as tampered with', () => {
   const source = new CrashableStore()
   const copyOfSource = () => {
     const copy = new CrashableStore()

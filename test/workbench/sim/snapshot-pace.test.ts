@@ -4,6 +4,7 @@ import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 const OBSERVED_MS = 1500
+/** A pause that ends only with the server's next tick or write would be longer than this. */
 const PAUSE_MS_MAX = 15
 
 test('a pause of a snapshot ends on time, although reads on the fast path cause no flush', async () => {
@@ -25,21 +26,22 @@ test('a pause of a snapshot ends on time, although reads on the fast path cause 
 
   // The spare replaces the head. Almost no log is retained, so the tail sends it a snapshot. A busy sender
   // pauses between the pages.
-  cluster.members()[0]?.crash()
-  const sender = cluster.members().at(-1)
-  const snapshot = () => sender?.replicas?.get(chain)?.downstream?.snapshot ?? null
+  const head = cluster.members()[0] ?? expect.fail('there is no head')
+  head.crash()
+  const sender = cluster.members().at(-1) ?? expect.fail('there is no tail')
+  const snapshot = () => sender.replicas?.get(chain)?.downstream?.snapshot ?? null
 
   // The sender gets three reads in each millisecond. This counts the milliseconds without a page in flight.
   const pauseMsByPage = new Map<number, number>()
   for (let ms = 0; ms < OBSERVED_MS; ms++) {
     await cluster.runForSeconds(0.001)
-    sender?.server?.tellTime()
-    for (const key of ['a', 'b', 'c']) sender?.server?.hosted(chain)?.fastPath?.read(asKey(key))
+    sender.server?.tellTime()
+    for (const key of ['a', 'b', 'c']) sender.server?.hosted(chain)?.fastPath?.read(asKey(key))
     const { isBusy = false, unconfirmed = [], nextPage = 0 } = snapshot() ?? {}
     if (isBusy && unconfirmed.length === 0)
       pauseMsByPage.set(nextPage, (pauseMsByPage.get(nextPage) ?? 0) + 1)
   }
 
-  expect(pauseMsByPage.size).toBeGreaterThan(2)
+  expect(pauseMsByPage.size, 'the number of pauses').toBeGreaterThan(2)
   expect(Math.max(...pauseMsByPage.values())).toBeLessThan(PAUSE_MS_MAX)
 })

@@ -18,6 +18,7 @@ async function startCluster({ coordinators = 1 } = {}) {
   const headReplicaOf = (chain: string) =>
     [...(cluster.server(headOf(chain)).replicas?.values() ?? [])].find((one) => one.chain === chain)
   const manager = () => [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
+  /** Whether c0 has handed its slots over, so that it no longer serves them. */
   const isGivenUp = () => {
     const head = headReplicaOf('c0')
     return head !== undefined && newestSlotHandover(head) !== null
@@ -70,7 +71,7 @@ test('HandoverOnOrder: if the coordinators die during the copy, the old chain go
 })
 
 test.each(['the copy begins', 'the handover is ordered'] as const)(
-  'a cut between the heads when %s stalls the move, and the manager takes it back',
+  'a cut between the heads when %s stalls the move, and the manager undoes it',
   async (stage) => {
     const { cluster, headOf, manager, orderMove, reach, isGivenUp, hasMoved, finishAndCheck } =
       await startCluster()
@@ -91,9 +92,9 @@ test.each(['the copy begins', 'the handover is ordered'] as const)(
   },
 )
 
-test('a move ends at the first attempt with 400 ms between the heads', async () => {
+test('a move ends at the first attempt if the link between the heads is a thousand times slower', async () => {
   const { cluster, headOf, orderMove, finishAndCheck } = await startCluster()
-  const latencyFactor = 1000
+  const latencyFactor = 1000 // a message usually takes a fraction of a millisecond
   cluster.network.slow(headOf('c0'), headOf('c1'), latencyFactor)
   cluster.network.slow(headOf('c1'), headOf('c0'), latencyFactor)
   orderMove()
@@ -159,11 +160,11 @@ test('a cancel keeps a chain that was to be removed, and still has slots', async
 })
 
 test.each([
-  [true, undefined],
-  [false, expect.stringMatching(/could carry c0/)],
+  { hasManager: true, expectedFailure: undefined },
+  { hasManager: false, expectedFailure: expect.stringMatching(/could carry c0/) },
 ])(
-  'progress is demanded in the slots of a stalled handover (with a manager: %s)',
-  async (hasManager, expectedFailure) => {
+  'the liveness check fails if no manager undoes a stalled handover (with a manager: $hasManager)',
+  async ({ hasManager, expectedFailure }) => {
     const { cluster, headOf, orderMove, reach } = await startCluster()
     orderMove()
     await reach('the slots are given up')

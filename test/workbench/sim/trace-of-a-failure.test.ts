@@ -1,25 +1,42 @@
-import { expect, test } from 'vitest'
+import { beforeAll, expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
 
-test('the trace ends with the step that failed, and the failure has its time', async () => {
-  const lines: string[] = []
-  const trace = new HashedEventTrace((atUs, who, what) => lines.push(`${atUs} ${who} ${what}`))
-  const cluster = new SimCluster({ rng: new Rng(7), trace })
+const FAILURE_AT_SECONDS = 4
+
+const lines: string[] = []
+const trace = new HashedEventTrace((atUs, who, what) => lines.push(`${atUs} ${who} ${what}`))
+let cluster: SimCluster
+let hashAtFailure: string
+
+// All tests look at one run, in which n1 throws an error, and n2 crashes afterwards.
+beforeAll(async () => {
+  cluster = new SimCluster({ rng: new Rng(7), trace })
   cluster.boot()
   cluster.startClients() // only a server with readers has a lease
-  await cluster.runForSeconds(4)
+  await cluster.runForSeconds(FAILURE_AT_SECONDS)
   cluster.server('n1').process.run(() => {
     // The message names the process, to check that the trace does not repeat the name.
     throw new Error('out of luck: n1: again')
   })
-  const { hash } = trace
+  hashAtFailure = trace.hash
   cluster.server('n2').crash()
-  expect(lines.at(-1), 'n1 is named once').toBe('4000000 FAILED bug: n1: out of luck: again')
+})
+
+test('the trace ends with the step that failed, and names its process once', () => {
+  expect(lines.at(-1)).toBe(`${FAILURE_AT_SECONDS * 1e6} FAILED bug: n1: out of luck: again`)
+})
+
+test('the trace shows a server’s lease beside its clock', () => {
   expect(lines.join('\n')).toMatch(/ n1 lease until [\d.]+ ms, its clock shows [\d.]+ ms/)
-  expect(cluster.failure).toMatchObject({ kind: 'bug', atSeconds: 4 })
-  // The details are a stack trace.
+})
+
+test('the failure has its time and a stack trace', () => {
+  expect(cluster.failure).toMatchObject({ kind: 'bug', atSeconds: FAILURE_AT_SECONDS })
   expect(cluster.failure?.details).toMatch(/^ {4}at /)
-  expect(trace.hash, 'later events still count').not.toBe(hash)
+})
+
+test('events after the failure still change the hash of the trace', () => {
+  expect(trace.hash).not.toBe(hashAtFailure)
 })

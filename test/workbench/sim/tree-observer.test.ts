@@ -10,6 +10,7 @@ import {
 import { newZnode, type SessionOwnerConnection, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { type ChainConfig, chainConfigToJson } from '../../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
+import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import {
   CommittedZnodeTreeObserver,
   checkEphemeralOwners,
@@ -20,8 +21,7 @@ import { checkConfigTransition } from '../../../workbench/sim/rules/configuratio
 const EPHEMERAL = 1
 const ANY_VERSION = -1
 const OWNER: SessionOwnerConnection = { member: 1, connection: 1 }
-/** Grants all five permission bits (31) to everybody. */
-const ACL = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
+const ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
 
 /**
  * Parses `n1 n2* n3-`. `*` marks a member that does not serve yet, `-` one that is leaving, and `/2`
@@ -127,6 +127,7 @@ describe('the observer of the committed tree', () => {
       holds: {},
     }
     log.create(session, '/catenary/servers/n1', JSON.stringify(registration), EPHEMERAL)
+    expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(true)
     log.commit(session, { type: 'expire-session' })
     expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(false)
   })
@@ -145,20 +146,21 @@ describe('the observer of the committed tree', () => {
       log.commitAs({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
     }
 
+    // Correct behaviour raises no alarm. The session has made writes 1 to 3 so far.
     write(4)
-    write(4) // Write number 4 is a duplicate, and number 6 skips 5. Neither has any effect.
-    write(6)
+    write(4) // a duplicate has no effect
+    write(6) // a write that skips a number has no effect
     resume(OWNER.connection + 1)
-    write(5)
-    write(1, OWNER.connection + 1)
-    resume(OWNER.connection) // the request is refused
+    write(5) // a write from the old connection has no effect
+    write(1, OWNER.connection + 1) // the new connection counts from 1
+    resume(OWNER.connection) // the return to the old connection is refused
 
     const sessionState = log.observer.tree.sessions.get(session)
     if (sessionState === undefined) throw new Error('no session')
     sessionState.order = 2 // as if an entry had been applied that was never committed
     expect(() => write(3, OWNER.connection + 1)).toThrow(/SessionFifo.*write 3 of.*after write 1 of/)
 
-    sessionState.newestConnection.clear()
+    sessionState.newestConnection.clear() // as if the tree had forgotten the newer connection
     expect(() => resume(OWNER.connection)).toThrow(/SessionFifo.*gets session.*back/)
   })
 
@@ -199,29 +201,29 @@ describe('the observer of the committed tree', () => {
 
 describe('configurations that follow each other', () => {
   test.each([
-    [config(1, 'n1 n2 n3'), config(2, 'n1 n2')],
-    [config(1, 'n1 n2'), config(2, 'n1 n2 n3*')],
-    [config(1, 'n1 n2*'), config(2, 'n1 n2')],
-    [config(1, 'n1 n2-'), config(2, 'n1')],
-    [config(7, 'n1 n2'), config(8, 'n2/2')],
-  ])('%j may be followed by %j', (before, after) => {
+    ['the tail is dropped', config(1, 'n1 n2 n3'), config(2, 'n1 n2')],
+    ['a member is added that does not serve yet', config(1, 'n1 n2'), config(2, 'n1 n2 n3*')],
+    ['a new member begins to serve', config(1, 'n1 n2*'), config(2, 'n1 n2')],
+    ['a leaving member is dropped', config(1, 'n1 n2-'), config(2, 'n1')],
+    ['the chain restarts from a new incarnation of a member', config(7, 'n1 n2'), config(8, 'n2/2')],
+  ])('are accepted if %s', (_, before, after) => {
     expect(() => checkConfigTransition(before, after)).not.toThrow()
   })
 
   test.each([
-    ['EpochFence', config(1, 'n1 n2'), config(3, 'n1')],
-    ['EpochFence', config(2, 'n1 n2'), config(2, 'n1')],
-    ['ServingNeverEmpty', config(1, 'n1'), config(2, 'n2*')],
-    ['ServingNeverEmpty', config(1, 'n1 n2*'), config(2, 'n2')],
-    ['ServingNeverEmpty', config(1, 'n1'), config(2, 'n4')],
-    ['HandoffBeforeServing', config(1, 'n1'), config(2, 'n1 n2')],
-    ['HandoffBeforeServing', config(1, 'n1 n2'), config(2, 'n1 n2/2')],
-    ['UpdatePropagation', config(1, 'n1 n2'), config(2, 'n2 n1')],
-  ])('%s: %j may not be followed by %j', (invariant, before, after) => {
+    ['EpochFence', 'an epoch is skipped', config(1, 'n1 n2'), config(3, 'n1')],
+    ['EpochFence', 'an epoch is used twice', config(2, 'n1 n2'), config(2, 'n1')],
+    ['ServingNeverEmpty', 'no member serves', config(1, 'n1'), config(2, 'n2*')],
+    ['ServingNeverEmpty', 'the only member left did not serve before', config(1, 'n1 n2*'), config(2, 'n2')],
+    ['ServingNeverEmpty', 'an unknown server replaces all members', config(1, 'n1'), config(2, 'n4')],
+    ['HandoffBeforeServing', 'a new member serves at once', config(1, 'n1'), config(2, 'n1 n2')],
+    ['HandoffBeforeServing', 'a new incarnation serves at once', config(1, 'n1 n2'), config(2, 'n1 n2/2')],
+    ['UpdatePropagation', 'the members change their order', config(1, 'n1 n2'), config(2, 'n2 n1')],
+  ])('violate %s if %s', (invariant, _, before, after) => {
     expect(() => checkConfigTransition(before, after)).toThrow(new RegExp(`^${invariant}`))
   })
 
-  test('only an operator’s override may skip epochs and seed a chain again', () => {
+  test('may skip epochs and replace all members by an operator’s override, if a member serves', () => {
     const isOverride = true
     expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4'), isOverride)).not.toThrow()
     expect(() => checkConfigTransition(config(3, 'n1'), config(9, 'n4*'), isOverride)).toThrow(

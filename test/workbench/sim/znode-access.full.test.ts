@@ -4,6 +4,7 @@ import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { encodeTreeSnapshot } from '../../../coordinator/znodes/snapshot.ts'
 import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
+import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import type { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { Ensemble, type Session } from './ensemble.ts'
 
@@ -12,8 +13,8 @@ const FAULT_COUNT = 8
 const FAULT_INTERVAL_US = 1_000_000
 const QUOTA_ZNODES_MAX = 6
 const TTL_MS = 300
-/** Grants all five permission bits (31) to the authenticated user who sets this ACL, and none to others. */
-const CREATOR_ONLY_ACL = [{ perms: 31, id: { scheme: 'auth', id: '' } }]
+/** Grants all permissions to the authenticated user who sets this ACL, and none to others. */
+const CREATOR_ONLY_ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'auth', id: '' } }]
 const QUOTA_PATH = '/zookeeper/quota/app'
 
 /** Answers that a client must not get. */
@@ -55,8 +56,9 @@ function runOwner(session: Session, rng: Rng, violations: AclViolations): void {
   })
 }
 
-/** Runs the user bob, who tries to use ann's znodes. All these requests must be refused. */
-function runIntruder(session: Session, rng: Rng, violations: AclViolations): void {
+/** Runs the user bob, who tries to use ann's znodes. Returns a growing count of his refused requests. */
+function runIntruder(session: Session, rng: Rng, violations: AclViolations): { refusedCount: number } {
+  const intruder = { refusedCount: 0 }
   const act = async (client: CoordinatorClient): Promise<void> => {
     const operation = rng.pick(['read', 'write', 'create', 'multi'] as const)
     if (operation === 'read') await client.getData('/ann')
@@ -65,7 +67,10 @@ function runIntruder(session: Session, rng: Rng, violations: AclViolations): voi
     else await client.multi([{ type: 'setData', path: '/ann', data: 'bob' }])
     violations.push(`bob could: ${operation}`)
   }
-  repeatRequest(session, act)
+  repeatRequest(session, act, (error) => {
+    if (isCoordinatorError(error, 'NO_AUTH')) intruder.refusedCount++
+  })
+  return intruder
 }
 
 /** Fills a quota, and creates znodes that are deleted automatically. */
@@ -131,8 +136,12 @@ async function createAppWithQuota(session: Session): Promise<void> {
   await session.ask((client) => client.create(`${QUOTA_PATH}/zookeeper_stats`, ''))
 }
 
-/** Injects one fault after another. Returns the highest use of the quota that any member has had. */
-async function runFaults(ensemble: Ensemble, rng: Rng): Promise<{ peakZnodeCount: number }> {
+/**
+ * Injects one fault after another. Returns the highest use of the quota that any member has had, and whether
+ * a member had a TTL znode after one of the faults.
+ */
+async function runFaults(ensemble: Ensemble, rng: Rng) {
+  let hasSeenTtlZnode = false
   let peakZnodeCount = 0
   const recordPeak = () => {
     for (const { member } of ensemble.coordinators.values()) {
@@ -147,17 +156,19 @@ async function runFaults(ensemble: Ensemble, rng: Rng): Promise<{ peakZnodeCount
       recordPeak()
       return ensemble.bugs.length > 0
     })
+    hasSeenTtlZnode ||= ensemble.trees.some((tree) => pathsWithPrefix(tree, '/ttl-').length > 0)
   }
-  return { peakZnodeCount }
+  return { peakZnodeCount, hasSeenTtlZnode }
 }
 
 function expectExpiredZnodesGone(tree: ZnodeTree): void {
   // All TTL znodes and all containers must be gone. The exception is a container that never had a child
   // (its `createCount` is 0), which is kept for another five minutes.
-  const remainingPaths = [...pathsWithPrefix(tree, '/box-'), ...pathsWithPrefix(tree, '/ttl-')]
-  expect(
-    remainingPaths.filter((path) => tree.nodes.get(path)?.createCount !== 0 || path.startsWith('/ttl-')),
-  ).toEqual([])
+  const usedContainers = pathsWithPrefix(tree, '/box-').filter(
+    (path) => tree.nodes.get(path)?.createCount !== 0,
+  )
+  expect(usedContainers).toEqual([])
+  expect(pathsWithPrefix(tree, '/ttl-')).toEqual([])
 }
 
 function expectQuotaStatsMatchTree(tree: ZnodeTree): void {
@@ -181,21 +192,23 @@ test.each([1, 2, 3])('ACLs, quotas and TTLs hold under crashes and partitions: s
 
   const violations: AclViolations = []
   runOwner(ann, rng, violations)
-  runIntruder(bob, rng, violations)
+  const intruder = runIntruder(bob, rng, violations)
   const others = [ensemble.session('one'), ensemble.session('two')]
   for (const other of others) runQuotaAndExpiryClient(other, rng)
-  const { peakZnodeCount } = await runFaults(ensemble, rng)
+  const { peakZnodeCount, hasSeenTtlZnode } = await runFaults(ensemble, rng)
   for (const { process } of [ann, bob, ...others]) process.crash('done')
   await ensemble.runForSeconds(12) // sessions and TTLs expire
 
   expect(ensemble.bugs).toEqual([])
   expect(violations).toEqual([])
+  expect(intruder.refusedCount).toBeGreaterThan(0)
   expect(peakZnodeCount).toBe(QUOTA_ZNODES_MAX)
   const trees = ensemble.members.map((name) => treeOf(ensemble, name))
   const [tree] = trees
   if (tree === undefined) throw new Error('no members')
   for (const other of trees) expect(encodeTreeSnapshot(other)).toEqual(encodeTreeSnapshot(tree))
   expect(pathsWithPrefix(tree, '/ann/').length).toBeGreaterThan(0)
+  expect(hasSeenTtlZnode).toBe(true)
   expectExpiredZnodesGone(tree)
   expectQuotaStatsMatchTree(tree)
 })

@@ -6,23 +6,28 @@ import { simulate } from '../../../workbench/sim/simulate.ts'
 import { emptyConfigReadOutcomeCounts } from '../../../workbench/sim/znode-client/ready-znode.ts'
 
 const BUSY_CLIENTS = { znodeClients: 3, znodeThinkMs: [1, 30] } as const
-const namesOf = (history: readonly HistoryEvent[]) =>
+const operationKindsIn = (history: readonly HistoryEvent[]) =>
   new Set(history.flatMap((event) => (event.type === 'invoke' ? [(event.input as ZnodeInput).f] : [])))
 
 describe('clients of the znode tree', () => {
-  test('without faults everything is answered, by sessions that are opened and closed', async () => {
+  test('without faults, they use every kind of operation in several sessions, and few outcomes are unknown', async () => {
     const result = await simulate({ seed: 1, clients: 1, faults: [], faultSeconds: 20, shape: BUSY_CLIENTS })
     expect(result.failure).toBeNull()
     expect(result.undecided).toBe(0)
     expect(result.znodeOperations.ok).toBeGreaterThan(500)
-    expect(namesOf(result.znodeHistory)).toEqual(
+    // The clients sometimes break their own connections while requests are in flight.
+    expect(result.znodeOperations.unknown).toBeLessThan(result.znodeOperations.ok / 100)
+    expect(operationKindsIn(result.znodeHistory)).toEqual(
       new Set(['create', 'set', 'remove', 'read', 'children', 'sync']),
     )
-    const sessions = new Set(result.znodeHistory.map((event) => ('process' in event ? event.process : '')))
-    expect(sessions.size).toBeGreaterThan(4)
+    // There are more sessions than clients, so clients have closed sessions and opened new ones.
+    const sessions = new Set(
+      result.znodeHistory.flatMap((event) => ('process' in event ? [event.process] : [])),
+    )
+    expect(sessions.size).toBeGreaterThan(BUSY_CLIENTS.znodeClients)
   })
 
-  test('both outcomes of the ready file occur: a configuration is read whole, or the reader is warned in time', async () => {
+  test('with ZooKeeper’s `ready` znode recipe, some readers get a whole configuration, and others are warned of a change', async () => {
     const total = emptyConfigReadOutcomeCounts()
     for (let seed = 1; seed <= 3; seed++) {
       const result = await simulate({

@@ -3,7 +3,7 @@ import type { CoordinatorState } from '../../../../client/coordinator/api.ts'
 import { ControlWorld, SESSION_TIMEOUT_MS } from './control-world.ts'
 
 /** Starts one coordinator, and waits until it serves. */
-async function elected(): Promise<ControlWorld> {
+async function startCoordinator(): Promise<ControlWorld> {
   const world = new ControlWorld()
   await world.elected()
   return world
@@ -11,7 +11,7 @@ async function elected(): Promise<ControlWorld> {
 
 describe('a session', () => {
   test('opens, gets answers, and is notified of changes', async () => {
-    const world = await elected()
+    const world = await startCoordinator()
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     const { client } = session
     await world.runForSeconds(1)
@@ -29,24 +29,25 @@ describe('a session', () => {
     expect(world.text('/a')).toBe('two')
   })
 
-  test('outlives a broken link and a restarted member; an idle one lives on by its pings', async () => {
-    const world = await elected()
+  test('outlives a broken link, a restart of its coordinator, and 30 seconds without a request', async () => {
+    const world = await startCoordinator()
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     const { client } = session
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
     const { sessionId } = client.session
+
     world.network.break('client-1', 'coordinator-1')
     await world.runForSeconds(1)
     world.processOf('coordinator-1').crash()
     await world.runForSeconds(1)
     world.at('coordinator-1').start()
-    await world.runForSeconds(30)
+    await world.runForSeconds(30) // only pings keep the session alive
     expect(client).toMatchObject({ state: 'connected', session: { sessionId } })
     expect(await session.ask((client) => client.exists('/here'))).not.toBe(null)
   })
 
   test('expires during a long partition, and its client learns that afterwards', async () => {
-    const world = await elected()
+    const world = await startCoordinator()
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     const { client } = session
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
@@ -63,8 +64,8 @@ describe('a session', () => {
     expect(states).toEqual(['disconnected', 'expired'])
   })
 
-  test('dies with its process', async () => {
-    const world = await elected()
+  test('expires after its process has crashed', async () => {
+    const world = await startCoordinator()
     const session = world.session('client-1', { timeoutMs: SESSION_TIMEOUT_MS })
     await session.ask((client) => client.create('/here', null, { ephemeral: true }))
     session.process.crash()
@@ -78,7 +79,7 @@ describe('a session', () => {
 describe('membership', () => {
   test('an unexpected error ends the simulated process, and that one only', async () => {
     const world = new ControlWorld()
-    world.startManager('manager')
+    const manager = world.startManager('manager')
     await world.runForSeconds(5)
     const server = world.startServer('n1')
     server.onServer = () => {
@@ -87,13 +88,15 @@ describe('membership', () => {
     await world.runForSeconds(5)
     expect(world.bugs).toEqual([{ process: 'n1', error: new Error('nobody expects this') }])
     expect(server.process.alive).toBe(false)
+    expect(manager.process.alive).toBe(true)
+    expect(world.processOf('coordinator-1').alive).toBe(true)
   })
 })
 
 describe('the manager', () => {
   const names = ['n1', 'n2', 'n3']
 
-  async function fullChain(seed: number): Promise<ControlWorld> {
+  async function runWithThreeServers(seed: number): Promise<ControlWorld> {
     const world = new ControlWorld(seed, { verbose: true })
     world.startManager('manager-1')
     world.startManager('manager-2')
@@ -128,30 +131,36 @@ describe('the manager', () => {
     await world.runForSeconds(5)
     const second = world.startManager('manager-2')
     await world.runForSeconds(5)
+    // The second manager must take over before the session of the first could have expired.
     world.scheduler.after(0, () => first.process.run(() => first.manager.stop()))
     await world.runForSeconds(SESSION_TIMEOUT_MS / 2 / 1000)
     expect(second.manager.status().leads).toBe(true)
   })
 
-  test('rests while nothing changes, and goes on as soon as something does', async () => {
+  test('drops a dead member as soon as its session expires, also after a long idle time', async () => {
     const world = new ControlWorld()
     const { manager } = world.startManager('manager-1')
     const servers = ['n1', 'n2', 'n3', 'n4'].map((name) => world.startServer(name))
     await world.runForSeconds(30)
     expect(manager.status()).toMatchObject({ leads: true, waiting: [] })
-    const gone = world.chain().split(' ')[0] ?? ''
+    const head = world.chain().split(' ')[0] ?? ''
     const { changes } = manager.status()
-    servers.find(({ process }) => process.name === gone)?.process.crash()
+    servers.find(({ process }) => process.name === head)?.process.crash()
     // The manager must react as soon as the session expires. It must not wait for its next regular round,
     // which is seconds away.
     await world.runForSeconds(SESSION_TIMEOUT_MS / 1000 + 1)
     expect(manager.status().changes).toBeGreaterThan(changes)
-    expect(world.chain().split(' ')).not.toContain(gone)
+    expect(world.chain().split(' ')).not.toContain(head)
     expect(world.bugs).toEqual([])
   })
 
   test('the same seed gives the same run, and another seed a different one', async () => {
-    const [one, again, other] = [await fullChain(7), await fullChain(7), await fullChain(8)]
+    const [one, again, other] = [
+      await runWithThreeServers(7),
+      await runWithThreeServers(7),
+      await runWithThreeServers(8),
+    ]
+    expect(one.lines.length).toBeGreaterThan(0)
     expect(again.lines).toEqual(one.lines)
     expect(again.trace.hash).toBe(one.trace.hash)
     expect(other.trace.hash).not.toBe(one.trace.hash)

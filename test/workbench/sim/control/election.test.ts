@@ -1,6 +1,7 @@
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../../client/coordinator/api.ts'
 import { becomeLeader } from '../../../../client/recipes/election.ts'
+import { ACL_PERMISSION_BITS } from '../../../../protocol/zookeeper/ops.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../../runtime/cluster-znodes.ts'
 import { ControlWorld, type ManagerProcess, SESSION_TIMEOUT_MS } from './control-world.ts'
 
@@ -20,14 +21,13 @@ function startSession(world: ControlWorld, name: string) {
 const rolesOf = (...all: ManagerProcess[]) =>
   all.map(({ manager }) => (manager.status().leads ? 'leads' : 'waits'))
 
-test('the recipe gives up leadership by the clock of its platform, unless it is told to keep it', async () => {
+test('a leader that is cut off resigns by its own clock, but with `keepWhileCutOff` only when it learns that its session has expired', async () => {
   const world = new ControlWorld()
   const inSession = startSession(world, 'candidate')
   await world.runForSeconds(1)
   const usual = await inSession((client) => becomeLeader(client, '/usual'))
   const kept = await inSession((client) => becomeLeader(client, '/kept', { keepWhileCutOff: true }))
-  world.network.cut('candidate', 'coordinator-1')
-  world.network.cut('coordinator-1', 'candidate')
+  world.cut('candidate', 'coordinator-1')
   await world.runForSeconds(5)
   expect(usual.signal.aborted).toBe(true)
   expect(kept.signal.aborted).toBe(false)
@@ -36,7 +36,7 @@ test('the recipe gives up leadership by the clock of its platform, unless it is 
   expect(kept.signal.reason).toMatchObject({ code: 'SESSION_EXPIRED' })
 })
 
-test('a manager keeps its place while the coordinators are away and its session lives', async () => {
+test('a manager stays the leader through an outage of the coordinators that its session survives', async () => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
   await world.runForSeconds(2)
@@ -52,7 +52,7 @@ test('a manager keeps its place while the coordinators are away and its session 
 test.each([
   ['deleted', (client: CoordinatorClient, path: string) => client.delete(path)],
   ['written', (client: CoordinatorClient, path: string) => client.setData(path, 'other')],
-])('a manager whose znode is %s goes to the end of the line', async (_, changeZnode) => {
+])('a manager whose znode is %s resigns, and leads again after the other manager', async (_, changeZnode) => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
   const inSession = startSession(world, 'operator')
@@ -68,7 +68,7 @@ test.each([
   expect(world.bugs).toEqual([])
 })
 
-test('a waiting manager that an access list has kept out for a while does not block itself', async () => {
+test('a waiting manager takes over once an ACL that kept it from reading the candidates is lifted', async () => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
   const operator = startSession(world, 'operator')
@@ -78,13 +78,12 @@ test('a waiting manager that an access list has kept out for a while does not bl
     operator((client) =>
       client.setAcl(CLUSTER_ZNODE_PATHS.manager, [{ perms, id: { scheme: 'world', id: 'anyone' } }]),
     )
-  const [ADMIN_ONLY, ALL] = [16, 31]
   await world.runForSeconds(1)
-  await allow(ADMIN_ONLY)
+  await allow(ACL_PERMISSION_BITS.admin)
   first.process.crash()
   await world.runForSeconds(5)
   expect(rolesOf(second)).toEqual(['waits'])
-  await allow(ALL)
+  await allow(ACL_PERMISSION_BITS.all)
   await world.runForSeconds(5)
   expect(rolesOf(second)).toEqual(['leads'])
 })

@@ -3,7 +3,7 @@ import { findMember, parseChainConfigJson } from '../../../../protocol/chain-con
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
-const FAULTS = 40
+const FAULT_COUNT = 40
 /** Rates that keep two clocks within the drift bound of 10 % of each other. */
 const CLOCK_RATES = [0.955, 1.045] as const
 
@@ -14,6 +14,8 @@ class FaultyWorld extends ControlWorld {
   readonly #rng: Rng
   /** The newest epoch so far. The coordinators that run may know only an older one. */
   #epoch = 0
+  /** How often a member with a lease has been checked. */
+  leaseCheckCount = 0
 
   constructor(seed: number, size: number) {
     super(seed, { size })
@@ -62,6 +64,7 @@ class FaultyWorld extends ControlWorld {
     const config = parseChainConfigJson(this.text('/catenary/chains/c0') ?? '')
     if (!hasLease || !isMember || config === null || config.epoch < this.#epoch) return
     this.#epoch = config.epoch
+    this.leaseCheckCount++
     expect(findMember(config, id), id).not.toBeNull()
   }
 
@@ -84,23 +87,26 @@ class FaultyWorld extends ControlWorld {
   }
 }
 
-describe('whatever happens to processes, links and clocks', () => {
+describe('under random faults of processes, links and clocks', () => {
   test.each([
     { size: 1, who: 'one coordinator', seeds: 15 },
     { size: 3, who: 'an ensemble of three', seeds: 6 },
-  ])('no member is dropped under its lease, and all is well soon after: $who, $seeds seeds', async (run) => {
-    for (let seed = 1; seed <= run.seeds; seed++) {
-      const world = new FaultyWorld(seed, run.size)
-      for (let i = 0; i < FAULTS; i++) {
-        world.injectRandomFault()
-        await world.runAndCheck()
+  ])(
+    'no member is dropped under its lease, and the chain recovers after the faults: $who, $seeds seeds',
+    async (run) => {
+      let leaseCheckCount = 0
+      for (let seed = 1; seed <= run.seeds; seed++) {
+        const world = new FaultyWorld(seed, run.size)
+        for (let i = 0; i < FAULT_COUNT; i++) {
+          world.injectRandomFault()
+          await world.runAndCheck()
+        }
+        world.healEverything()
+        for (let second = 0; second < 30 && !world.hasRecovered; second++) await world.runForSeconds(1)
+        expect(world.hasRecovered, `seed ${seed}, chain ${world.chain()}`).toBe(true)
+        leaseCheckCount += world.leaseCheckCount
       }
-      world.healEverything()
-      for (let second = 0; second < 30 && !world.hasRecovered; second++) await world.runForSeconds(1)
-      expect({ seed, hasRecovered: world.hasRecovered, chain: world.chain() }).toMatchObject({
-        seed,
-        hasRecovered: true,
-      })
-    }
-  })
+      expect(leaseCheckCount).toBeGreaterThan(0)
+    },
+  )
 })

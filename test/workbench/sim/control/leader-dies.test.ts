@@ -10,42 +10,47 @@ async function startCluster(seed: number, coordinators = 3) {
   expect(await cluster.begin()).toBe(true)
   await cluster.runForSeconds(0.5)
   const leader = () => findRaftLeader(cluster.view) ?? expect.fail('there is no leader')
-  const managers = () => [...cluster.managers].filter(([, one]) => one.status().leads).map(([name]) => name)
-  return { cluster, leader, managers }
+  /** Lists the processes whose manager is active. That must be the Raft leader alone. */
+  const activeManagers = () =>
+    [...cluster.managers].filter(([, one]) => one.status().leads).map(([name]) => name)
+  const processOf = (name: string) => cluster.process(name) ?? expect.fail(`there is no process ${name}`)
+  return { cluster, leader, activeManagers, processOf }
 }
 
-// `managers()` lists the processes whose manager is active. That must be the Raft leader alone.
 test.each([
-  [1, 3],
-  [3, 5],
-])('the next leader and its manager follow within 0.3 s (seed %i, %i coordinators)', async (seed, size) => {
-  const { cluster, leader, managers } = await startCluster(seed, size)
-  for (let round = 0; round < 3; round++) {
-    const killed = leader()
-    expect(managers()).toEqual([killed])
-    cluster.process(killed)?.crash()
-    await cluster.runForSeconds(0.3)
-    expect(managers()).toEqual([leader()])
-    cluster.start(killed)
-    await cluster.runForSeconds(0.5)
-  }
-  expect(cluster.failure).toBe(null)
-})
+  { seed: 1, coordinators: 3 },
+  { seed: 3, coordinators: 5 },
+])(
+  'the next leader and its manager follow within 0.3 s (seed $seed, $coordinators coordinators)',
+  async ({ seed, coordinators }) => {
+    const { cluster, leader, activeManagers, processOf } = await startCluster(seed, coordinators)
+    for (let round = 0; round < 3; round++) {
+      const killed = leader()
+      expect(activeManagers()).toEqual([killed])
+      processOf(killed).crash()
+      await cluster.runForSeconds(0.3)
+      expect(activeManagers()).toEqual([leader()])
+      cluster.start(killed)
+      await cluster.runForSeconds(0.5)
+    }
+    expect(cluster.failure).toBe(null)
+  },
+)
 
 test('a leader that freezes is replaced together with its manager, which resigns when it wakes', async () => {
-  const { cluster, leader, managers } = await startCluster(4)
+  const { cluster, leader, activeManagers, processOf } = await startCluster(4)
   const frozen = leader()
-  cluster.process(frozen)?.pause()
+  processOf(frozen).pause()
   await cluster.runForSeconds(1.5)
-  cluster.process(frozen)?.resume()
+  processOf(frozen).resume()
   await cluster.runForSeconds(1.5)
   expect(leader()).not.toBe(frozen)
-  expect(managers()).toEqual([leader()])
+  expect(activeManagers()).toEqual([leader()])
   expect(cluster.failure).toBe(null)
 })
 
 test('connection resets change neither the leader nor the manager', async () => {
-  const { cluster, leader, managers } = await startCluster(5)
+  const { cluster, leader, activeManagers } = await startCluster(5)
   const first = leader()
   const terms = () => cluster.coordinators.map(({ raft }) => raft?.term)
   const before = terms()
@@ -54,5 +59,5 @@ test('connection resets change neither the leader nor the manager', async () => 
     await cluster.runForSeconds(0.13)
   }
   expect(terms()).toEqual(before)
-  expect(managers()).toEqual([first])
+  expect(activeManagers()).toEqual([first])
 })

@@ -1,6 +1,9 @@
 import { expect, test } from 'vitest'
 import { ControlWorld } from './control-world.ts'
 
+/** The znode in which n3 reports that it has caught up. */
+const REPORT_PATH = '/catenary/chains/c0/synced/n3'
+
 // The simulator found this bug with seed 2700003263: a joining server had caught up, but its report to the
 // coordinators was lost, so the chain waited for ever.
 test('a server repeats its reports to coordinators that come back with an old copy', async () => {
@@ -9,20 +12,22 @@ test('a server repeats its reports to coordinators that come back with an old co
   for (const name of ['n1', 'n2']) world.startServer(name)
   await world.waitUntil('a chain', () => world.chain() === 'n1 n2')
   const coordinator = world.at('coordinator-1')
-  const restoreActions: (() => void)[] = []
+  let restoreCopy = null as (() => void) | null
   const n3 = world.startServer('n3')
   // When n3 begins to join, copy the coordinator's data, and stop the manager before it can see n3's report.
   n3.onConfig = ({ joining }) => {
-    if (joining === null || restoreActions.length > 0) return
-    restoreActions.push(coordinator.copy())
+    if (joining === null || restoreCopy !== null) return
+    restoreCopy = coordinator.copy()
     manager.process.crash()
   }
-  await world.waitUntil('the report', () => world.text('/catenary/chains/c0/synced/n3') !== null)
+  await world.waitUntil('the report', () => world.text(REPORT_PATH) !== null)
   await world.runForSeconds(0.1)
 
   world.processOf('coordinator-1').crash()
-  for (const putBack of restoreActions) putBack()
+  if (restoreCopy === null) expect.fail('n3 has never begun to join')
+  restoreCopy()
   coordinator.start()
+  expect(world.text(REPORT_PATH), 'the old copy lacks the report').toBeNull()
   manager.start()
   await world.runForSeconds(20)
   // Another server may have seen too much of the lost history, and joined again. n3 must keep its session,

@@ -7,7 +7,7 @@ const memberNames = ({ cluster }: Bench) => cluster.members().map(({ name }) => 
 const demotionReasons = ({ cluster }: Bench) =>
   [...cluster.managers.values()].flatMap((manager) => manager.status().demoted.map(({ reason }) => reason))
 
-test('two members are killed at once: writes go on as after one death', async () => {
+test('two members are killed at once: both are dropped, and writes go on within 500 ms', async () => {
   const bench = await Bench.begin()
   const targets = [bench.at('head'), bench.at('tail')]
   bench.inject({ type: 'crash', targets, downMs: [forMs, forMs] })
@@ -17,7 +17,7 @@ test('two members are killed at once: writes go on as after one death', async ()
   await bench.check()
 })
 
-test('the head of a chain of two is cut off: the spare shows that the head must leave', async () => {
+test('the head of a chain of two is cut off: the head leaves, because the spare cannot reach it either', async () => {
   const bench = await Bench.begin({ shape: { servers: 3, replicationFactor: 2 } })
   const target = bench.at('head')
   bench.inject({ type: 'server-cut', target, mute: 'both', forMs })
@@ -29,16 +29,18 @@ test('the head of a chain of two is cut off: the spare shows that the head must 
 
 test('a head is cut off from servers that also have another chain: the configuration settles', async () => {
   const bench = await Bench.begin({ shape: { chains: 2, clients: 2 } })
-  const config = () => bench.cluster.config('c1')
-  const member = (at: number) => ({ role: 'process', name: config()?.members[at]?.server ?? '' }) as const
+  const config = () => bench.cluster.config('c1') ?? expect.fail('c1 has no configuration')
+  const epochBefore = config().epoch
+  const member = (at: number) => ({ role: 'process', name: config().members[at]?.server ?? '' }) as const
   bench.inject(
     { type: 'crash', targets: [member(1)], downMs: [forMs] },
     { type: 'server-cut', target: member(0), mute: 'in', forMs },
   )
   await bench.runForSeconds(8)
-  const epoch = config()?.epoch
+  const { epoch } = config()
+  expect(epoch).toBeGreaterThan(epochBefore)
   await bench.runForSeconds(4)
-  expect(config()?.epoch).toBe(epoch)
+  expect(config().epoch).toBe(epoch)
 })
 
 test('a slow server stays demoted under a new manager, and returns when its disk is fast again', async () => {
@@ -58,17 +60,18 @@ test('a slow server stays demoted under a new manager, and returns when its disk
   expect(memberNames(bench)).toContain(target.name)
 })
 
-test('a server whose links fail again and again stays out', async () => {
+test('a server whose links fail again and again is kept out of the chain most of the time', async () => {
   const bench = await Bench.begin({ shape: { servers: 3, clients: 2 } })
   const target = bench.at('tail')
-  const wasMember: boolean[] = []
-  for (let cuts = 0; cuts < 8; cuts++) {
-    wasMember.push(memberNames(bench).includes(target.name))
+  /** The numbers of the cuts that found the server in the chain. */
+  const cutsAsMember: number[] = []
+  for (let cut = 1; cut <= 8; cut++) {
+    if (memberNames(bench).includes(target.name)) cutsAsMember.push(cut)
     bench.inject({ type: 'server-cut', target, mute: 'both', forMs: 1_500 })
     await bench.runForSeconds(5)
   }
   expect(bench.dropped).toEqual([target.name])
   // The server rejoins after the first cut. It is a member before at most one of the last four.
-  expect(wasMember.slice(0, 2)).toEqual([true, true])
-  expect(wasMember.slice(4).filter(Boolean).length).toBeLessThanOrEqual(1)
+  expect(cutsAsMember.slice(0, 2)).toEqual([1, 2])
+  expect(cutsAsMember.filter((cut) => cut > 4).length).toBeLessThanOrEqual(1)
 })

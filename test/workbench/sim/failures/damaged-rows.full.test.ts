@@ -8,13 +8,13 @@ import { stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.t
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../../workbench/sim/server/sim-data-server.ts'
 import { Bench, POSITIONS, type Position } from './bench.ts'
-import { begin } from './restore-stories.ts'
+import { begin as beginRestoreStory } from './restore-stories.ts'
 import { SCRUB_STORIES } from './scrub-stories.ts'
 
 const C0 = asChainId('c0')
 
 /** A rebuild takes a few milliseconds, so this looks more often than `cluster.until`. */
-async function untilSeen(bench: Bench, holds: () => boolean): Promise<void> {
+async function waitUntilByMillisecond(bench: Bench, holds: () => boolean): Promise<void> {
   for (let ms = 0; ms < 10_000 && !holds(); ms++) await bench.runForSeconds(0.001)
   expect(holds()).toBe(true)
 }
@@ -26,11 +26,12 @@ async function damageMember(bench: Bench, position: Position): Promise<SimDataSe
   // Without a fault, this only starts the clock for the bench's measurements.
   bench.inject()
   victim.stores.get(C0)?.damageRow('file')
-  await untilSeen(bench, () => victim.damage.marks().has(C0))
+  await waitUntilByMillisecond(bench, () => victim.damage.marks().has(C0))
   return victim
 }
 
-async function expectWhole({ cluster }: Bench, victim: SimDataServer): Promise<void> {
+/** Waits until the chain is whole again, and checks that no trace of the damage is left. */
+async function expectRepaired({ cluster }: Bench, victim: SimDataServer): Promise<void> {
   expect(await cluster.until(() => victim.damage.marks().size === 0 && cluster.isWhole, 20)).toBe(true)
   expect(victim.damage.listAside()).toEqual([])
   expect(victim.stores.get(C0)?.damage ?? null).toBeNull()
@@ -40,11 +41,13 @@ describe.each([
   ...POSITIONS.map((position) => ['craq', position] as const),
   ['primary-backup', 'head'] as const,
 ])('%s: a damaged %s', (replication, position) => {
-  test('keeps its store aside until it is rebuilt, and clients get their answers elsewhere', async () => {
+  test('sets its store aside until it is rebuilt, and no client waits for a second', async () => {
     const bench = await Bench.begin({ shape: { servers: 3, replication } })
     const victim = await damageMember(bench, position)
-    await untilSeen(bench, () => victim.damage.listAside().some(({ cause }) => cause === 'damaged'))
-    await expectWhole(bench, victim)
+    await waitUntilByMillisecond(bench, () =>
+      victim.damage.listAside().some(({ cause }) => cause === 'damaged'),
+    )
+    await expectRepaired(bench, victim)
     await bench.runForSeconds(1)
     expect(bench.dropped).toEqual([victim.name])
     expect(victim.server?.damage.status.repairs).toBe(1)
@@ -57,10 +60,10 @@ describe.each([
 test('a member that dies during its rebuild still knows of its damage, and begins again', async () => {
   const bench = await Bench.begin({ shape: { servers: 3 } })
   const victim = await damageMember(bench, 'tail')
-  await untilSeen(bench, () => victim.damage.listAside().length > 0)
+  await waitUntilByMillisecond(bench, () => victim.damage.listAside().length > 0)
   bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [500] })
   expect(victim.damage.marks().has(C0)).toBe(true)
-  await expectWhole(bench, victim)
+  await expectRepaired(bench, victim)
   expect(victim.server?.damage.status.repairs).toBe(1)
   await bench.check()
 })
@@ -68,11 +71,11 @@ test('a member that dies during its rebuild still knows of its damage, and begin
 test('a rebuild begins again if the new store is damaged, too (seed 760002637)', async () => {
   const bench = await Bench.begin({ shape: { servers: 3 } })
   const victim = await damageMember(bench, 'tail')
-  await untilSeen(bench, () => victim.damage.listAside().length > 0)
+  await waitUntilByMillisecond(bench, () => victim.damage.listAside().length > 0)
   const store = victim.stores.get(C0) ?? expect.fail('no store')
   store.damageRow('file')
   victim.process.run(() => expect(() => store.get(asKey('any'))).toThrow(DamagedRowError))
-  await expectWhole(bench, victim)
+  await expectRepaired(bench, victim)
   expect(victim.server?.damage.status).toMatchObject({ found: 2, repairs: 1 })
   await bench.check()
 })
@@ -81,7 +84,7 @@ test('a damaged server deletes its data if a spare has taken its place', async (
   const bench = await Bench.begin()
   const victim = await damageMember(bench, 'tail')
   bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [8_000] })
-  await expectWhole(bench, victim)
+  await expectRepaired(bench, victim)
   expect(bench.cluster.members()).not.toContain(victim)
   expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
   await bench.check()
@@ -95,17 +98,18 @@ function corruptValue(server: SimDataServer, index: number): void {
 }
 
 test('three members that know of three different damaged values restore their chain, and heal', async () => {
-  const { story, cluster, head, middle, tail } = await begin('craq')
+  const { story, cluster, head, middle, tail } = await beginRestoreStory('craq')
   const servers = [head, middle, tail]
   await cluster.runForSeconds(6) // the stores write their rows
 
+  // Cut all links, so that no member can fetch a sound copy of its row before the outage.
   cluster.cut(head.name, middle.name)
   cluster.cut(head.name, tail.name)
   cluster.cut(middle.name, tail.name)
   servers.forEach(corruptValue)
   await cluster.runForSeconds(0.2)
   await story.outage()
-  expect(servers.map(({ stores }) => stores.get(C0)?.meta.damagedRows?.length)).toEqual([1, 1, 1])
+  for (const { stores } of servers) expect(stores.get(C0)?.meta.damagedRows).toHaveLength(1)
 
   cluster.heal()
   for (const server of servers) server.boot()
@@ -119,7 +123,8 @@ test('three members that know of three different damaged values restore their ch
 
 test('a restorer whose damaged value holds up a copy gets that row when a sound member returns', async () => {
   // The restorer is the server from whose data the chain restarts after an outage; here it is the head.
-  const { story, cluster, head, middle, tail } = await begin('craq', 6_000)
+  const restoreAloneAfterMs = 6_000
+  const { story, cluster, head, middle, tail } = await beginRestoreStory('craq', restoreAloneAfterMs)
   await cluster.runForSeconds(6)
   await story.outage()
   head.stores.get(C0)?.damageRow('item', asKey('key 1 3'))

@@ -6,6 +6,8 @@ import { expect, test } from 'vitest'
 import { Bench, FOR_EVER, POSITIONS } from './bench.ts'
 
 const HELD_MS = 60
+/** Two runs notice a death at different phases of their timers, so their stalls may differ by this much. */
+const TIMER_PHASE_MS = 250
 
 async function benchWithHeldAcks(listens: 'if-sooner' | 'always' | 'never'): Promise<Bench> {
   // With `echoShare: 1`, another client reads the key of every write while it is in flight.
@@ -16,8 +18,8 @@ async function benchWithHeldAcks(listens: 'if-sooner' | 'always' | 'never'): Pro
 }
 
 const medianWriteMs = (bench: Bench): number => {
-  const latencies = bench.latenciesMs('write', 2_000)
-  return latencies[latencies.length >> 1] ?? Number.NaN
+  const latencies = bench.latenciesMs('write', 2_000) // the writes of the last two seconds
+  return latencies[Math.floor(latencies.length / 2)] ?? Number.NaN
 }
 
 test('AnswerAfterCommit: a write does not wait for the acks, and the history stays linearizable', async () => {
@@ -28,15 +30,17 @@ test('AnswerAfterCommit: a write does not wait for the acks, and the history sta
   await listening.check()
 })
 
-test.each(POSITIONS)('no answered write is lost, and none waits longer, if the %s dies', async (position) => {
-  const stallMs = async (listens: 'always' | 'never') => {
-    const bench = await benchWithHeldAcks(listens)
-    bench.inject({ type: 'crash', targets: [bench.at(position)], downMs: [FOR_EVER] })
-    await bench.runForSeconds(6)
-    const { longestStallMs } = bench
-    await bench.check()
-    return longestStallMs
-  }
-  // The two runs notice the death at different phases of their timers.
-  expect(await stallMs('always')).toBeLessThan((await stallMs('never')) + 250)
-})
+test.each(POSITIONS)(
+  'if the %s dies, listening at the tail loses no answered write, and hardly lengthens the stall',
+  async (position) => {
+    const stallMs = async (listens: 'always' | 'never') => {
+      const bench = await benchWithHeldAcks(listens)
+      bench.inject({ type: 'crash', targets: [bench.at(position)], downMs: [FOR_EVER] })
+      await bench.runForSeconds(6)
+      const { longestStallMs } = bench
+      await bench.check()
+      return longestStallMs
+    }
+    expect(await stallMs('always')).toBeLessThan((await stallMs('never')) + TIMER_PHASE_MS)
+  },
+)

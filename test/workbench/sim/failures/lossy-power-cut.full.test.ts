@@ -1,12 +1,16 @@
 import { expect, test } from 'vitest'
 import { simulate } from '../../../../workbench/sim/simulate.ts'
 
+const RUNS_WITH_POWER_CUT = 2
+const SEED_COUNT_MAX = 20
+
 test.each([
   ['craq', 'interval'],
   ['chain', 'memory'],
 ] as const)('%s with durability %s is whole again after power cuts', async (replication, durability) => {
   let runsWithPowerCut = 0
-  for (let seed = 1; runsWithPowerCut < 2; seed++) {
+  // Not every seed draws a power cut. A run fails by itself if the chain does not recover.
+  for (let seed = 1; seed <= SEED_COUNT_MAX && runsWithPowerCut < RUNS_WITH_POWER_CUT; seed++) {
     const { failure, plan } = await simulate({
       seed,
       replication,
@@ -18,4 +22,5 @@ test.each([
     expect(failure, `seed ${seed}`).toBeNull()
     if (plan.actions.length > 0) runsWithPowerCut++
   }
+  expect(runsWithPowerCut).toBe(RUNS_WITH_POWER_CUT)
 })

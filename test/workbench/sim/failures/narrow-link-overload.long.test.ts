@@ -21,6 +21,7 @@ describe.each(['craq', 'raft', 'primary-backup', 'abd', 'hermes'])('%s', (protoc
       for (let writer = 0; writer < 8; writer++) keepWriting()
       await measureWriteRate(1)
       const capacity = await measureWriteRate(4)
+      // A link of 8 Mbit/s carries 20 values a second, or 10 if a server sends each to two others.
       expect(capacity).toBeGreaterThan(9)
 
       // Then send ten times as many writes, without waiting for answers.
@@ -33,6 +34,7 @@ describe.each(['craq', 'raft', 'primary-backup', 'abd', 'hermes'])('%s', (protoc
       // The first timeouts come after ten seconds.
       await measureWriteRate(8)
       expect(await measureWriteRate(10)).toBeGreaterThan(0.9 * capacity)
+      // A write may be refused, but none may end with an unknown outcome.
       expect(outcomes.errors.filter(({ outcome }) => outcome !== 'definite')).toEqual([])
     },
   )
