@@ -18,9 +18,9 @@ const CLIENT_TIMEOUT_MS = 60_000
 const cutPower = (processes: readonly LocalProcess[]) =>
   Promise.all(processes.map((process) => process.kill()))
 
-async function untilRecovered(test: TestCluster, load: ClusterLoad, what: string): Promise<void> {
+async function untilRecovered(testing: TestCluster, load: ClusterLoad, what: string): Promise<void> {
   const began = performance.now()
-  await test.cluster.untilWhole({ timeoutMs: 60_000 })
+  await testing.cluster.untilWhole({ timeoutMs: 60_000 })
   await load.progress()
   load.cut(`${what}: whole and working ${ms(performance.now() - began)} after the last start`)
 }
@@ -29,15 +29,15 @@ test(
   'after a power cut of all processes, the chain comes back by itself with every acknowledged write',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    withCluster({ sessionTimeoutMs: 3000 }, async (test) => {
-      const { cluster } = test
+    withCluster({ sessionTimeoutMs: 3000 }, async (testing) => {
+      const { cluster } = testing
       // The power fails before the first write, so no log entry shows which servers were members.
       await cutPower(cluster.processes)
       for (const process of cluster.processes) process.start()
       await cluster.untilWhole()
 
       // The power fails under load, and one server returns later than the others.
-      const load = await ClusterLoad.start(test, { timeoutMs: CLIENT_TIMEOUT_MS })
+      const load = await ClusterLoad.start(testing, { timeoutMs: CLIENT_TIMEOUT_MS })
       await load.progress()
       await cutPower(cluster.processes)
       for (const process of cluster.coordinators) process.start()
@@ -48,11 +48,12 @@ test(
       load.cut('two of three serve')
       await load.checkAt(cluster, 'n3')
       cluster.process('n1').start()
-      await untilRecovered(test, load, 'the third one later')
+      await untilRecovered(testing, load, 'the third one later')
 
+      // Only the data servers lose their power.
       await cutPower(cluster.servers)
       for (const process of cluster.servers) process.start()
-      await untilRecovered(test, load, 'all servers, while the coordinators stay up')
+      await untilRecovered(testing, load, 'all servers, while the coordinators stay up')
 
       await load.verify()
       expect(load.errors).toEqual([])
@@ -60,7 +61,7 @@ test(
 )
 
 test(
-  'all data servers die, one soon after another: the first to die is still a last member, and may go on alone',
+  'if all data servers die within one session timeout, even the first of them may restart the chain alone',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     // The first machine vanishes. The timeouts are long, so that the others die before they find it silent.
@@ -73,6 +74,7 @@ test(
       await client.put('k', 'acknowledged')
 
       first.signal('SIGSTOP')
+      // This delay is part of the fault: the session of the first server ends 2 s before the others.
       await sleep(2000)
       await cutPower(cluster.servers)
       await until('every session has ended', async () => {
@@ -88,6 +90,7 @@ test(
       const status = await catenary(['status', '--servers', servers, '--coordinator', coordinator])
       expect(status.stderr).toMatch(why)
 
+      // The first server returns, and the operator shortens its wait for a second one to 500 ms.
       first.start()
       await catenary(['settings', '--alone-after', '500', '--coordinator', coordinator])
       await until('it serves alone', () => cluster.isWhole(1))
@@ -95,7 +98,7 @@ test(
         const { stdout } = await catenary(['status', '--servers', cluster.address(first.name)])
         return stdout.includes('! c0 is 2 short of 3 members; there is no spare server')
       })
-      expect(Buffer.from((await client.get('k'))?.value ?? []).toString()).toBe('acknowledged')
+      expect((await client.get('k'))?.text()).toBe('acknowledged')
       for (const process of others) process.start()
       await cluster.untilWhole()
     }),
@@ -122,9 +125,10 @@ test.each(['sync', 'interval', 'memory'] as const)(
       }
 
       await client.put('afterwards', 'written')
+      expect((await client.get('afterwards'))?.text()).toBe('written')
       const kept: string[] = []
       for (const key of keys) if ((await client.get(key))?.text() === key.repeat(100)) kept.push(key)
-      // Without `sync`, the newest writes may be lost.
+      // Without `sync`, any number of the newest writes may be lost, but none before a write that was kept.
       expect(kept).toEqual(durability === 'sync' ? keys : keys.slice(0, kept.length))
     }),
 )

@@ -3,7 +3,13 @@ import { promisify } from 'node:util'
 import { Cluster } from 'ioredis'
 import { createCluster } from 'redis'
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest'
-import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster } from '../support/cluster.ts'
+import {
+  membersOf,
+  STORY_TIMEOUT_MS,
+  startTestCluster,
+  type TestCluster,
+  withCluster,
+} from '../support/cluster.ts'
 import { RedisWire } from '../support/redis-wire.ts'
 
 const run = promisify(execFile)
@@ -26,32 +32,28 @@ afterAll(async () => {
 
 const portOf = (server: string) => testing.cluster.redisPort(server)
 
-async function members(): Promise<string[]> {
-  return (await testing.cluster.chain())?.members.map(({ server }) => server) ?? []
-}
-
-const cli = async (server: string, ...words: string[]) => {
+const redisCli = async (server: string, ...words: string[]) => {
   const { stdout } = await run('redis-cli', ['-p', String(portOf(server)), ...words])
   return stdout.trim()
 }
 
 describe('a chain of three, as clients of Redis Cluster see it', () => {
   test('the head is the master, the others are its replicas', async () => {
-    const [head = '', middle = '', tail = ''] = await members()
-    const nodes = (await cli(middle, 'cluster', 'nodes')).split('\n')
+    const [head = '', middle = '', tail = ''] = await membersOf(testing.cluster)
+    const nodes = (await redisCli(middle, 'cluster', 'nodes')).split('\n')
     expect(nodes.filter((line) => line.includes('master')).join()).toContain(`:${portOf(head)}@`)
     expect(nodes.filter((line) => line.includes('slave'))).toHaveLength(2)
-    expect(await cli(tail, 'cluster', 'info')).toContain('cluster_state:ok')
-    expect(await cli(middle, 'role')).toMatch(/^slave/)
-    expect(await cli(head, 'wait', '2', '0')).toBe('2')
+    expect(await redisCli(tail, 'cluster', 'info')).toContain('cluster_state:ok')
+    expect(await redisCli(middle, 'role')).toMatch(/^slave/)
+    expect(await redisCli(head, 'wait', '2', '0')).toBe('2')
   })
 
-  test('redis-cli: a replica says MOVED, -c follows, READONLY reads here', async () => {
-    const [head = '', , tail = ''] = await members()
+  test('a replica redirects to the head with MOVED, and serves reads only after READONLY', async () => {
+    const [head = '', , tail = ''] = await membersOf(testing.cluster)
     // 7629 is the slot of the key "k".
-    expect(await cli(tail, 'set', 'k', '1')).toBe(`MOVED 7629 127.0.0.1:${portOf(head)}`)
-    expect(await cli(tail, '-c', 'set', 'k', '1')).toBe('OK')
-    expect(await cli(tail, 'get', 'k')).toMatch(/^MOVED/)
+    expect(await redisCli(tail, 'set', 'k', '1')).toBe(`MOVED 7629 127.0.0.1:${portOf(head)}`)
+    expect(await redisCli(tail, '-c', 'set', 'k', '1')).toBe('OK')
+    expect(await redisCli(tail, 'get', 'k')).toMatch(/^MOVED/)
     const wire = await RedisWire.open(portOf(tail))
     expect(await wire.ask('READONLY')).toBe('+OK\r\n')
     expect(await wire.ask('GET', 'k')).toBe('$1\r\n1\r\n')
@@ -60,33 +62,35 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
   })
 
   test('what is published at one member is heard at another', async () => {
-    const [head = '', , tail = ''] = await members()
+    const [head = '', , tail = ''] = await membersOf(testing.cluster)
     const listener = await RedisWire.open(portOf(tail))
     await listener.ask('SUBSCRIBE', 'news')
     await listener.ask('SUBSCRIBE', '__keyevent@0__:set')
     // As in Redis Cluster, the reply counts only the subscribers at the same server.
-    expect(await cli(head, 'publish', 'news', 'hello')).toBe('0')
+    expect(await redisCli(head, 'publish', 'news', 'hello')).toBe('0')
     expect(await listener.reply()).toBe('*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n')
-    await cli(head, 'set', 'k', '3')
+    await redisCli(head, 'set', 'k', '3')
     expect(await listener.reply()).toContain('__keyevent@0__:set\r\n$1\r\nk\r\n')
     listener.close()
   })
 
-  test('redis-benchmark runs', async () => {
+  test('redis-benchmark reports a rate of SET and of GET', async () => {
     const options = ['-t', 'set,get', '-n', '2000', '-c', '10', '-P', '4', '--csv']
-    const [head = ''] = await members()
+    const [head = ''] = await membersOf(testing.cluster)
     const { stdout } = await run('redis-benchmark', ['-p', String(portOf(head)), ...options])
+    expect(stdout).toMatch(/"SET","[\d.]+"/)
     expect(stdout).toMatch(/"GET","[\d.]+"/)
   })
 
   test('ioredis and redis: no acknowledged write is lost, and no read is stale, while the head is killed', async () => {
-    const order = await members()
+    const members = await membersOf(testing.cluster)
+    const [head = ''] = members
     const ioredis = new Cluster(
-      order.map((server) => ({ host: '127.0.0.1', port: portOf(server) })),
+      members.map((server) => ({ host: '127.0.0.1', port: portOf(server) })),
       { scaleReads: 'slave', enableAutoPipelining: true, slotsRefreshInterval: 500 },
     )
     const nodeRedis = createCluster({
-      rootNodes: order.map((s) => ({ url: `redis://127.0.0.1:${portOf(s)}` })),
+      rootNodes: members.map((server) => ({ url: `redis://127.0.0.1:${portOf(server)}` })),
     })
     nodeRedis.on('error', () => {})
     await nodeRedis.connect()
@@ -117,12 +121,13 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
           const seen = Number(await ioredis.get(key))
           if (seen < atLeast) stale.push(`${key}: ${seen} after ${atLeast}`)
         })
-        if (worker === 0 && i === WRITES / 2) await testing.cluster.process(order[0] ?? '').kill()
+        if (worker === 0 && i === WRITES / 2) await testing.cluster.process(head).kill()
       }
     }
 
     await Promise.all(Array.from({ length: WORKERS }, (_, worker) => writeAndRead(worker)))
 
+    expect(await membersOf(testing.cluster)).not.toContain(head)
     expect(stale).toEqual([])
     expect(acknowledged.size).toBe(WORKERS)
     for (const [key, number] of acknowledged)
@@ -187,22 +192,20 @@ test(
   '--redis-proxy: one server answers for all chains, to a client that knows of no cluster',
   async () => {
     const shape = { servers: 3, chains: 2, replication: 1, coordinators: 1, durability: 'memory' } as const
-    const proxied = await startTestCluster({ ...shape, redis: 'proxy' })
-    try {
+    await withCluster({ ...shape, redis: 'proxy' }, async (proxied) => {
       // Retry the connection, because the cluster can be ready before n1 has started: both chains may run on
       // other servers.
       const wire = await vi.waitFor(() => RedisWire.open(proxied.cluster.redisPort('n1')), RETRY)
       await createCounters(wire)
       await incrementInPipeline(wire)
       await createAndDeleteHashes(wire)
-      // The 21 keys are `up` and the 20 counters.
-      expect((await wire.ask('KEYS', '*')).startsWith('*21\r\n')).toBe(true)
+      // The keys are the counters and `up`. The first line of the reply is their number.
+      const [keyCountLine] = (await wire.ask('KEYS', '*')).split('\r\n')
+      expect(keyCountLine).toBe(`*${PROXY_KEYS + 1}`)
       await runScripts(wire)
       await checkAllAreMasters(proxied)
       wire.close()
-    } finally {
-      await proxied.close({ failed: false })
-    }
+    })
   },
   STORY_TIMEOUT_MS,
 )

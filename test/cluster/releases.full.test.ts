@@ -35,6 +35,7 @@ const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(fi
 const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0']
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
+/** The refusal tells the way forward: from 0.3.0 an upgrade through 0.4.0, and from older releases a backup. */
 const expectedRefusal = (release: string) =>
   release === '0.3.0'
     ? /has format 6\b.*Nothing was changed\..*run 0\.4\.0.*catenary upgrade finish/s
@@ -47,6 +48,8 @@ function unpack(release: string): { directory: string; contents: Contents } {
   const directory = mkdtempSync(join(scratch, release))
   execFileSync('tar', ['-xzf', join(FOLDER, `${release}.tar.gz`), '-C', directory])
   const contents = JSON.parse(readFileSync(join(directory, 'contents.json'), 'utf8'))
+  expect(Object.keys(contents.strings), `the strings of ${release}`).not.toEqual([])
+  // The oldest recordings have no collections.
   return { directory, contents: { collections: {}, ...contents } }
 }
 
@@ -81,23 +84,32 @@ async function readContents(client: Client, tree: CoordinatorClient): Promise<Co
   const contents: Contents = { strings: {}, hashes: {}, collections: {}, znodes: {} }
   for await (const { keyBytes, type, value, expiresAt } of client.scan()) {
     const key = text(keyBytes)
-    if (type === 'string')
-      contents.strings[key] = { value: text(value), ...(expiresAt && { expiresAt: +expiresAt }) }
-    else if (type !== 'hash') {
-      const members: string[] = []
-      for await (const { field, value } of client.members(keyBytes, type))
-        members.push({ set: field, zset: `${text(value)} ${field}`, list: text(value) }[type])
-      if (type !== 'list') members.sort()
-      contents.collections[key] = { type, members, ...(expiresAt && { expiresAt: +expiresAt }) }
-    } else {
+    const expiry = expiresAt && { expiresAt: expiresAt.getTime() }
+    if (type === 'string') contents.strings[key] = { value: text(value), ...expiry }
+    else if (type === 'hash') {
       const fields = await client.hash(keyBytes).getAll()
       contents.hashes[key] = Object.fromEntries(Array.from(fields, ([name, field]) => [name, text(field)]))
-    }
+    } else contents.collections[key] = { type, members: await readMembers(client, keyBytes, type), ...expiry }
   }
   for (const name of await tree.getChildren('/'))
     if (name !== 'catenary' && name !== 'zookeeper')
       contents.znodes[`/${name}`] = text((await tree.getData(`/${name}`)).data)
   return contents
+}
+
+/** Returns the members of a collection as they are recorded: a list in its order, and the others sorted. */
+async function readMembers(
+  client: Client,
+  key: Uint8Array,
+  type: 'set' | 'zset' | 'list',
+): Promise<string[]> {
+  const members: string[] = []
+  for await (const { field, value } of client.members(key, type)) {
+    if (type === 'set') members.push(field)
+    else if (type === 'zset') members.push(`${text(value)} ${field}`)
+    else members.push(text(value))
+  }
+  return type === 'list' ? members : members.sort()
 }
 
 test('the newest release is recorded', () => expect(READABLE).toContain(packageVersion()))
@@ -136,6 +148,10 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
   withDirectories(release, async (cluster) => {
     const files = () => cluster.processes.map(({ name }) => filesIn(cluster.dataDirectory(name)))
     const before = files()
+    expect(
+      before.map(({ length }) => length),
+      'files of each process',
+    ).not.toContain(0)
     for (const process of cluster.processes) process.start()
     for (const process of cluster.processes) {
       await until(`${process.name} has ended`, () => !process.isRunning)
@@ -161,6 +177,7 @@ test('the backup of every release is restored', () =>
       const ended = await catenary(['restore', join(directory, 'all.backup')], { env })
       expect(ended.status, ended.stderr).toBe(0)
       expect(await contentsOf(cluster), release).toEqual(contents)
+      // Empty the cluster for the next restore.
       for await (const { keyBytes } of client.scan()) await client.delete(keyBytes)
       for (const path of Object.keys(contents.znodes)) await tree.delete(path)
     }

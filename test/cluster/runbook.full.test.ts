@@ -10,27 +10,33 @@ test(
     withCluster({ servers: 4, coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster }) => {
       await cluster.untilWhole()
       const members = await membersOf(cluster)
-      const outside = cluster.servers.find(({ name }) => !members.includes(name))
-      if (outside === undefined) throw new Error('there is no spare')
-      await outside.kill()
+      const [head = ''] = members
+      const spare = cluster.servers.find(({ name }) => !members.includes(name))
+      if (spare === undefined) throw new Error('there is no spare')
+      await spare.kill()
       const operator = new Operator(cluster)
-      const [drain = '', add = ''] = commandsBelow('**Drain.**').map((command) =>
-        command.replace('n3', members[0] ?? ''),
+
+      // The runbook drains n3, and later lets it join again. Type its commands for the head instead.
+      const [drainCommand = '', addCommand = ''] = commandsBelow('**Drain.**').map((command) =>
+        command.replace('n3', head),
       )
-      let done = false
-      const drained = operator.type(drain).then(() => {
-        done = true
+      let hasDrainEnded = false
+      const drained = operator.type(drainCommand).then(() => {
+        hasDrainEnded = true
       })
       await until('the manager says why it takes long', async () => {
         const status = await cluster.coordinatorStatus('coordinator-1')
         return JSON.stringify(status).includes('serves c0 until 3 others do')
       })
       expect(await membersOf(cluster)).toEqual(members)
-      expect(done).toBe(false)
-      outside.start()
+      expect(hasDrainEnded).toBe(false)
+
+      // The spare returns and replaces the head, which ends the drain.
+      spare.start()
       await drained
-      expect(await membersOf(cluster)).not.toContain(members[0])
+      expect(await membersOf(cluster)).not.toContain(head)
       expect(await cluster.isWhole()).toBe(true)
-      await operator.type(add)
+      // `type` throws if a command fails.
+      await operator.type(addCommand)
     }),
 )

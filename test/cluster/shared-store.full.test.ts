@@ -87,7 +87,7 @@ describe('sizes', () => {
     rawClient.end()
   })
 
-  test('a transaction is refused if its writes, reads or keys are too large in total', async () => {
+  test('a transaction is refused if its writes or its reads are too large in total', async () => {
     const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
     const half = [
@@ -104,10 +104,16 @@ describe('sizes', () => {
     expect(await rawClient.refusalOf(write(tooMuch))).toMatch(/^TOO_LARGE: .*8388610 .*8388608/)
 
     expect((await client.transaction({ read: ['half/1', 'half/2'] })).reads).toHaveLength(2)
-    // One more value exceeds the limit. The first test has written this key.
-    const reads = client.transaction({ read: ['half/1', 'half/2', LONGEST_KEY] })
+    // One more byte exceeds the limit.
+    await client.put('one-byte', 'x')
+    const reads = client.transaction({ read: ['half/1', 'half/2', 'one-byte'] })
     expect(await errorOf(reads)).toMatch(/^TOO_LARGE: transaction: .*reads.*8388608.*fewer keys/)
+    rawClient.end()
+  })
 
+  test('a command is refused if its keys are too large in total', async () => {
+    const client = await sharedCluster().connect()
+    const rawClient = await rawClientAtHead()
     const keys = Array.from({ length: 40_000 }, (_, n) => asKey(`key/${n}`))
     expect(await errorOf(client.transaction({ read: keys }))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
     expect(await errorOf(client.getMany(keys))).toMatch(/^TOO_LARGE: .*40000 keys.*4194304/)
@@ -119,7 +125,7 @@ describe('sizes', () => {
     rawClient.end()
   })
 
-  test('what does not fit into one reply is refused, not left without an answer', async () => {
+  test('a multi-get whose values do not fit into one reply is refused', async () => {
     const client = await sharedCluster().connect()
     await client.put('large', bytes(VALUE_BYTES_MAX))
     expect(await client.getMany(Array(4).fill('large'))).toHaveLength(4)
@@ -152,17 +158,18 @@ describe('answers that hold values', () => {
     } as const
 
     // Each answer but the first holds an old value of 8 MiB, which the server keeps until it is confirmed.
-    const refusals: string[] = []
+    const outcomes: string[] = []
     for (let n = 1; n <= 7; n++) {
       const identity = {
         session,
         requestNumber: asSessionRequestNumber(n),
         answeredBelow: asSessionRequestNumber(1),
       }
-      refusals.push(await rawClient.refusalOf(write(swap, identity)))
+      outcomes.push(await rawClient.refusalOf(write(swap, identity)))
     }
-    expect(refusals[2]).toBe(ACCEPTED)
-    expect(refusals[6]).toMatch(/^OVERLOADED: .*client session \d+, which has not acknowledged them/)
+    // The test does not fix the exact limit: three such writes are below it, and seven are above it.
+    expect(outcomes.slice(0, 3)).toEqual([ACCEPTED, ACCEPTED, ACCEPTED])
+    expect(outcomes.at(-1)).toMatch(/^OVERLOADED: .*client session \d+, which has not acknowledged them/)
 
     // Once the client confirms the earlier answers with `answeredBelow`, the server accepts writes again.
     const identity = {
@@ -175,8 +182,8 @@ describe('answers that hold values', () => {
   })
 })
 
-describe('invalid numbers', () => {
-  test('the client library refuses them before anything is sent', async () => {
+describe('invalid arguments', () => {
+  test('the client library refuses invalid numbers, and writes nothing', async () => {
     const client = await sharedCluster().connect()
     const attempts: readonly [string, (client: Client) => Promise<unknown>, RegExp][] = [
       ['NaN', (c) => c.increment('n', Number.NaN), /NaN.*whole number/],
@@ -199,34 +206,52 @@ describe('invalid numbers', () => {
     expect(await client.get('n')).toBeNull()
   })
 
-  test('a server refuses them, and changes nothing', async () => {
+  test('a server refuses an increment beyond the largest safe integer, and keeps the value', async () => {
     const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
     const by = (amount: number) => write({ type: 'increment', key: asKey('huge'), by: amount })
     expect(await rawClient.refusalOf(by(Number.MAX_SAFE_INTEGER))).toBe(ACCEPTED)
     expect(await rawClient.refusalOf(by(1))).toMatch(/^NOT_A_NUMBER: .*9007199254740991/)
     expect(Number((await client.get('huge'))?.text())).toBe(Number.MAX_SAFE_INTEGER)
+    rawClient.end()
+  })
 
+  test('a server refuses a scan whose limit is out of range', async () => {
+    const rawClient = await rawClientAtHead()
     for (const limit of [0, 1e9, Number.MAX_SAFE_INTEGER]) {
       const scan = read({ type: 'scan', prefix: asKey(''), after: null, limit })
       expect(await rawClient.refusalOf(scan)).toMatch(
         new RegExp(`^BAD_ARGUMENT: scan: limit ${limit} .*10000`),
       )
     }
+    rawClient.end()
+  })
 
+  test('a server refuses a write of a session that was never opened', async () => {
+    const rawClient = await rawClientAtHead()
     const identity = {
       session: asSessionId(2 ** 50),
       requestNumber: asSessionRequestNumber(1),
       answeredBelow: asSessionRequestNumber(1),
     }
-    expect(await rawClient.refusalOf(write(put('huge', 1), identity))).toMatch(
+    expect(await rawClient.refusalOf(write(put('sessionless', 1), identity))).toMatch(
       /^SESSION_EXPIRED: client session \d+/,
     )
+    rawClient.end()
+  })
 
-    const past = write({ type: 'expire', key: asKey('huge'), atWallMs: asMillis(1) })
+  test('a server accepts an expiry time in the past, and the key expires', async () => {
+    const rawClient = await rawClientAtHead()
+    const client = await sharedCluster().connect()
+    await client.put('expiring', 'x')
+    const past = write({ type: 'expire', key: asKey('expiring'), atWallMs: asMillis(1) })
     expect(await rawClient.refusalOf(past)).toBe(ACCEPTED)
-    await until('what has expired is gone', async () => (await client.get('huge')) === null)
+    await until('the key has expired', async () => (await client.get('expiring')) === null)
+    rawClient.end()
+  })
 
+  test('a server repeats only 64 characters of a very long chain name in its refusal', async () => {
+    const rawClient = await rawClientAtHead()
     const elsewhere = (call: number) => ({
       ...read({ type: 'get', keys: [asKey('a')] })(call),
       chain: 'x'.repeat(1e6),
@@ -268,9 +293,11 @@ test('a client sends each value once, although its link needs four seconds for a
   const writeCount = 40
   const value = new Uint8Array(25_000)
   const servers = sharedCluster().cluster.clientServers
+  const totalBytes = writeCount * value.length
+  const bytesPerSecond = totalBytes / 4
   const proxies = new Map<number, TcpProxy>()
   for (const port of servers.map((server) => Number(server.split(':').at(-1))))
-    proxies.set(port, await startTcpProxy(port, (writeCount * value.length) / 4))
+    proxies.set(port, await startTcpProxy(port, bytesPerSecond))
 
   let sentBytes = 0
   const open = (events: TransportEvents) => {
@@ -289,7 +316,7 @@ test('a client sends each value once, although its link needs four seconds for a
   try {
     await client.put('narrow/first', 'opens the session')
     await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`narrow/${i}`, value)))
-    expect(sentBytes / (writeCount * value.length)).toBeCloseTo(1, 1)
+    expect(sentBytes / totalBytes).toBeCloseTo(1, 1)
   } finally {
     await client.close()
     await Promise.all([...proxies.values()].map((proxy) => proxy.close()))

@@ -13,6 +13,7 @@ import { builtEntry } from '../support/cluster.ts'
 beforeAll(() => void builtEntry())
 
 test('both URLs survive the death of the head, which returns with its ports', async () => {
+  // The test of an application may use fake timers. The store must start nevertheless.
   vi.useFakeTimers()
   const store = await startStore({ replicas: 2 }).finally(() => vi.useRealTimers())
   onTestFinished(store.stop)
@@ -23,9 +24,12 @@ test('both URLs survive the death of the head, which returns with its ports', as
   const [head, tail] = await store.members()
   expect(head?.role).toBe('head')
   expect(tail?.role).toBe('tail')
+
+  // Members that the chain does not have cannot be killed.
   await expect(store.kill('middle')).rejects.toThrow('the chain has no middle')
   await expect(store.kill('n3')).rejects.toThrow('there is no member "n3"')
 
+  // The tail takes over, and both clients go on.
   expect(await store.kill('head')).toBe(head?.name)
   expect(await client.increment('count')).toBe(2)
   expect(await redis.get('count')).toBe('2')
@@ -34,22 +38,25 @@ test('both URLs survive the death of the head, which returns with its ports', as
     { ...head, role: 'down', pid: null },
   ])
 
+  // The former head returns as the tail. When it is the only member left, the client still reaches it.
   await store.restart()
   expect((await store.members())[1]).toEqual({ ...head, role: 'tail', pid: expect.any(Number) })
   await store.kill('head')
   expect(await client.increment('count')).toBe(3)
 
+  // A stopped store leaves no files behind.
   await store[Symbol.asyncDispose]()
   expect(existsSync(store.directory)).toBe(false)
   await expect(store.members()).rejects.toThrow('the store was stopped')
 })
 
-test('a store ends with a test process that is killed, and takes none of its variables', async () => {
+test('a store ends with a test process that is killed, and ignores its CATENARY_* variables', async () => {
   const program = `
     const { startStore } = await import('${pathToFileURL(resolvePackageFilePath('dist/server/node/local/testing.js'))}')
     console.log(JSON.stringify(await startStore()))
     process.kill(process.pid, 'SIGKILL')`
   const child = spawn(process.execPath, ['--input-type=module', '-e', program], {
+    // The store would not start if it used these values.
     env: { ...process.env, CATENARY_HOST: 'no such host', CATENARY_PLACEMENT: 'nonsense' },
     stdio: ['ignore', 'pipe', 'inherit'],
   })
@@ -59,6 +66,13 @@ test('a store ends with a test process that is killed, and takes none of its var
     expect(await dialLoopback(Number(address.split(':').at(-1)))).toBeNull()
 })
 
-test.each([{ replicas: 0 }, { replicas: 1.5 }, { replica: 3 }, 3])('%j is refused', async (options) => {
-  await expect(startStore(options as never)).rejects.toThrow(RangeError)
+test.each([
+  [{ replicas: 0 }, 'replicas must be a whole number from 1'],
+  [{ replicas: 1.5 }, 'replicas must be a whole number from 1'],
+  [{ replica: 3 }, 'there is no option "replica"'],
+  [3, 'give the options as an object'],
+])('the options %j are refused', async (options, message) => {
+  const starting = startStore(options as never)
+  await expect(starting).rejects.toThrow(RangeError)
+  await expect(starting).rejects.toThrow(message)
 })

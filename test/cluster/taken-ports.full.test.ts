@@ -9,6 +9,8 @@ import { directory, files, init, node, Run, refused, root, useNodes } from '../s
 
 useNodes()
 
+const LAB_DEFAULT_PORT = 8300
+
 test('a node names the process that has its port, and writes nothing', async () => {
   const [port = 0] = await findFreePorts(1)
   expect(await init('a', { port }).status).toBe(0)
@@ -24,19 +26,22 @@ test('a node names the process that has its port, and writes nothing', async () 
   await refused(node('a'), message)
   expect(written()).toEqual(before)
 
-  // The message advises this.
+  // The node starts on another port, as the message advises, and stores that port.
   const [other = 0] = await findFreePorts(1)
   await node('a', { port: other }).says('is ready')
   expect(directory('a').state.ports.port).toBe(other)
 })
 
-test('catenary lab takes a free port if the usual one is taken, unless it was asked for', async () => {
+test('catenary lab takes a free port if its default port is taken, but refuses a --port that is taken', async () => {
   // If this fails, another program has the port, which serves the test as well.
   const server = createServer()
-  await listen(server, { host: '127.0.0.1', port: 8300 }, () => {}).catch(() => {})
+  await listen(server, { host: '127.0.0.1', port: LAB_DEFAULT_PORT }, () => {}).catch(() => {})
   onTestFinished(() => void server.close())
   const lab = new Run(['lab'])
   await lab.says('The page is served')
   const { port } = new URL(/^http:\S+/m.exec(lab.output)?.[0] ?? '')
+  expect(Number(port)).not.toBe(LAB_DEFAULT_PORT)
+
+  // The first lab now has that port.
   await refused(new Run(['lab', '--port', port]), `port ${port} is taken`)
 })

@@ -10,6 +10,9 @@ import { catenary as run } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 
 const SECRET = 'of nobody else at all'
+const PASSWORD = 'the password of ann'
+/** The permission bits of the group and of all other accounts. */
+const OTHERS_MODE_BITS = 0o077
 
 let testing: TestCluster
 // The last test clears this flag. It tells `close` whether the run has failed.
@@ -47,12 +50,12 @@ function redis(credentials: object = {}): Redis {
 describe('a cluster with a secret', () => {
   test('a user can log in from being added until being removed, and nobody else can', async () => {
     const passwordFile = join(testing.cluster.options.directory, 'ann.password')
-    writeFileSync(passwordFile, 'geheim\n', { mode: 0o600 })
+    writeFileSync(passwordFile, `${PASSWORD}\n`, { mode: 0o600 })
     const added = await catenary('user', 'add', 'ann', 'write:users/', '--password-file', passwordFile)
     expect(added).toMatchObject({ status: 0, stdout: 'ann: write:users/\n' })
 
-    const ann = redis({ username: 'ann', password: 'geheim' })
-    await until('ann is known', async () => {
+    const ann = redis({ username: 'ann', password: PASSWORD })
+    await until('ann can log in', async () => {
       try {
         return (await ann.set('users/1', 'Ann')) === 'OK'
       } catch {
@@ -61,16 +64,17 @@ describe('a cluster with a secret', () => {
     })
     expect(await ann.get('users/1')).toBe('Ann')
     await expect(ann.get('other')).rejects.toThrow(/NOPERM/)
-    const native = await testing.connect({ user: 'ann', password: 'geheim' })
-    expect(await native.get('users/1')).not.toBe(null)
+    const native = await testing.connect({ user: 'ann', password: PASSWORD })
+    expect((await native.get('users/1'))?.text()).toBe('Ann')
     await expect(native.get('other')).rejects.toMatchObject({ code: 'FORBIDDEN' })
     const unauthenticated = redis()
     await expect(unauthenticated.get('users/1')).rejects.toThrow(/NOAUTH/)
     unauthenticated.disconnect()
 
+    expect(ann.status).toBe('ready')
     const { status } = await catenary('user', 'remove', 'ann')
     expect(status).toBe(0)
-    await until('ann is out', () => ann.status === 'end')
+    await until('the server has disconnected ann', () => ann.status === 'end')
   })
 
   test('the live page lists the clients only for an admin', async () => {
@@ -103,14 +107,14 @@ describe('a cluster with a secret', () => {
     await expect.poll(listed).toContainEqual(expect.stringMatching(/data\.mdb$/))
     const names = listed()
     for (const kind of [/\.wal$/, /n1\.log$/, /all\.backup$/, /identity\.json$/])
-      expect(names.some((name) => kind.test(name))).toBe(true)
+      expect(names).toContainEqual(expect.stringMatching(kind))
     // Other stores may still be creating their files, so a temporary file in the list may no longer exist.
     const modeOf = (name: string) => statSync(join(directory, name), { throwIfNoEntry: false })?.mode ?? 0
-    const accessibleToOthers = names.filter((name) => (modeOf(name) & 0o077) !== 0)
+    const accessibleToOthers = names.filter((name) => (modeOf(name) & OTHERS_MODE_BITS) !== 0)
     expect(accessibleToOthers).toEqual([])
   })
 
-  test('unauthenticated clients cannot use its znodes, and may read /readyz but not /metrics', async () => {
+  test('unauthenticated clients cannot use its znodes', async () => {
     const { cluster } = testing
     const zk = coordinator({ servers: cluster.coordinatorAddresses })
     const codes = await Promise.all(
@@ -129,6 +133,10 @@ describe('a cluster with a secret', () => {
     )
     expect(new Set(codes)).toEqual(new Set(['NO_AUTH']))
     await zk.close()
+  })
+
+  test('unauthenticated clients may read /readyz, but not /metrics', async () => {
+    const { cluster } = testing
     for (const name of ['n1', 'coordinator-1']) {
       const url = `http://127.0.0.1:${cluster.httpPort(name)}`
       expect((await fetch(`${url}/readyz`)).status).toBe(200)
@@ -138,12 +146,17 @@ describe('a cluster with a secret', () => {
     }
   })
 
+  // This test comes last, because it searches what the tests above have caused to be logged.
   test('neither its secret nor a password is anywhere in its logs', async () => {
     const { cluster } = testing
     const derived = [cluster.secret?.coordinatorPassword, cluster.secret?.httpPassword]
-    const secrets = [SECRET, 'geheim', ...derived]
-    const logsAndStatus = [cluster.processes.map(({ output }) => output), await cluster.serverStatus('n1')]
-    for (const text of secrets) expect(JSON.stringify(logsAndStatus)).not.toContain(text)
+    const secrets = [SECRET, PASSWORD, ...derived]
+    const status = await cluster.serverStatus('n1')
+    expect(status).not.toBeNull()
+    for (const { name, output } of cluster.processes) expect(output, `the log of ${name}`).not.toBe('')
+    const logsAndStatus = [cluster.processes.map(({ output }) => output), status]
+    for (const text of secrets)
+      expect(JSON.stringify(logsAndStatus)).not.toContain(text ?? expect.unreachable())
     failed = false
   })
 })

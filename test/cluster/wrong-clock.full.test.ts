@@ -14,7 +14,8 @@ test('a member whose clock is a year ahead is not the head, and a key with 30 da
       const znode = await tree.getData(healthReportPath(server)).catch(() => null)
       return new TextDecoder().decode(znode?.data)
     }
-    const waitForMembers = async (...members: string[]) => {
+    /** Waits for this order of members, head first. The head's next write must not expire the key `session`. */
+    const expectChainKeepsKey = async (...members: string[]) => {
       await until(`the chain is ${members}`, async () => `${await membersOf(cluster)}` === `${members}`)
       await client.put('other', 'x')
       expect(String(await client.get('session'))).toBe('kept')
@@ -26,23 +27,25 @@ test('a member whose clock is a year ahead is not the head, and a key with 30 da
       return report.includes(`"${b}"`) && report.includes(`"${c}"`)
     })
 
-    // The clock of the head jumps.
+    // The clock of the head `a` jumps. It becomes the tail, and an operator cannot make it the head again.
     faults.shiftClock(a, 365 * DAY_MS)
-    await waitForMembers(b, c, a)
+    await expectChainKeepsKey(b, c, a)
     expect((await catenary(['health'], { env })).stdout).toContain(`the clock of ${a} is 365 days ahead`)
     expect(await catenary(['chain', 'move-head', 'c0', '--to', a], { env })).toMatchObject({
       status: 1,
       stderr: expect.stringContaining(`the clock of ${a} is wrong`),
     })
 
-    // It is the next in line when the head dies, and only one other server is left to disagree.
+    // The head dies while `a` is its successor. `b` must take over, although only its clock contradicts `a`.
     expect(await catenary(['chain', 'move-head', 'c0', '--to', c], { env })).toMatchObject({ status: 0 })
-    await waitForMembers(c, a, b)
+    await expectChainKeepsKey(c, a, b)
     await cluster.process(c).kill()
-    await waitForMembers(b, a)
+    await expectChainKeepsKey(b, a)
 
+    // With a correct clock, `a` may be the head again.
+    expect(await reportOf(a)).toContain('isClockWrong')
     faults.heal()
     await until('its clock agrees again', async () => !(await reportOf(a)).includes('isClockWrong'))
     expect(await catenary(['chain', 'move-head', 'c0', '--to', a], { env })).toMatchObject({ status: 0 })
-    await waitForMembers(a, b)
+    await expectChainKeepsKey(a, b)
   }))
