@@ -18,15 +18,17 @@ const EXIT_CODE_BROKEN_PIPE = 141
 const BUFFERED_CHARS_MAX = 64 * 1024
 
 /**
- * Ends the command with a message and a failing status as soon as its output cannot be written: the disk is
- * full, or the reader has closed the pipe.
+ * Ends the command with a failing status as soon as its output cannot be written. A full disk also gets a
+ * message. A closed pipe gets none, because a reader such as `head` closes it on purpose.
  */
 export function exitOnOutputError(): void {
   const exit = ({ code }: NodeJS.ErrnoException) => process.exit(code === 'EPIPE' ? EXIT_CODE_BROKEN_PIPE : 1)
   process.stderr.on('error', exit)
-  process.stdout.on('error', (error) => {
-    const { message } = new OutputError({ content: 'the rest', location: 'the standard output' }, error)
-    printToStderr(`catenary: the output is incomplete, because ${message}`)
+  process.stdout.on('error', (error: NodeJS.ErrnoException) => {
+    if (error.code !== 'EPIPE') {
+      const { message } = new OutputError({ content: 'the rest', location: 'the standard output' }, error)
+      printToStderr(`catenary: the output is incomplete, because ${message}`)
+    }
     exit(error)
   })
   // Pipes and terminals are sockets. Into a file, Node.js ignores that a filling disk took only a part of a

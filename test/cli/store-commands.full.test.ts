@@ -192,18 +192,25 @@ async function runOnSmallDisk(line: string, kibMax = 1) {
 test('output that cannot be written ends a command with a sentence and a failing status', async () => {
   await client.put('full:short', 'x'.repeat(2000))
   await client.put('full:very-long', 'x'.repeat(500_000))
-  const cases: [line: string, status: number][] = [
-    ['catenary export --prefix full: > /dev/full', 1],
-    ['catenary export /dev/full --prefix full:', 1],
-    ['catenary export --prefix full: | true', 141],
-    ['catenary scan full:short > cut', 1],
-    ['catenary get full:short --raw > cut', 1],
-    ['catenary get --help > /dev/full', 1],
+  const lines = [
+    'catenary export --prefix full: > /dev/full',
+    'catenary export /dev/full --prefix full:',
+    'catenary scan full:short > cut',
+    'catenary get full:short --raw > cut',
+    'catenary get --help > /dev/full',
   ]
-  await eachOf(cases, async ([line, status]) => {
+  await eachOf(lines, async (line) => {
     const ended = await runOnSmallDisk(line)
-    expect(ended.status, line).toBe(status)
+    expect(ended.status, line).toBe(1)
     expect(ended.stderr, line).toMatch(/^catenary: .*cannot be written to .*\(E[A-Z]+\)\n(.*incomplete\n)?$/)
+  })
+})
+
+test('a closed pipe ends a command without a message, and with the status of SIGPIPE', async () => {
+  await client.put('pipe:1', 'x'.repeat(500_000)) // more than a pipe holds
+  expect(await runOnSmallDisk('catenary export --prefix pipe: | true')).toMatchObject({
+    status: 141,
+    stderr: '',
   })
 })
 
