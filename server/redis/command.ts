@@ -48,8 +48,8 @@ export type PausableCommandHandler = (
 export const FINISHED_COMMAND_ITERATOR: IterableIterator<void> = [].values()
 
 /**
- * Describes a Redis command: its name, its arguments and keys, and how a replica executes it. One that writes
- * must name its keyspace events.
+ * Describes a Redis command: its name, its arguments and keys, and how a replica executes it. The union makes
+ * the compiler demand `events`, the keyspace events, of every command that has the flag `write`.
  */
 export type RedisCommand = CommandFields &
   (
@@ -71,8 +71,8 @@ interface CommandFields {
   readonly keysOf?: (args: RespRequestArguments) => Key[]
   /**
    * Lets a proxy split the command by chain, and says how the replies of its parts become one: as a sum, as
-   * the values in the order of the keys, or as OK. The last kind needs a setting, because it promises
-   * atomicity.
+   * the values in the order of the keys, or as OK. The last kind (MSET) is split only if the setting
+   * `splitMset` allows it, because the command is then no longer atomic.
    */
   readonly joins?: 'counts' | 'values' | 'ok'
   readonly group: string
@@ -137,7 +137,7 @@ export function checkArity(
  * @throws {ReplyError} see `checkKeySizes`.
  */
 export function extractCommandKeys(command: RedisCommand, args: RespRequestArguments): Key[] {
-  const keys = keysNamed(command, args)
+  const keys = findKeyArguments(command, args)
   checkKeySizes(keys)
   return keys
 }
@@ -154,7 +154,7 @@ export function checkKeySizes(keys: readonly Key[]): void {
   if (excess !== null) throw new ReplyError(`ERR ${excess}`)
 }
 
-function keysNamed(command: RedisCommand, args: RespRequestArguments): Key[] {
+function findKeyArguments(command: RedisCommand, args: RespRequestArguments): Key[] {
   if (command.keysOf !== undefined) return command.keysOf(args)
   if (command.keys === undefined) return []
   const { first, step } = command.keys
@@ -174,6 +174,7 @@ export function fullCommandName(
   return args.count > 1 && subcommands.includes(args.lower(1)) ? `${name}|${args.lower(1)}` : name
 }
 
+/** Reads a key, with the prefix of the client's database. It reuses a key that is decoded already. */
 export const readKeyArgument = (args: RespRequestArguments, index: number): Key =>
   args.leadingKeys[index - 1] ??
   asKey(args.databasePrefix === '' ? args.text(index) : args.databasePrefix + args.text(index))

@@ -95,14 +95,10 @@ export function findPermissionRefusal(
   if (ADMIN_COMMANDS.has(name)) return refusedCommand(name)
   if (WHOLE_KEYSPACE_READS.has(name))
     return hasRoleOnPrefix(principal, 'read', ALL_KEYS_PREFIX) ? null : refusedCommand(name)
-  if (name === 'flushall' || name === 'flushdb')
-    return hasRoleOnPrefix(
-      principal,
-      'write',
-      name === 'flushdb' ? asKey(args.databasePrefix) : ALL_KEYS_PREFIX,
-    )
-      ? null
-      : refusedCommand(name)
+  if (name === 'flushall' || name === 'flushdb') {
+    const flushedPrefix = name === 'flushdb' ? asKey(args.databasePrefix) : ALL_KEYS_PREFIX
+    return hasRoleOnPrefix(principal, 'write', flushedPrefix) ? null : refusedCommand(name)
+  }
   if (command.flags.includes('pubsub')) return findChannelRefusal(principal, command, args)
   const keys = extractCommandKeys(command, args)
   if (keys.length === 0) return null
@@ -153,14 +149,10 @@ export function isSentinelRequest({ name }: RedisCommand, args: RespRequestArgum
  * On the channels for keyspace events or invalidations a user could forge events, so these need the right to
  * write every key.
  */
-export const mayPublish = (principal: Principal, channel: string): boolean =>
-  hasRoleOnPrefix(
-    principal,
-    'write',
-    channel.startsWith(EVENT_CHANNEL_PREFIX) || channel === CACHE_INVALIDATION_CHANNEL
-      ? ALL_KEYS_PREFIX
-      : asKey(channel),
-  )
+export function mayPublish(principal: Principal, channel: string): boolean {
+  const carriesEvents = channel.startsWith(EVENT_CHANNEL_PREFIX) || channel === CACHE_INVALIDATION_CHANNEL
+  return hasRoleOnPrefix(principal, 'write', carriesEvents ? ALL_KEYS_PREFIX : asKey(channel))
+}
 
 export function maySubscribe(principal: Principal, kind: SubscriptionKind, channel: string): boolean {
   // Every user may subscribe to invalidations, because a client receives them only for keys that it may read.
@@ -170,7 +162,7 @@ export function maySubscribe(principal: Principal, kind: SubscriptionKind, chann
   return hasRoleOnPrefix(
     principal,
     'read',
-    keyPrefixRevealedByEvents(channelPrefix, kind === 'patterns') ?? asKey(channelPrefix),
+    keyPrefixRevealedByEvents(channelPrefix, kind) ?? asKey(channelPrefix),
   )
 }
 
@@ -179,13 +171,13 @@ export function maySubscribe(principal: Principal, kind: SubscriptionKind, chann
  * name, or the literal beginning of a pattern.
  * @returns the common prefix of these keys, or null if the subscription gets no keyspace events.
  */
-function keyPrefixRevealedByEvents(channelPrefix: string, isPattern: boolean): Key | null {
+function keyPrefixRevealedByEvents(channelPrefix: string, kind: SubscriptionKind): Key | null {
   for (const [database, keyspace] of KEYSPACE_CHANNEL_PREFIXES.entries())
     if (channelPrefix.startsWith(keyspace))
       return asKey(databaseKeyPrefix(database) + channelPrefix.slice(keyspace.length))
   const mayMatchEventChannel =
     channelPrefix.startsWith(EVENT_CHANNEL_PREFIX) ||
-    (isPattern && EVENT_CHANNEL_PREFIX.startsWith(channelPrefix))
+    (kind === 'patterns' && EVENT_CHANNEL_PREFIX.startsWith(channelPrefix))
   return mayMatchEventChannel ? ALL_KEYS_PREFIX : null
 }
 
@@ -197,7 +189,7 @@ export function mayStaySubscribed(principal: Principal, { subscriptions }: Redis
   return true
 }
 
-/** Returns the prefixes under `prefix` that the user may read, in sorted order. */
+/** Returns the prefixes under `prefix` that the user may read, in sorted order and without overlaps. */
 export function permittedReadPrefixesUnder(principal: Principal | null, prefix: Key): readonly Key[] {
   if (principal === null) return []
   if (hasRoleOnPrefix(principal, 'read', prefix)) return [prefix]

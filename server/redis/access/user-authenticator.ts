@@ -3,6 +3,9 @@ import { Socket } from 'node:net'
 import type { AccessControl } from '../../../runtime/security/access-control.ts'
 import { DEFAULT_USER, type RedisAuthenticator, UNRESTRICTED_AUTHENTICATOR } from './authenticator.ts'
 
+/** The user that the first node of a cluster creates for applications. */
+const APPLICATION_USER = 'app'
+
 export function createRedisAuthenticator({
   users,
   logins,
@@ -19,9 +22,10 @@ export function createRedisAuthenticator({
       },
     }),
     login: async (given, password, remote, hasLeft) => {
-      // Many clients cannot send a user's name, at least not to a sentinel.
+      // Many clients cannot send a user's name, at least not to a sentinel. They arrive as `default`.
+      // Unless the cluster has a user of that name, they mean the user for applications.
       const meansApp = given === DEFAULT_USER && !users.list().some(({ name }) => name === DEFAULT_USER)
-      const name = meansApp ? 'app' : given
+      const name = meansApp ? APPLICATION_USER : given
       return logins === null
         ? 'refused'
         : logins.check({ name, password, remote, listener: 'redis', hasLeft })

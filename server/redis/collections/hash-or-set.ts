@@ -24,9 +24,14 @@ import {
 
 export type HashOrSetType = 'hash' | 'set'
 
+/** Says whether a random draw may return a member more than once. */
+export type DrawMode = 'distinct' | 'with-repeats'
+
 /** Says what a reply lists of each member. A set has only names. */
 export type MemberReplyContent = 'names' | 'values' | 'both'
 
+/** The positions in the `counts` of a root. */
+const COUNT_INDEX = { size: 0, isNotCompact: 1 } as const
 /** If a command removes all members, and they are more than this, the head deletes their parts later. */
 const DELETED_AT_ONCE_MAX = 1000
 /** The largest collection that is read completely to draw random members. */
@@ -45,7 +50,8 @@ const READ_ALL_RATIO = 3
  * A hash or a set, as one command reads and changes it. Call `close` after any change.
  *
  * A small collection is packed: its members are stored in its root (`protocol/packed-members.ts`). Once they
- * no longer fit, each member is stored as a separate part, and the collection is never packed again.
+ * no longer fit, each member is stored as a separate part, and the collection is never packed again. The
+ * *root* is the value at the collection's key, and a *part* is a hidden key (`protocol/collections.ts`).
  *
  * In both forms, members are ordered by a numeric hash of their names, called their position. The cursor of a
  * scan is a position, so it stays valid when the form changes. A random position leads to a random member.
@@ -66,14 +72,14 @@ export class HashOrSetCollection {
 
   constructor(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot) {
     this.type = root.type === 'hash' ? 'hash' : 'set'
-    this.size = root.counts[0] ?? 0
+    this.size = root.counts[COUNT_INDEX.size] ?? 0
     this.#keyspace = keyspace
     this.#key = key
     this.#root = root
     this.#partKeys = new CollectionPartKeys(key, root.born)
     this.#packed =
       root.body === undefined ? null : new PackedCollectionMembers(this.type, root.body, this.size)
-    this.#isCompact = root.counts[1] === 0
+    this.#isCompact = root.counts[COUNT_INDEX.isNotCompact] === 0
   }
 
   get(name: string): Uint8Array | null {
@@ -106,7 +112,10 @@ export class HashOrSetCollection {
     return isNew
   }
 
-  /** @returns whether the member is new, or null if it has to be a part. The collection is then unpacked. */
+  /**
+   * Sets a member in the root, or unpacks the collection if the member does not fit there.
+   * @returns whether the member is new, or null if the caller must store it as a part.
+   */
   #setPacked(key: Key, name: string, value: Uint8Array): boolean | null {
     const packed = this.#packed
     if (packed === null) return null
@@ -181,7 +190,7 @@ export class HashOrSetCollection {
       }
       return
     }
-    const nameAt = this.#partKeys.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
+    const nameAt = this.#nameOffsetInPartKey
     for (const page of this.#pages(position, wanted))
       for (const { key, value } of page) {
         const name = key.slice(nameAt)
@@ -207,7 +216,7 @@ export class HashOrSetCollection {
   }
 
   *#listParts(content: MemberReplyContent, reply: ReplyWriter): Generator<void, void> {
-    const nameAt = this.#partKeys.prefix.length + 1 + MEMBER_NAME_HASH_BYTES
+    const nameAt = this.#nameOffsetInPartKey
     for (const page of this.#pages(0, this.size)) {
       for (const { key, value } of page) {
         if (content !== 'values') reply.text(key.slice(nameAt))
@@ -226,29 +235,30 @@ export class HashOrSetCollection {
   }
 
   /**
-   * Draws random members, which are distinct unless `repeats` is set.
+   * Draws random members.
    *
    * @param random - returns a number in [0, 1).
    */
-  draw(count: number, random: () => number, repeats = false): readonly PackedCollectionMember[] {
+  draw(count: number, random: () => number, mode: DrawMode = 'distinct'): readonly PackedCollectionMember[] {
     const packed = this.#packed
     if (packed !== null) {
       // Repeats share their decoded member. Thousands of copies of a long name would fill the heap.
-      if (repeats) return drawFrom([...this.members()], count, random, repeats)
+      if (mode === 'with-repeats') return drawFrom([...this.members()], count, random, mode)
       const indexes = Array.from({ length: packed.size }, (_, index) => index)
-      return drawFrom(indexes, count, random, repeats).map((index) => packed.at(index))
+      return drawFrom(indexes, count, random, mode).map((index) => packed.at(index))
     }
     const runs = Math.min(count, RUNS_MAX)
     if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * READ_ALL_RATIO))
-      return drawFrom([...this.members()], count, random, repeats)
+      return drawFrom([...this.members()], count, random, mode)
     const drawn: PackedCollectionMember[] = []
     const names = new Set<string>()
     while (drawn.length < count)
       for (const member of this.#drawRun(Math.min(Math.ceil(count / runs), count - drawn.length), random)) {
-        if (repeats || !names.has(member.name)) drawn.push(member)
+        if (mode === 'with-repeats' || !names.has(member.name)) drawn.push(member)
         names.add(member.name)
       }
-    return count === runs ? drawn : drawFrom(drawn, count, random, false)
+    // If a run gave several members, shuffle them, so that neighbours do not follow each other.
+    return count === runs ? drawn : drawFrom(drawn, count, random, 'distinct')
   }
 
   /**
@@ -292,6 +302,10 @@ export class HashOrSetCollection {
     this.#keyspace.putRoot(this.#key, { type, born, counts, body, isPacked: body !== undefined })
   }
 
+  get #nameOffsetInPartKey(): number {
+    return this.#partKeys.prefix.length + MEMBER_KEY_TYPE_TAGS[this.type].length + MEMBER_NAME_HASH_BYTES
+  }
+
   #keyOfMember(name: string): Key {
     return this.#partKeys.of(MEMBER_KEY_TYPE_TAGS[this.type] + memberKeySuffix(name))
   }
@@ -330,13 +344,13 @@ export const openOrCreateHashOrSet = (
     },
   )
 
-/** Draws random items, which are distinct unless `repeats` is set. It may change `all`. */
-function drawFrom<Item>(all: Item[], count: number, random: () => number, repeats: boolean): Item[] {
+/** Draws random items. It may change `all`. */
+function drawFrom<Item>(all: Item[], count: number, random: () => number, mode: DrawMode): Item[] {
   const drawn: Item[] = []
   while (drawn.length < count && all.length > 0) {
     const at = Math.floor(random() * all.length)
     drawn.push(all[at] as Item)
-    if (repeats) continue
+    if (mode === 'with-repeats') continue
     all[at] = all.at(-1) as Item
     all.pop()
   }

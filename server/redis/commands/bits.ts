@@ -19,9 +19,9 @@ const OFFSET_MAX = 2 ** 32 - 1
 
 export const bitAt = (value: Uint8Array, at: number): number => ((value[at >> 3] ?? 0) >> (7 - (at & 7))) & 1
 
-function parseBitOffset(args: RespRequestArguments, most: number): number {
+function parseBitOffset(args: RespRequestArguments, offsetMax: number): number {
   const offset = parseInt64OrNull(args.text(2))
-  if (offset !== null && offset >= 0n && offset <= most) return Number(offset)
+  if (offset !== null && offset >= 0n && offset <= offsetMax) return Number(offset)
   throw new ReplyError('ERR bit offset is not an integer or out of range')
 }
 
@@ -53,13 +53,17 @@ function parseRange(args: RespRequestArguments, index: number, bytes: number): R
   const start = parseIntegerArgument(args, index)
   const unit = args.count > index + 2 ? args.upper(index + 2) : 'BYTE'
   if (unit !== 'BYTE' && unit !== 'BIT') throwSyntaxError()
-  const [size, bits] = unit === 'BIT' ? [bytes * 8, 1] : [bytes, 8]
+  const bitsPerUnit = unit === 'BIT' ? 1 : 8
+  const size = (bytes * 8) / bitsPerUnit
   const end = args.count > index + 1 ? parseIntegerArgument(args, index + 1) : size - 1
   const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
   // BITCOUNT treats the range as empty if both ends are negative and start is after end. It checks this
   // before they are clamped to the length of the value; BITPOS does not.
   if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
-  return { first: position(start) * bits, last: (Math.min(position(end), size - 1) + 1) * bits - 1 }
+  return {
+    first: position(start) * bitsPerUnit,
+    last: (Math.min(position(end), size - 1) + 1) * bitsPerUnit - 1,
+  }
 }
 
 /** Number of set bits for each value of a byte. */
@@ -69,8 +73,9 @@ const SET_BITS_BY_BYTE = Uint8Array.from(
 )
 
 /** The work on a long value is counted as it advances, for this many bytes at a time. */
-const COUNTED_AT_ONCE = 64 * 1024
+const METERED_BYTES = 64 * 1024
 
+/** Runs BITCOUNT key [start end [BYTE|BIT]]. */
 const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
@@ -78,8 +83,8 @@ const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { first, last } = parseRange(args, 2, value.length)
   let count = 0
   for (let at = first; at <= last; ) {
-    if (at === first || at % (8 * COUNTED_AT_ONCE) === 0)
-      keyspace.spendOnEachByte(Math.min(COUNTED_AT_ONCE, (last - at) / 8))
+    if (at === first || at % (8 * METERED_BYTES) === 0)
+      keyspace.spendOnEachByte(Math.min(METERED_BYTES, (last - at) / 8))
     if (at % 8 === 0 && at + 7 <= last) {
       count += SET_BITS_BY_BYTE[value[at >> 3] ?? 0] ?? 0
       at += 8
@@ -88,6 +93,7 @@ const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(count)
 }
 
+/** Runs BITPOS key bit [start [end [BYTE|BIT]]]. */
 const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const wanted = parseIntegerArgument(args, 2)
   if (wanted !== 0 && wanted !== 1) throw new ReplyError('ERR The bit argument must be 1 or 0.')
@@ -97,7 +103,7 @@ const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const { first, last } = parseRange(args, 3, value.length)
   const byteWithoutMatch = wanted === 1 ? 0 : 0xff
   for (let at = first; at <= last; ) {
-    if (at > first && at % (8 * COUNTED_AT_ONCE) === 0) keyspace.spendOnEachByte(COUNTED_AT_ONCE)
+    if (at > first && at % (8 * METERED_BYTES) === 0) keyspace.spendOnEachByte(METERED_BYTES)
     if (at % 8 === 0 && value[at >> 3] === byteWithoutMatch) at += 8
     else if (bitAt(value, at) === wanted) return reply.integer(at)
     else at++
@@ -107,16 +113,19 @@ const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(wanted === 0 && args.count < 5 && first <= last ? value.length * 8 : -1)
 }
 
+/** Each function combines a byte of the result so far with the byte of the next source. */
 const OPERATIONS: Readonly<Record<string, (a: number, b: number) => number>> = {
   AND: (a, b) => a & b,
   OR: (a, b) => a | b,
   XOR: (a, b) => a ^ b,
+  NOT: (_, b) => ~b,
 }
 
+/** Runs BITOP operation destination source [source ...]. */
 const bitOperation: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const name = args.upper(1)
   const operation = OPERATIONS[name]
-  if (operation === undefined && name !== 'NOT') throwSyntaxError()
+  if (operation === undefined) throwSyntaxError()
   if (name === 'NOT' && args.count !== 4)
     throw new ReplyError('ERR BITOP NOT must be called with a single source key.')
   const sources: Uint8Array[] = []
@@ -125,11 +134,10 @@ const bitOperation: KeyspaceCommandHandler = (keyspace, args, reply) => {
   keyspace.spendBytes(length)
   const result = new Uint8Array(length)
   result.set(sources[0] ?? EMPTY)
-  for (const source of operation === undefined ? sources : sources.slice(1))
+  for (const source of name === 'NOT' ? sources : sources.slice(1))
     for (let at = 0; at < length; at++) {
-      if (at % COUNTED_AT_ONCE === 0) keyspace.spendOnEachByte(Math.min(COUNTED_AT_ONCE, length - at))
-      const byte = source[at] ?? 0
-      result[at] = operation === undefined ? ~byte : operation(result[at] as number, byte)
+      if (at % METERED_BYTES === 0) keyspace.spendOnEachByte(Math.min(METERED_BYTES, length - at))
+      result[at] = operation(result[at] as number, source[at] ?? 0)
     }
   if (length === 0) keyspace.delete(readKeyArgument(args, 2))
   else keyspace.put(readKeyArgument(args, 2), result, EXPIRY_NEVER)

@@ -28,13 +28,14 @@ import {
  * field.
  */
 const BUS_OFFSET = 10_000
+const PORT_MAX = 65_535
 
 function writeEndpoint({ id, address }: ChainMemberRedisEndpoint, reply: ReplyWriter): void {
   reply.array(4)
   reply.text(address.host)
   reply.integer(address.port)
   reply.text(id)
-  reply.array(0)
+  reply.array(0) // further addresses
 }
 
 const slots: SessionCommandHandler = ({ listener: { topology } }, _, reply) => {
@@ -84,6 +85,7 @@ const shards: SessionCommandHandler = (session, _, reply) => {
 
 const rangeText = ([first, last]: SlotRange) => (first === last ? `${first}` : `${first}-${last}`)
 
+/** Returns a node's line of CLUSTER NODES. */
 function nodeLine(
   { listener: { topology, store }, isReplicaPort }: RedisSession,
   node: RedisClusterNode,
@@ -93,11 +95,11 @@ function nodeLine(
   const flags = [...(isMe ? ['myself'] : []), master === null ? 'master' : 'slave']
   return [
     id,
-    `${address.host}:${address.port}@${Math.min(65_535, address.port + BUS_OFFSET)}`,
+    `${address.host}:${address.port}@${Math.min(PORT_MAX, address.port + BUS_OFFSET)}`,
     flags.join(','),
     master === null ? '-' : topology.idOf(master),
-    '0',
-    '0',
+    '0', // when a ping was sent
+    '0', // when a pong was received
     String(topology.epoch),
     'connected',
     ...slots.map(rangeText),
@@ -180,6 +182,7 @@ const CLUSTER: SubcommandTable = {
 const SLOT_KEY_SUBCOMMANDS = { countkeysinslot: { arity: 3 }, getkeysinslot: { arity: 4 } }
 const ARITIES = new Map(Object.entries({ help: { arity: 2 }, ...CLUSTER, ...SLOT_KEY_SUBCOMMANDS }))
 
+/** Serves CLUSTER. The usual dispatcher cannot serve the two subcommands that wait for a scan. */
 async function cluster(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   const name = args.lower(1)
   const known = ARITIES.get(name)
@@ -189,7 +192,7 @@ async function cluster(session: RedisSession, args: RespRequestArguments): Promi
   }
   if (Object.hasOwn(SLOT_KEY_SUBCOMMANDS, name)) {
     const keys = await scanKeysInSlot(session, args)
-    return (reply) => (args.count === 3 ? reply.integer(keys.length) : reply.texts(keys))
+    return (reply) => (name === 'countkeysinslot' ? reply.integer(keys.length) : reply.texts(keys))
   }
   return (reply) =>
     session.listener.writeReplyOrError(reply, () =>

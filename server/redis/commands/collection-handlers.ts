@@ -1,6 +1,11 @@
 /** Commands that hashes, sets and sorted sets have in common. */
 import type { Key } from '../../../protocol/ids.ts'
-import { type HashOrSetCollection, type HashOrSetType, openHashOrSet } from '../collections/hash-or-set.ts'
+import {
+  type DrawMode,
+  type HashOrSetCollection,
+  type HashOrSetType,
+  openHashOrSet,
+} from '../collections/hash-or-set.ts'
 import type { ScannedMember } from '../collections/sorted/sorted-set.ts'
 import { type KeyspaceCommandHandler, readKeyArgument } from '../command.ts'
 import { matchesGlob, readGlobPatternArgument } from '../keys/glob.ts'
@@ -29,10 +34,11 @@ export interface CollectionTypeAdapter {
    * The option with which HRANDFIELD or ZRANDMEMBER also returns values, such as WITHVALUES. Absent for sets,
    * whose members have no values.
    */
-  readonly option?: string
+  readonly withValuesOption?: string
+  /** Writes the value of a random member into the reply. Absent for sets. */
   readonly writeValue?: (value: Uint8Array, reply: ReplyWriter) => void
   /** Converts the value of a member to the string that a scan returns. */
-  readonly bytes?: (value: Uint8Array) => Uint8Array
+  readonly formatForScan?: (value: Uint8Array) => Uint8Array
 }
 
 /**
@@ -73,24 +79,26 @@ export const removeMembersHandler =
 
 /** The maximum number of random members when repetitions are allowed. Redis has no such limit. */
 const REPEATED_MAX = 10_000
+/** Redis refuses this many members with values, because twice the count would overflow 64 bits. */
+const PAIR_COUNT_LIMIT = 2 ** 62
 
 /**
  * Implements HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]]. With a negative count, a member
  * may be returned several times.
  */
 export const randomMembersHandler =
-  ({ open, option, writeValue }: CollectionTypeAdapter): KeyspaceCommandHandler =>
+  ({ open, withValuesOption, writeValue }: CollectionTypeAdapter): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
-    const draw = (count: number, repeats = false) =>
-      open(keyspace, readKeyArgument(args, 1))?.draw(count, () => keyspace.random(), repeats) ?? []
-    if (args.count === 2) return reply.textOrNull(draw(1)[0]?.name)
-    if (option === undefined && args.count > 3) throwSyntaxError()
+    const draw = (count: number, mode: DrawMode) =>
+      open(keyspace, readKeyArgument(args, 1))?.draw(count, () => keyspace.random(), mode) ?? []
+    if (args.count === 2) return reply.textOrNull(draw(1, 'distinct')[0]?.name)
+    if (withValuesOption === undefined && args.count > 3) throwSyntaxError()
     const count = parseIntegerArgument(args, 2)
     const withValues = args.count > 3
-    if (args.count > 4 || (withValues && args.upper(3) !== option)) throwSyntaxError()
-    if (count < -REPEATED_MAX || (withValues && count >= 2 ** 62))
+    if (args.count > 4 || (withValues && args.upper(3) !== withValuesOption)) throwSyntaxError()
+    if (count < -REPEATED_MAX || (withValues && count >= PAIR_COUNT_LIMIT))
       throw new ReplyError('ERR value is out of range')
-    const drawn = draw(Math.abs(count), count < 0)
+    const drawn = draw(Math.abs(count), count < 0 ? 'with-repeats' : 'distinct')
     // With a negative count, a member can be returned many times although it was read only once. Count the
     // work for each copy, so that the work limit also bounds this reply.
     if (count < 0)
@@ -112,6 +120,8 @@ interface ScanOptions {
 const DEFAULT_SCAN_OPTIONS: ScanOptions = { pattern: null, count: 10 }
 /** A scan returns fewer members than requested once their total size reaches this limit. */
 const SCANNED_BYTES_MAX = 1024 * 1024
+/** A position is a 32-bit hash. */
+const POSITION_COUNT = 2 ** 32
 
 function parseScanOptions(args: RespRequestArguments): ScanOptions {
   let { pattern, count } = DEFAULT_SCAN_OPTIONS
@@ -131,7 +141,7 @@ function parseScanOptions(args: RespRequestArguments): ScanOptions {
  * next member.
  */
 export const scanMembersHandler =
-  ({ open, bytes }: CollectionTypeAdapter): KeyspaceCommandHandler =>
+  ({ open, formatForScan }: CollectionTypeAdapter): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     const cursor = args.text(2)
     if (!/^\d{1,20}$/.test(cursor)) throw new ReplyError('ERR invalid cursor')
@@ -144,7 +154,7 @@ export const scanMembersHandler =
     let seenCount = 0
     let lastPosition = 0
     let seenBytes = 0
-    const members = collection?.members(Number(cursor) % 2 ** 32, count + 1) ?? []
+    const members = collection?.members(Number(cursor) % POSITION_COUNT, count + 1) ?? []
     for (const { name, value, position, isStale } of members) {
       // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
       // so it could not point between two members with the same hash.
@@ -158,7 +168,7 @@ export const scanMembersHandler =
       keyspace.spendOnEachByte((pattern?.length ?? 0) * name.length)
       if (isStale || (pattern !== null && !matchesGlob(pattern, name))) continue
       elements.push(name)
-      if (bytes !== undefined) elements.push(bytes(value))
+      if (formatForScan !== undefined) elements.push(formatForScan(value))
     }
 
     reply.array(2)

@@ -111,9 +111,9 @@ const listAll =
 
 const HASH_ADAPTER: CollectionTypeAdapter = {
   open: (keyspace, key) => openHashOrSet(keyspace, key, 'hash'),
-  option: 'WITHVALUES',
+  withValuesOption: 'WITHVALUES',
   writeValue: (value, reply) => reply.bulk(value),
-  bytes: (value) => value,
+  formatForScan: (value) => value,
 }
 
 export const HASH_COMMANDS: readonly RedisCommand[] = [

@@ -15,18 +15,21 @@ import { createSubcommandDispatcher, type SubcommandTable } from './subcommands.
 
 /** The maximum number of command names in one request. The description of each can take some kilobytes. */
 const NAMES_MAX = 1024
+const COMMAND_INFO_FIELD_COUNT = 10
+const NO_KEYS = { first: 0, last: 0, step: 0 }
+/** The key positions that are reported for a command whose keys have no fixed positions. */
+const MOVABLE_KEYS = { first: 2, last: 2, step: 1 }
 
 function writeCommandInfo(
   command: Pick<SessionCommand, 'name' | 'arity' | 'flags' | 'keys' | 'keysOf' | 'subcommands' | 'group'>,
   reply: ReplyWriter,
 ): void {
   const { name, arity, flags, keys, group, subcommands = [] } = command
-  reply.array(10)
+  reply.array(COMMAND_INFO_FIELD_COUNT)
   reply.text(name)
   reply.integer(arity)
   reply.lines(command.keysOf === undefined ? flags : [...flags, 'movablekeys'], 'set')
-  const defaultKeySpec =
-    command.keysOf === undefined ? { first: 0, last: 0, step: 0 } : { first: 2, last: 2, step: 1 }
+  const defaultKeySpec = command.keysOf === undefined ? NO_KEYS : MOVABLE_KEYS
   const { first, last, step } = keys ?? defaultKeySpec
   reply.integer(first)
   reply.integer(last)

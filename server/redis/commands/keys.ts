@@ -27,6 +27,10 @@ const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
 const TTL_OF_ABSENT_KEY = -2
 const TTL_WITHOUT_EXPIRY = -1
+/** The `expiresAtWallMs` of a key without a time to live. */
+const NO_EXPIRY_TIME = 0
+
+const roundToSeconds = (ms: number): number => Math.floor((ms + 500) / 1000)
 
 const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const found = [...new Set(readKeyArguments(args, 1))].filter((key) => keyspace.item(key) !== null)
@@ -58,10 +62,8 @@ const readExpiryCommand = (
   run: (keyspace, args, reply) => {
     const value = keyspace.item(readKeyArgument(args, 1))
     if (value === null) reply.integer(TTL_OF_ABSENT_KEY)
-    else
-      reply.integer(
-        value.expiresAtWallMs === 0 ? TTL_WITHOUT_EXPIRY : toReply(value.expiresAtWallMs, keyspace.wallMs),
-      )
+    else if (value.expiresAtWallMs === NO_EXPIRY_TIME) reply.integer(TTL_WITHOUT_EXPIRY)
+    else reply.integer(toReply(value.expiresAtWallMs, keyspace.wallMs))
   },
 })
 
@@ -80,9 +82,9 @@ function parseExpireCondition(args: RespRequestArguments): (current: number, nex
   if (nx && (xx || gt || lt))
     throw new ReplyError('ERR NX and XX, GT or LT options at the same time are not compatible')
   if (gt && lt) throw new ReplyError('ERR GT and LT options at the same time are not compatible')
-  // A key without a time to live (0) counts as one that expires last.
+  // A key without a time to live counts as one that expires last.
   return (current, next) => {
-    if (current === 0) return !xx && !gt
+    if (current === NO_EXPIRY_TIME) return !xx && !gt
     if (nx) return false
     return !(gt && next <= current) && !(lt && next >= current)
   }
@@ -177,19 +179,22 @@ const object: KeyspaceCommandHandler = (keyspace, args, reply) => {
     throw new ReplyError(
       'ERR An LFU maxmemory policy is not selected, access frequency not tracked. Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust.',
     )
-  else reply.integer(subcommand === 'REFCOUNT' ? 1 : 0)
+  else if (subcommand === 'REFCOUNT')
+    reply.integer(1) // values are never shared
+  else reply.integer(0) // idle times are not tracked
 }
 
 /** The number of members that MEMORY USAGE looks at by default, as in Redis. */
 const DEFAULT_SAMPLE_COUNT = 5
 
+/** Runs MEMORY USAGE key [SAMPLES count]. */
 const memory: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (args.upper(1) !== 'USAGE')
     throw new ReplyError(`ERR unknown subcommand '${args.text(1)}'. Try MEMORY HELP.`)
   if (args.count < 3) throw new ReplyError(wrongArityMessage('memory|usage'))
-  if (args.count === 4 || args.count > 5 || (args.count === 5 && args.upper(3) !== 'SAMPLES'))
-    throwSyntaxError()
-  const samples = args.count === 5 ? parseIntegerArgument(args, 4) : DEFAULT_SAMPLE_COUNT
+  const hasSamples = args.count === 5 && args.upper(3) === 'SAMPLES'
+  if (args.count > 3 && !hasSamples) throwSyntaxError()
+  const samples = hasSamples ? parseIntegerArgument(args, 4) : DEFAULT_SAMPLE_COUNT
   if (samples < 0) throwSyntaxError()
   const bytes = estimateKeyMemoryBytes(keyspace, readKeyArgument(args, 2), samples)
   if (bytes === null) reply.null()
@@ -235,9 +240,9 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     summary: 'Reads the type of a value.',
     run: type,
   },
-  readExpiryCommand('ttl', (at, now) => Math.floor((Math.max(0, at - now) + 500) / 1000)),
+  readExpiryCommand('ttl', (at, now) => roundToSeconds(Math.max(0, at - now))),
   readExpiryCommand('pttl', (at, now) => Math.max(0, at - Math.floor(now))),
-  readExpiryCommand('expiretime', (at) => Math.floor((at + 500) / 1000)),
+  readExpiryCommand('expiretime', (at) => roundToSeconds(at)),
   readExpiryCommand('pexpiretime', (at) => at),
   expireCommand('expire', { unitMs: 1000, relative: true }),
   expireCommand('pexpire', { unitMs: 1, relative: true }),
@@ -252,7 +257,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     events: changeEvent('persist'),
     run: (keyspace, args, reply) => {
       const old = keyspace.item(readKeyArgument(args, 1))
-      const hadExpiry = old !== null && old.expiresAtWallMs !== 0
+      const hadExpiry = old !== null && old.expiresAtWallMs !== NO_EXPIRY_TIME
       if (hadExpiry) keyspace.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
       reply.integer(hadExpiry ? 1 : 0)
     },

@@ -24,6 +24,17 @@ const READ = { ...LIST, flags: ['readonly'] } as const
 const ADD = { ...LIST, flags: ['write', 'denyoom', 'fast'] } as const
 const CHANGE = { ...LIST, flags: ['write', 'denyoom'] } as const
 
+const PUSH_EVENTS = { left: 'lpush', right: 'rpush' } as const
+const POP_EVENTS = { left: 'lpop', right: 'rpop' } as const
+
+/** The ends at which LMOVE takes an item from its source, and adds it to its destination. */
+interface MoveEnds {
+  readonly popAt: ListEnd
+  readonly pushAt: ListEnd
+}
+
+const RPOPLPUSH_ENDS: MoveEnds = { popAt: 'right', pushAt: 'left' }
+
 const openStoredList = (keyspace: ProgramKeyspace, args: RespRequestArguments): RedisList | null =>
   openList(keyspace, readKeyArgument(args, 1))
 
@@ -33,7 +44,7 @@ const pushCommand = (name: string, end: ListEnd, { onlyIfExists = false } = {}):
   name,
   arity: -3,
   summary: 'Adds items at an end.',
-  events: changeEvent(`${end[0]}push`),
+  events: changeEvent(PUSH_EVENTS[end]),
   run: (keyspace, args, reply) => {
     const key = readKeyArgument(args, 1)
     const list = onlyIfExists ? openList(keyspace, key) : openOrCreateList(keyspace, key)
@@ -203,19 +214,24 @@ function parseListEnd(args: RespRequestArguments, index: number): ListEnd {
   return end === 'left' || end === 'right' ? end : throwSyntaxError()
 }
 
+const parseMoveEnds = (args: RespRequestArguments): MoveEnds => ({
+  popAt: parseListEnd(args, 3),
+  pushAt: parseListEnd(args, 4),
+})
+
 /** Runs LMOVE and RPOPLPUSH: source destination. */
 function move(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   reply: ReplyWriter,
-  [from, to]: readonly [ListEnd, ListEnd],
+  { popAt, pushAt }: MoveEnds,
 ): void {
   const source = openStoredList(keyspace, args)
   if (source === null) return reply.null()
   const isSame = readKeyArgument(args, 1) === readKeyArgument(args, 2)
   const target = isSame ? source : openOrCreateList(keyspace, readKeyArgument(args, 2))
-  const items = source.pop(from, 1)
-  target.push(to, items)
+  const items = source.pop(popAt, 1)
+  target.push(pushAt, items)
   if (!isSame) source.close()
   target.close()
   reply.bulkOrNull(items[0] ?? null)
@@ -224,13 +240,13 @@ function move(
 function eventsOfMove(
   changed: readonly ChangedKey[],
   args: RespRequestArguments,
-  [popped, pushed]: readonly [ListEnd, ListEnd],
+  { popAt, pushAt }: MoveEnds,
 ): ReturnType<EventRule> {
   const from = readKeyArgument(args, 1)
   const to = readKeyArgument(args, 2)
   return [
-    [to, [`${pushed[0]}push`]],
-    [from, [`${popped[0]}pop`, ...deletionOf(from, changed)]],
+    [to, [PUSH_EVENTS[pushAt]]],
+    [from, [POP_EVENTS[popAt], ...deletionOf(from, changed)]],
   ]
 }
 
@@ -292,9 +308,8 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 5,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves an item to an end of another list.',
-    events: (changed, args) => eventsOfMove(changed, args, [parseListEnd(args, 3), parseListEnd(args, 4)]),
-    run: (keyspace, args, reply) =>
-      move(keyspace, args, reply, [parseListEnd(args, 3), parseListEnd(args, 4)]),
+    events: (changed, args) => eventsOfMove(changed, args, parseMoveEnds(args)),
+    run: (keyspace, args, reply) => move(keyspace, args, reply, parseMoveEnds(args)),
   },
   {
     ...CHANGE,
@@ -302,7 +317,7 @@ export const LIST_COMMANDS: readonly RedisCommand[] = [
     arity: 3,
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Moves the last item to the beginning of another list.',
-    events: (changed, args) => eventsOfMove(changed, args, ['right', 'left']),
-    run: (keyspace, args, reply) => move(keyspace, args, reply, ['right', 'left']),
+    events: (changed, args) => eventsOfMove(changed, args, RPOPLPUSH_ENDS),
+    run: (keyspace, args, reply) => move(keyspace, args, reply, RPOPLPUSH_ENDS),
   },
 ]

@@ -24,11 +24,10 @@ import { commandWithSubcommands, type Subcommand, type SubcommandTable } from '.
 
 /** The maximum number of subscriptions of each kind for one connection. */
 const SUBSCRIPTIONS_MAX = 10_000
-/**
- * The units of work for looking at a name or a subscriber, and the characters that are compared for one unit.
- */
+/** The units of work for looking at a name, and at a subscriber. */
 const COST_OF_NAME = 1 / 4
 const COST_OF_SUBSCRIBER = 1 / 64
+/** Comparing this many characters with a pattern counts as one unit of work. */
 const COMPARISONS_PER_UNIT = 256
 
 /**
@@ -63,7 +62,7 @@ function writeConfirmation(
   reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
 }
 
-function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
+function subscribeCommand(name: string, kind: SubscriptionKind): SessionCommand {
   const subscribeAll = (session: RedisSession, args: RespRequestArguments, reply: ReplyWriter): void => {
     const { listener, subscriptions } = session
     const added: string[] = []
@@ -104,7 +103,7 @@ function subscribe(name: string, kind: SubscriptionKind): SessionCommand {
   }
 }
 
-const unsubscribe = (name: string, kind: SubscriptionKind): SessionCommand => ({
+const unsubscribeCommand = (name: string, kind: SubscriptionKind): SessionCommand => ({
   name,
   arity: -1,
   flags: ['pubsub', 'noscript', 'loading', 'stale'],
@@ -190,22 +189,18 @@ const countingSubcommand = (kind: SubscriptionKind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply, mayWait) => {
     const names = args.texts(2)
-    // A name that the user may not know is not sent to the other servers.
+    // A name that the user may not know is not sent to the other servers. An empty name keeps its index.
     const asked = names.map((name) => (maySeeChannel(session, kind, name) ? name : ''))
-    return serveEverywhere(
-      session,
-      { task: COUNT_SUBSCRIBERS, input: { kind, names: asked }, mayWait },
-      reply,
-      (lists, to) => {
-        to.array(2 * names.length)
-        for (const [i, name] of names.entries()) {
-          to.text(name)
-          to.integer(
-            maySeeChannel(session, kind, name) ? lists.reduce((sum, counts) => sum + (counts[i] ?? 0), 0) : 0,
-          )
-        }
-      },
-    )
+    const writeCounts = (countsByServer: readonly number[][], to: ReplyWriter) => {
+      to.array(2 * names.length)
+      for (const [i, name] of names.entries()) {
+        const total = countsByServer.reduce((sum, counts) => sum + (counts[i] ?? 0), 0)
+        to.text(name)
+        to.integer(maySeeChannel(session, kind, name) ? total : 0)
+      }
+    }
+    const input = { kind, names: asked }
+    return serveEverywhere(session, { task: COUNT_SUBSCRIBERS, input, mayWait }, reply, writeCounts)
   },
 })
 
@@ -245,12 +240,12 @@ const publishHandlers = (kind: 'channels' | 'shardChannels'): Pick<SessionComman
 const PUBLISH = { arity: 3, flags: ['pubsub', 'loading', 'stale', 'fast'], group: 'pubsub' } as const
 
 export const PUB_SUB_COMMANDS: readonly SessionCommand[] = [
-  subscribe('subscribe', 'channels'),
-  subscribe('psubscribe', 'patterns'),
-  subscribe('ssubscribe', 'shardChannels'),
-  unsubscribe('unsubscribe', 'channels'),
-  unsubscribe('punsubscribe', 'patterns'),
-  unsubscribe('sunsubscribe', 'shardChannels'),
+  subscribeCommand('subscribe', 'channels'),
+  subscribeCommand('psubscribe', 'patterns'),
+  subscribeCommand('ssubscribe', 'shardChannels'),
+  unsubscribeCommand('unsubscribe', 'channels'),
+  unsubscribeCommand('punsubscribe', 'patterns'),
+  unsubscribeCommand('sunsubscribe', 'shardChannels'),
   {
     ...PUBLISH,
     name: 'publish',

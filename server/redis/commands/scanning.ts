@@ -53,6 +53,7 @@ const DELETE_RETRY_MS = 50
 const RESUME_SEARCH_PAGE_KEYS = 64
 /** Longest reply of KEYS. */
 const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
+const KEYS_INITIAL_BUFFER_BYTES = 256
 /** An upper bound for the bytes that RESP adds to each key in a reply. */
 const KEY_FRAMING_BYTES = 16
 
@@ -76,7 +77,7 @@ async function takeFirstKeys(scan: AsyncIterable<RawChainScanItem>, count: numbe
 async function keys(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   const pattern = readGlobPatternArgument(args, 1)
   // The reply is written incrementally, because a million keys would block the event loop for too long.
-  const found = new ReplyWriter(256)
+  const found = new ReplyWriter(KEYS_INITIAL_BUFFER_BYTES)
   let count = 0
   let bytes = 0
   for await (const { key } of scanKeysOfSelectedDatabase(session, {
@@ -144,16 +145,16 @@ async function resolveCursor(
     )
   }
   const start = { slots: mergeRanges(fitting.flat()), after: null }
-  const nearLastPosition =
-    last &&
-    (await findResumePosition(
+  const resumeKeyHash = resumeKeyHashInCursor(cursor)
+  if (last) {
+    const nearLast = await findResumePosition(
       session,
       { ...start, after: last.position.after },
-      resumeKeyHashInCursor(cursor),
-    ))
-  return (
-    nearLastPosition ?? (await findResumePosition(session, start, resumeKeyHashInCursor(cursor))) ?? start
-  )
+      resumeKeyHash,
+    )
+    if (nearLast !== null) return nearLast
+  }
+  return (await findResumePosition(session, start, resumeKeyHash)) ?? start
 }
 
 async function scan(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
@@ -226,7 +227,7 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
   const { timers } = session.listener.environment
   let after: Key | null = null
   let advancedAtMs = timers.nowMs()
-  let hasBegun = false
+  let mayHaveDeleted = false
   try {
     for (;;) {
       const page: FoundKey[] = await takeFirstKeys(
@@ -234,20 +235,21 @@ async function flush(session: RedisSession, args: RespRequestArguments): Promise
         KEYS_PER_DELETE,
       )
       if (page.length === 0) return withCacheFlush(session, (reply) => reply.ok())
-      hasBegun = true
+      mayHaveDeleted = true
       try {
         await deleteKeys(session, page)
         after = page.at(-1)?.key ?? null
         advancedAtMs = timers.nowMs()
       } catch (error) {
-        if (!isMoved(error) || timers.nowMs() - advancedAtMs > SCAN_RETRY_TIMEOUT_MS) throw error
+        if (!isSlotMovedError(error) || timers.nowMs() - advancedAtMs > SCAN_RETRY_TIMEOUT_MS) throw error
         await sleep(timers, DELETE_RETRY_MS)
       }
     }
   } catch (cause) {
     const error = readErrorToReplyError(session.listener, cause)
-    if (!hasBegun || !(error instanceof ReplyError)) throw error
-    const text = `UNCERTAIN some keys may be left: ${error.message.replace(/^[A-Z]+ /, '')}`
+    if (!mayHaveDeleted || !(error instanceof ReplyError)) throw error
+    const reasonWithoutCode = error.message.replace(/^[A-Z]+ /, '')
+    const text = `UNCERTAIN some keys may be left: ${reasonWithoutCode}`
     return withCacheFlush(session, (reply) => session.listener.refuse(reply, text))
   }
 }
@@ -260,7 +262,7 @@ function withCacheFlush(session: RedisSession, writeReply: AsyncReply): AsyncRep
   }
 }
 
-const isMoved = (error: unknown): boolean =>
+const isSlotMovedError = (error: unknown): boolean =>
   error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
 
 /** @throws {StoreError} a deletion failed. No other deletion is in flight then. */
@@ -276,6 +278,7 @@ async function deleteKeys({ listener: { store } }: RedisSession, found: readonly
 
 /** Runs CLUSTER COUNTKEYSINSLOT and GETKEYSINSLOT. */
 export async function scanKeysInSlot(session: RedisSession, args: RespRequestArguments): Promise<Key[]> {
+  // An argument that is not an integer gets the same error as a negative one.
   const slot = Number(parseInt64OrNull(args.text(2)) ?? -1n)
   if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError('ERR Invalid slot')
   const countMax = args.count > 3 ? Number(parseInt64OrNull(args.text(3)) ?? -1n) : Number.POSITIVE_INFINITY

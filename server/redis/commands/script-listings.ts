@@ -3,10 +3,12 @@
  * at a proxy a pattern that begins with a `{tag}`. They show the keys that the user may read, with the
  * script's own changes, and each key counts as work.
  */
+
 import { decodeCollectionRoot } from '../../../protocol/collections.ts'
 import { forgetOldest } from '../../../protocol/forget-oldest.ts'
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { mayListKey, permittedReadPrefixesUnder } from '../access/permissions.ts'
+import type { UndeclaredKeyPolicy } from '../access/script-key-guard.ts'
 import type { KeyspaceCommandHandler } from '../command.ts'
 import { greatestKeyInDatabase, isOutsideDefaultDatabase } from '../keys/databases.ts'
 import { matchesGlob, readGlobPatternArgument, splitGlob } from '../keys/glob.ts'
@@ -16,7 +18,9 @@ import { sha1 } from '../programs/sha1.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
 const KEYS_PER_PAGE = 256
+/** The units of work for hashing a key into a cursor. */
 const COST_OF_CURSOR = 2
+const CURSOR_HEX_DIGITS = 11
 const CURSORS_MAX = 1024
 const NEEDS_ONE_CHAIN =
   'ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain, or at a proxy with a pattern that begins with a {tag}'
@@ -34,21 +38,15 @@ interface Range {
  */
 function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
   const { databasePrefix, pageKeys: limit = KEYS_PER_PAGE } = range
-  const policy = keyspace.undeclaredKeyPolicy
-  // If the prefix contains a complete `{tag}`, all its keys are in one slot. So only the prefix is checked.
-  const [taggedPrefix] = /^[^{]*\{[^}]+\}/.exec(databasePrefix + (range.prefix ?? '')) ?? []
-  if (policy?.isOfProxy && taggedPrefix !== undefined) policy.undeclared.use(asKey(taggedPrefix))
-  else if (!policy?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
-  policy.undeclared.useAll()
+  const wantedPrefix = asKey(databasePrefix + (range.prefix ?? ''))
+  const policy = declareListing(keyspace, wantedPrefix)
   const skipsOtherDatabases = policy.isOfProxy && databasePrefix === ''
   const isSkipped = (key: Key) => skipsOtherDatabases && isOutsideDefaultDatabase(key)
-  for (const prefix of permittedReadPrefixesUnder(
-    policy.users.at(-1) ?? null,
-    asKey(databasePrefix + (range.prefix ?? '')),
-  )) {
+  // One user's grants narrow the scan. Each key is still checked for all users.
+  for (const prefix of permittedReadPrefixesUnder(policy.users.at(-1) ?? null, wantedPrefix)) {
     let after = range.after ?? null
     if (after !== null && !after.startsWith(prefix)) {
-      if (prefix < after) continue
+      if (prefix < after) continue // an earlier page has finished this prefix
       after = null
     }
     do {
@@ -58,6 +56,19 @@ function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void
       after = last !== null && isSkipped(last) ? greatestKeyInDatabase(last) : last
     } while (after !== null)
   }
+}
+
+/**
+ * Tells the replica that the script lists keys under a prefix, and returns the script's policy.
+ * @throws {ReplyError} such keys may be in other chains.
+ */
+function declareListing({ undeclaredKeyPolicy: policy }: ProgramKeyspace, prefix: Key): UndeclaredKeyPolicy {
+  // If the prefix contains a complete `{tag}`, all its keys are in one slot. So only the prefix is checked.
+  const [taggedPrefix] = /^[^{]*\{[^}]+\}/.exec(prefix) ?? []
+  if (policy?.isOfProxy && taggedPrefix !== undefined) policy.undeclared.use(asKey(taggedPrefix))
+  else if (!policy?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
+  policy.undeclared.useAll()
+  return policy
 }
 
 /** Matches a name that is known to begin with the pattern's prefix. */
@@ -85,10 +96,13 @@ export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { databasePr
   reply.integer(count)
 }
 
-/** Returns the cursor that leads to a key. It has at most 14 digits, which Lua prints exactly. */
+/**
+ * Returns the cursor that leads to a key. It is never 0, which begins and ends a scan. It has at most 14
+ * decimal digits, which Lua prints exactly.
+ */
 function cursorForKey(keyspace: ProgramKeyspace, key: Key): string {
   keyspace.spendOnItem(key.length, COST_OF_CURSOR)
-  return String(1 + Number.parseInt(sha1(key).slice(0, 11), 16))
+  return String(1 + Number.parseInt(sha1(key).slice(0, CURSOR_HEX_DIGITS), 16))
 }
 
 /**

@@ -37,6 +37,13 @@ import { alwaysFailingSubcommand, commandWithSubcommands, type SubcommandTable }
 /** Finds the command that a request names; null if there is none. */
 type CommandLookup = (args: RespRequestArguments) => RedisCommand | null
 
+interface EvalVariant {
+  /** Whether the first argument is the hash of a script, and not its text. */
+  readonly isEvalSha: boolean
+  readonly isReadOnly: boolean
+  readonly findCommand: CommandLookup
+}
+
 /** The buffer for the replies to the commands that the running script calls. */
 const callReply = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
@@ -62,7 +69,7 @@ const readDeclaredKeys = (args: RespRequestArguments): Key[] =>
 function asEval(
   args: RespRequestArguments,
   source: string | undefined,
-  isReadOnly: boolean,
+  { isReadOnly }: EvalVariant,
 ): RespRequestArguments | null {
   if (source === undefined) return null
   const expanded = RespRequestArguments.of([isReadOnly ? 'eval_ro' : 'eval', source, ...args.texts(2)])
@@ -73,29 +80,26 @@ function asEval(
 /** The units of work for a command that a script may not call. */
 const COST_OF_REFUSAL = 12
 
-function run(
+/** Runs EVAL or EVAL_RO: script numkeys [key ...] [arg ...]. */
+function runScript(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   reply: ReplyWriter,
-  mayWrite: boolean,
-  findCommand: CommandLookup,
+  { isReadOnly, findCommand }: EvalVariant,
 ): void {
   const { scripts } = keyspace.programServices
   const source = args.text(1)
   const allKeys = readAllKeys(args)
   const keyGuard = new ScriptKeyGuard(readDeclaredKeys(args), keyspace)
   const { databasePrefix } = args
-  const allowsWrites = mayWrite && parseScriptFlags(source)?.has('no-writes') !== true
+  const allowsWrites = !isReadOnly && parseScriptFlags(source)?.has('no-writes') !== true
   const call = (request: RespRequestArguments, protocol: 2 | 3): Uint8Array => {
     request.databasePrefix = databasePrefix
     callReply.rewind(0)
     callReply.protocol = protocol
     try {
-      runCommandInProgram(
-        keyspace,
-        { command: checkCalledCommand(findCommand(request), request, keyGuard, allowsWrites), args: request },
-        callReply,
-      )
+      const command = checkCalledCommand(findCommand(request), request, keyGuard, allowsWrites)
+      runCommandInProgram(keyspace, { command, args: request }, callReply)
     } catch (error) {
       if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
       keyspace.spend(COST_OF_REFUSAL)
@@ -145,26 +149,25 @@ function mayRun(
 function checkCalledCommand(
   command: RedisCommand | null,
   args: RespRequestArguments,
-  keys: ScriptKeyGuard,
-  mayWrite: boolean,
+  keyGuard: ScriptKeyGuard,
+  allowsWrites: boolean,
 ): RedisCommand {
   if (command === null) throw new ReplyError('ERR Unknown Redis command called from script')
   if (!hasValidArity(command, args))
     throw new ReplyError('ERR Wrong number of args calling Redis command from script')
   if (command.flags.includes('noscript') || command.run === undefined)
     throw new ReplyError('ERR This Redis command is not allowed from script')
-  if ((isWriteCommand(command) || isPubSubCommand(command)) && !mayWrite)
+  if ((isWriteCommand(command) || isPubSubCommand(command)) && !allowsWrites)
     throw new ReplyError('ERR Write commands are not allowed from read-only scripts.')
   for (const key of extractCommandKeys(command, args))
-    keys.admit(key, isWriteCommand(command) ? 'write' : 'read')
+    keyGuard.admit(key, isWriteCommand(command) ? 'write' : 'read')
   return command
 }
 
 const isPubSubCommand = ({ flags }: RedisCommand): boolean => flags.includes('pubsub')
 
-function evalCommand(name: string, findCommand: CommandLookup): RedisCommand {
-  const isEvalSha = name.includes('sha')
-  const isReadOnly = name.endsWith('_ro')
+function evalCommand(name: string, variant: EvalVariant): RedisCommand {
+  const { isEvalSha, isReadOnly } = variant
   return {
     name,
     arity: -3,
@@ -178,13 +181,13 @@ function evalCommand(name: string, findCommand: CommandLookup): RedisCommand {
     }),
     ...(isEvalSha && {
       expandScriptHash: (args: RespRequestArguments, scripts: ScriptCache) =>
-        asEval(args, scripts.sourceOf(args.lower(1)), isReadOnly),
+        asEval(args, scripts.sourceOf(args.lower(1)), variant),
     }),
     run: (keyspace, args, reply) => {
       // If the server had known the hash, it would have replaced EVALSHA by EVAL with the script's text. So
       // an EVALSHA that gets here names an unknown script.
       if (isEvalSha) throw new ReplyError('NOSCRIPT No matching script. Please use EVAL.')
-      run(keyspace, args, reply, !isReadOnly, findCommand)
+      runScript(keyspace, args, reply, variant)
     },
   }
 }
@@ -214,6 +217,7 @@ const SCRIPT: SubcommandTable = {
     arity: -3,
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
+      // An argument that is no hash becomes empty, so that no long text is sent to the other servers.
       const hashes = args
         .texts(2)
         .map((hash) => (hash.length === SCRIPT_HASH_LENGTH ? hash.toLowerCase() : ''))
@@ -241,7 +245,10 @@ const SCRIPT: SubcommandTable = {
 }
 
 export const createLuaScriptCommands = (findCommand: CommandLookup): readonly SessionCommand[] => [
-  ...['eval', 'evalsha', 'eval_ro', 'evalsha_ro'].map((name) => evalCommand(name, findCommand)),
+  evalCommand('eval', { isEvalSha: false, isReadOnly: false, findCommand }),
+  evalCommand('evalsha', { isEvalSha: true, isReadOnly: false, findCommand }),
+  evalCommand('eval_ro', { isEvalSha: false, isReadOnly: true, findCommand }),
+  evalCommand('evalsha_ro', { isEvalSha: true, isReadOnly: true, findCommand }),
   {
     ...commandWithSubcommands('script', SCRIPT),
     cacheScript: (args, scripts) => {

@@ -194,9 +194,9 @@ export function replyWithRankRange(
 
 const SORTED_SET_ADAPTER: CollectionTypeAdapter = {
   open: openSortedSet,
-  option: 'WITHSCORES',
+  withValuesOption: 'WITHSCORES',
   writeValue: (value, reply) => reply.double(parseStoredScore(value)),
-  bytes: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
+  formatForScan: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
 }
 
 const isIncr = (word: string, i: number, words: readonly string[]): boolean =>

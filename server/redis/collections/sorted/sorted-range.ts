@@ -25,7 +25,7 @@ export type SortedSetRange =
   | { readonly type: 'name'; readonly min: Bound<string | null>; readonly max: Bound<string | null> }
 
 /**
- * Parses a range from two arguments.
+ * Parses a range from the arguments at the indices `min` and `max`.
  * @throws {ReplyError} they are not a valid range of this type.
  */
 export function parseRangeArguments(
@@ -36,7 +36,7 @@ export function parseRangeArguments(
   if (type === 'rank')
     return { type, first: parseIntegerArgument(args, min), last: parseIntegerArgument(args, max) }
   if (type === 'score') return { type, min: scoreBound(args.text(min)), max: scoreBound(args.text(max)) }
-  return { type, min: nameBound(args.text(min), false), max: nameBound(args.text(max), true) }
+  return { type, min: nameBound(args.text(min), 'min'), max: nameBound(args.text(max), 'max') }
 }
 
 function scoreBound(text: string): Bound<number> {
@@ -48,8 +48,8 @@ function scoreBound(text: string): Bound<number> {
 }
 
 /** Parses one end of a range of names. `-` is less than any name, even the empty name. */
-function nameBound(text: string, isMax: boolean): Bound<string | null> {
-  if (text === '-') return { at: '', isOpen: isMax }
+function nameBound(text: string, end: 'min' | 'max'): Bound<string | null> {
+  if (text === '-') return { at: '', isOpen: end === 'max' }
   if (text === '+') return { at: null, isOpen: true }
   if (!/^[[(]/.test(text)) throw new ReplyError('ERR min or max not valid string range item')
   return { at: text.slice(1), isOpen: text.startsWith('(') }

@@ -7,6 +7,7 @@
  * parts of their members to be deleted in the background. Until then these parts are *stale*, so each score
  * part that is read has to be checked against the tree.
  */
+
 import type { BackgroundStepBudget } from '../../../../chain/extensions/background/budget.ts'
 import {
   type CollectionRoot,
@@ -27,6 +28,7 @@ import type { ProgramKeyspace } from '../../programs/program-keyspace.ts'
 import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
 import { fitsCompactEncoding } from '../encodings.ts'
+import type { DrawMode } from '../hash-or-set.ts'
 import {
   CollectionPartKeys,
   EMPTY_MEMBER_VALUE,
@@ -74,6 +76,7 @@ export const TREE_NODE_ID_BYTES_MAX = 7
 /** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
 export const parseStoredScore = (value: Uint8Array): number => Number(decodeLatin1(value))
 const encodeScore = (score: number): Uint8Array => encodeLatin1(String(score))
+const withoutNegativeZero = (score: number): number => score + 0
 
 export function compareByScore(a: ScoredMember, b: ScoredMember): number {
   if (a.score !== b.score) return a.score < b.score ? -1 : 1
@@ -91,7 +94,7 @@ export class SortedSet {
   readonly #partKeys: CollectionPartKeys
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
-  /** Whether score parts may be stale. Undefined until it is looked up, if the root says that they may be. */
+  /** Whether score parts may be stale. It is undefined after an earlier trim, until it is looked up. */
   #hasStale: boolean | undefined
   #deletedCount = 0
 
@@ -130,12 +133,8 @@ export class SortedSet {
   /** @throws {ReplyError} the name is too long for a member of this set. */
   checkName(name: string): void {
     // The keys of all other parts must fit, too.
-    if (
-      this.#partKeys.prefix.length +
-        1 +
-        Math.max(MEMBER_NAME_HASH_BYTES + name.length, TREE_NODE_ID_BYTES_MAX) >
-      KEY_BYTES_MAX
-    )
+    const idBytes = Math.max(MEMBER_NAME_HASH_BYTES + name.length, TREE_NODE_ID_BYTES_MAX)
+    if (this.#partKeys.prefix.length + MEMBER_KEY_TYPE_TAGS.zset.length + idBytes > KEY_BYTES_MAX)
       throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
   }
 
@@ -230,18 +229,18 @@ export class SortedSet {
   }
 
   /**
-   * Draws random members, which are distinct unless `repeats` is set.
+   * Draws random members.
    *
    * @param random - returns a number in [0, 1).
    */
-  draw(count: number, random: () => number, repeats = false): readonly PackedCollectionMember[] {
+  draw(count: number, random: () => number, mode: DrawMode = 'distinct'): readonly PackedCollectionMember[] {
     const drawn: PackedCollectionMember[] = []
-    // This is a Fisher-Yates shuffle of the ranks. It stores only those that have changed their place.
+    // This is a Fisher-Yates shuffle of the ranks. It stores only those that have moved.
     const moved = new Map<number, number>()
     for (let left = this.size; drawn.length < count && left > 0; ) {
       const at = Math.floor(random() * left)
       drawn.push(memberOf(this.at(moved.get(at) ?? at)))
-      if (repeats) continue
+      if (mode === 'with-repeats') continue
       left--
       moved.set(at, moved.get(left) ?? left)
     }
@@ -256,10 +255,10 @@ export class SortedSet {
    */
   set(name: string, score: number, old: number | null): void {
     const wasPacked = this.#isPacked
-    this.#record(name, score, old !== null)
+    this.#recordScore(name, score, old === null ? 'added' : 'changed')
     this.#spendOnDescent(name)
     if (old !== null) this.#tree.remove({ name, score: old })
-    this.#tree.insert({ name, score: score + 0 }) // This turns -0 into 0.
+    this.#tree.insert({ name, score: withoutNegativeZero(score) })
     if (wasPacked && !this.#isPacked)
       for (const each of this.inOrder())
         this.#keyspace.putItemSilently(this.#scorePartKey(each.name), encodeScore(each.score))
@@ -273,8 +272,10 @@ export class SortedSet {
   fill(members: readonly ScoredMember[]): void {
     for (const { name } of members) this.checkName(name)
     this.#keyspace.spend(members.length * COST_OF_DESCENT)
-    this.#tree.fill(members.map(({ name, score }) => ({ name, score: score + 0 })).sort(compareByScore))
-    for (const { name, score } of members) this.#record(name, score, false)
+    this.#tree.fill(
+      members.map(({ name, score }) => ({ name, score: withoutNegativeZero(score) })).sort(compareByScore),
+    )
+    for (const { name, score } of members) this.#recordScore(name, score, 'added')
     this.#tree.flush()
     this.#keyspace.putRoot(this.#key, this.#newRoot())
   }
@@ -296,7 +297,7 @@ export class SortedSet {
     if (score === null) return false
     this.#spendOnDescent(name)
     this.#tree.remove({ name, score })
-    this.#record(name, null, true)
+    this.#recordRemoval(name)
     return true
   }
 
@@ -308,7 +309,7 @@ export class SortedSet {
     if (count > DELETED_AT_ONCE_MAX) this.#trim(ranks)
     else {
       const members = this.slice(ranks)
-      for (const { name } of isReverse ? members.reverse() : members) this.#record(name, null, true)
+      for (const { name } of isReverse ? members.reverse() : members) this.#recordRemoval(name)
       const { subtrees } = this.#tree.removeRanks(ranks.from, ranks.to)
       while (subtrees.length > 0) this.#dismantleLast(subtrees)
     }
@@ -321,7 +322,7 @@ export class SortedSet {
     // At least one member is deleted at once. Otherwise watchers would be shown a change of the key itself.
     this.delete(this.at(from).name)
     const { members, subtrees } = this.#tree.removeRanks(from, to - 1)
-    for (const { name } of members) this.#record(name, null, true)
+    for (const { name } of members) this.#recordRemoval(name)
     scheduleTrimCleanup(this.#keyspace, this.#key, this.#root.born, encodeTreeNodeIds(subtrees))
     this.size = size
     this.#hasStale = true
@@ -382,17 +383,24 @@ export class SortedSet {
     }
   }
 
-  /** Counts the change of a member, and writes its score part or a note. A score of null removes it. */
-  #record(name: string, score: number | null, existed: boolean): void {
+  /** Records a member's score outside the tree: in its score part, or for watchers if the set is packed. */
+  #recordScore(name: string, score: number, change: 'added' | 'changed'): void {
     const part = this.#scorePartKey(name)
-    const value = score === null ? null : encodeScore(score)
-    if (this.#isPacked) this.#keyspace.note(part, value, existed)
-    else if (value === null) this.#keyspace.deleteItem(part)
-    else this.#keyspace.putItem(part, value)
-    if (value === null) this.#deletedCount++
-    this.size += Number(value !== null) - Number(existed)
-    if (!existed)
-      this.#isCompact &&= fitsCompactEncoding('zset', { size: this.size, name, value: EMPTY_MEMBER_VALUE })
+    const existed = change === 'changed'
+    if (this.#isPacked) this.#keyspace.note(part, encodeScore(score), existed)
+    else this.#keyspace.putItem(part, encodeScore(score))
+    if (existed) return
+    this.size++
+    this.#isCompact &&= fitsCompactEncoding('zset', { size: this.size, name, value: EMPTY_MEMBER_VALUE })
+  }
+
+  /** Records the removal of a member outside the tree, as `recordScore` records a score. */
+  #recordRemoval(name: string): void {
+    const part = this.#scorePartKey(name)
+    if (this.#isPacked) this.#keyspace.note(part, null, true)
+    else this.#keyspace.deleteItem(part)
+    this.#deletedCount++
+    this.size--
   }
 
   #spendOnDescent(name: string): void {

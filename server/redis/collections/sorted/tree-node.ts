@@ -21,6 +21,8 @@ export interface InnerNodeEntry extends ScoredMember {
   readonly size: number
 }
 
+/** A node begins with its height, which is 0 for a leaf. */
+const HEIGHT_BYTES = 1
 /** A node that grows gets this much spare room, so that it is not copied for each new entry. */
 const SPARE_BYTES = 64
 
@@ -32,7 +34,7 @@ export class TreeNode {
   /** The encoded node. After a change it may be followed by spare room. */
   #bytes: Uint8Array
   /** The offset of each entry, and then the length of the node. */
-  readonly #starts = [1]
+  readonly #starts = [HEIGHT_BYTES]
   /** True while the bytes belong to the store. They are copied before the first change. */
   #isShared = true
   /** The number of bytes that follow the name in each entry. */
@@ -184,7 +186,7 @@ export class TreeNode {
 
   /** Appends all entries of a node of the same height. */
   append(other: TreeNode): void {
-    const added = other.#bytes.subarray(1, other.byteLength)
+    const added = other.#bytes.subarray(HEIGHT_BYTES, other.byteLength)
     const { byteLength } = this
     this.#reserve(byteLength + added.length)
     this.#bytes.set(added, byteLength)
@@ -195,7 +197,7 @@ export class TreeNode {
   splitOff(index: number): TreeNode {
     const at = this.#start(index)
     // The byte before the first moved entry becomes the height.
-    const rest = new Uint8Array(this.#bytes.subarray(at - 1, this.byteLength))
+    const rest = new Uint8Array(this.#bytes.subarray(at - HEIGHT_BYTES, this.byteLength))
     rest[0] = this.height
     this.#bytes = new Uint8Array(this.#bytes.subarray(0, at))
     this.#findStarts(index, at)
@@ -257,6 +259,7 @@ const uint16At = (bytes: Uint8Array, at: number): number =>
   ((bytes[at] as number) << 8) | (bytes[at + 1] as number)
 const int32At = (bytes: Uint8Array, at: number): number =>
   (uint16At(bytes, at) << 16) | uint16At(bytes, at + 2)
+/** Reads the id of a node, which has six bytes. */
 const idAt = (bytes: Uint8Array, at: number): number =>
   uint16At(bytes, at) * 2 ** 32 + (int32At(bytes, at + 2) >>> 0)
 
