@@ -63,8 +63,8 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     printToStdout(`${DEMO_INTRODUCTION_TEXT}\n`)
     printToStdout(`Data and logs: ${directory}${options.data === null ? ' (removed at the end)' : ''}`)
     const entry = resolvePackageFilePath('dist/cli/main.js')
-    const wordsOf = () => ['--log-level=info']
-    cluster = await startLocalNodes({ directory, entry, count: 3, wordsOf, signal: stop.signal })
+    const moreOptionsOf = () => ['--log-level=info']
+    cluster = await startLocalNodes({ directory, entry, count: 3, moreOptionsOf, signal: stop.signal })
     const cities = (await loadCities()).slice(0, options.cities)
     await cluster.untilWhole()
     page = await serveDemoWebPage(cluster, () => busyReason)

@@ -80,10 +80,7 @@ export class ClientWorkScheduler {
    */
   readonly #waiting: Queue[] = []
   readonly #sparse: Queue[] = []
-  /**
-   * How much time the sparse queues may still use before the
-   * other queues get their turn.
-   */
+  /** How much time the sparse queues may still use before the other queues run. */
   #sparseMs = BUDGET_MS
   #current: Queue | null = null
   /**
@@ -95,7 +92,7 @@ export class ClientWorkScheduler {
    * The estimated time of work that clients have caused but that happens later, such as encoding their
    * replies. The scheduler adds it to its clock, so that the work counts against the client's time slice.
    */
-  #countedMs = 0
+  #deferredWorkMs = 0
   /** When this iteration's budget ends, or null if no queue has run in it yet. */
   #budgetEndMs: number | null = null
   #isBehind = false
@@ -127,7 +124,7 @@ export class ClientWorkScheduler {
    * replies are encoded and written only at the end of the event loop iteration.
    */
   spendBytes(bytes: number): void {
-    if (this.#current !== null) this.#countedMs += bytes / BYTES_PER_MS
+    if (this.#current !== null) this.#deferredWorkMs += bytes / BYTES_PER_MS
   }
 
   /**
@@ -160,7 +157,7 @@ export class ClientWorkScheduler {
   }
 
   #nowMs(): number {
-    return this.#environment.nowMs() + this.#countedMs
+    return this.#environment.nowMs() + this.#deferredWorkMs
   }
 
   /**
@@ -195,9 +192,8 @@ export class ClientWorkScheduler {
     const { lastRunMs } = queue
     if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
     this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
-    // The sparse queues have used up their share of the time. Move the remaining ones
-    // to the normal list. They may turn out to be slow too, and would then delay short requests that arrive
-    // later.
+    // The sparse queues have used up their share of the time. Move the remaining ones to the normal list.
+    // They may turn out to be slow too, and would then delay short requests that arrive later.
     if (isSparse && this.#sparseMs <= 0)
       for (const other of this.#sparse.splice(0).reverse()) insert(this.#waiting, other)
     const shareMs = lastRunMs / (this.#waiting.length + 1)
@@ -238,7 +234,7 @@ export class ClientWorkScheduler {
       this.#sparseMs = BUDGET_MS // no other queue was waiting for this run
     },
     spend: (ms) => {
-      this.#countedMs += ms
+      this.#deferredWorkMs += ms
     },
   }
 }
@@ -275,7 +271,7 @@ class Queue implements WorkQueue {
   lastRunMs = 0
   sliceEndMs = 0
   /**
-   * When the first input since the last run began to wait for this queue's turn. Each run resets it, so it is
+   * When the first input since the last run began to wait for this queue to run. Each run resets it, so it is
    * not the age of a request that waits through several runs.
    */
   inputWaitsSinceMs: number | null = null
@@ -290,7 +286,7 @@ class Queue implements WorkQueue {
    * Whether many short runs came before the last run. If so, the queue keeps its priority even if the last
    * run was long.
    */
-  #wasOutlier = false
+  #hadManyShortRuns = false
   #pieces: (() => void)[] = []
   /** The index of the first piece that has not run. */
   #next = 0
@@ -303,12 +299,12 @@ class Queue implements WorkQueue {
 
   /** Whether its next run is likely to be short. */
   get isShort(): boolean {
-    return this.lastRunMs < SLICE_MS || this.#wasOutlier
+    return this.lastRunMs < SLICE_MS || this.#hadManyShortRuns
   }
 
   noteRun(ms: number): void {
     this.lastRunMs = ms
-    this.#wasOutlier = this.#shortRuns >= SHORT_RUNS_TRUSTED
+    this.#hadManyShortRuns = this.#shortRuns >= SHORT_RUNS_TRUSTED
     this.#shortRuns = ms < SLICE_MS ? this.#shortRuns + 1 : 0
   }
 

@@ -191,7 +191,7 @@ export class MembershipWiring {
       onReader: (isCaching) => this.#agent?.noteReader(isCaching),
       onUnknownServer: (server) => this.#agent?.onUnknownServer(server),
       onStorageFailed: (error) => {
-        this.#agent?.abandon().catch(onBug)
+        this.#agent?.stop().catch(onBug)
         onStorageFailed(error)
       },
     } satisfies Partial<DataServerOptions>

@@ -13,7 +13,16 @@ import { shortClusterId } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
 import { QueryParameters } from './request.ts'
 
+/** The seq at which a stream resumes in each chain. */
 type Positions = Readonly<Record<string, number>>
+
+interface StreamOptions {
+  /** The short id of the cluster. */
+  readonly cluster: string
+  readonly keysOnly: boolean
+  /** Throws if the caller may no longer read the prefix. */
+  readonly demandRead: () => void
+}
 
 /** A quiet stream sends its id this often. That keeps proxies from closing it, and keeps the id recent. */
 const HEARTBEAT_MS = 5_000
@@ -35,50 +44,64 @@ export async function streamChanges(call: KeyCall): Promise<void> {
   const cluster = shortClusterId(client.clusterId)
   const fromSeq = parseId(String(request.headers['last-event-id'] ?? ''), cluster)
 
-  const idLine = (positions: Positions) =>
-    `id: ${[cluster, ...Object.entries(positions).map(([chain, seq]) => `${chain}:${seq}`)].join(',')}\n`
-  function* eventsOf(changes: readonly [Change, Positions][]): Generator<string> {
-    for (const [change, after] of changes) {
-      const value = keysOnly || isExpiryOnlyChange(change) ? null : change.value
-      yield 'data: '
-      yield* jsonWithValue(keyChangeToJson(change, { keysOnly: true }), value)
-      yield `\n${idLine(after)}\n` // the id comes last, so a script that notes each id has its change
-    }
-  }
-
   // A watch waits without a limit while a chain is down. This read fails then, so the caller gets an error.
   await client.scan({ prefix, pageSize: 1, signal }).next()
   const watch = client.watch(prefix, { signal, ...(fromSeq !== null && { fromSeq }) })
   try {
     await watch.ready()
     writeHead(response, 200, EVENT_STREAM_HEADERS)
-    let { positions } = watch
-    response.write(`${retryLine()}event: ready\ndata: {}\n${idLine(positions)}\n`)
-    let page = watch.nextPage()
-    for (;;) {
-      const changes = await orNullAfter(page, HEARTBEAT_MS)
-      demandRead()
-      if (changes?.length === 0) return void response.end()
-      if (changes === null) {
-        await call.client() // it throws if this server is cut off
-        positions = watch.positions
-        await sendPieces(call, [`${idLine(positions)}\n`])
-      } else {
-        for (const { key, field, value } of changes)
-          call.hold(key.length + (field?.length ?? 0) + (value?.length ?? 0))
-        const events = eventsOf(withPositions(changes, positions, watch))
-        positions = watch.positions
-        await sendPieces(call, events)
-        call.release()
-        page = watch.nextPage()
-      }
-    }
+    await sendEvents(call, watch, { cluster, keysOnly, demandRead })
   } catch (error) {
     if (!response.headersSent || !(error instanceof StoreError)) throw error
     endFailedStream(call, error)
   } finally {
     watch.close()
   }
+}
+
+/** Sends the event `ready`, and then the changes and heartbeats, until the watch ends. */
+async function sendEvents(call: KeyCall, watch: Watch, options: StreamOptions): Promise<void> {
+  const { cluster, demandRead } = options
+  let { positions } = watch
+  call.response.write(`${retryLine()}event: ready\ndata: {}\n${idLine(cluster, positions)}\n`)
+  let page = watch.nextPage()
+  for (;;) {
+    const changes = await orNullAfter(page, HEARTBEAT_MS)
+    demandRead()
+    const isHeartbeatDue = changes === null
+    if (isHeartbeatDue) {
+      await call.client() // it throws if this server is cut off
+      positions = watch.positions
+      await sendPieces(call, [`${idLine(cluster, positions)}\n`])
+      continue
+    }
+    const hasWatchEnded = changes.length === 0
+    if (hasWatchEnded) return void call.response.end()
+    for (const { key, field, value } of changes)
+      call.hold(key.length + (field?.length ?? 0) + (value?.length ?? 0))
+    const events = formatEvents(withPositions(changes, positions, watch), options)
+    positions = watch.positions
+    await sendPieces(call, events)
+    call.release()
+    page = watch.nextPage()
+  }
+}
+
+function* formatEvents(
+  changes: readonly [Change, Positions][],
+  { cluster, keysOnly }: StreamOptions,
+): Generator<string> {
+  for (const [change, after] of changes) {
+    const value = keysOnly || isExpiryOnlyChange(change) ? null : change.value
+    yield 'data: '
+    yield* jsonWithValue(keyChangeToJson(change, { keysOnly: true }), value)
+    yield `\n${idLine(cluster, after)}\n` // the id comes last, so a script that notes each id has its change
+  }
+}
+
+function idLine(cluster: string, positions: Positions): string {
+  const pairs = Object.entries(positions).map(([chain, seq]) => `${chain}:${seq}`)
+  return `id: ${[cluster, ...pairs].join(',')}\n`
 }
 
 function endFailedStream({ response, signal }: KeyCall, error: StoreError): void {

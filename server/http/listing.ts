@@ -1,4 +1,8 @@
-/** `GET /kv`: one page of the keys that begin with a prefix. */
+/**
+ * `GET /kv`: one page of the keys that begin with a prefix. With `separators`, keys that are equal up to a
+ * separator form a *group*, which is listed as one entry, like a folder.
+ */
+import { isAscii } from 'node:buffer'
 import { badArgumentError, parsePrefixArgument } from '../../client/arguments.ts'
 import type { Client, ScanItem } from '../../client/index.ts'
 import { KEY_BYTES_MAX } from '../../protocol/limits.ts'
@@ -38,7 +42,7 @@ export async function listKeys(call: KeyCall): Promise<void> {
     separators: parameters.bytes('separators') ?? Buffer.alloc(0),
     limit: parameters.wholeNumber('limit', LIMIT.max) ?? LIMIT.default,
   }
-  if (listing.separators.some((byte) => byte > 0x7f)) throw badArgumentError('separators: use only ASCII')
+  if (!isAscii(listing.separators)) throw badArgumentError('separators: use only ASCII')
   const keysOnly = parameters.flag('keysOnly')
   call.demand('read', parsePrefixArgument(listing.prefix))
   const client = await call.client()
@@ -48,8 +52,8 @@ export async function listKeys(call: KeyCall): Promise<void> {
   let lastName = ''
   let hasMore = false
   for await (const entry of entriesOf(client, listing, call.signal())) {
-    hasMore =
-      entries.length === listing.limit || bytes >= PAGE_BYTES || (bytes > 0 && performance.now() > untilMs)
+    const isPageFull = entries.length === listing.limit || bytes >= PAGE_BYTES
+    hasMore = isPageFull || (bytes > 0 && performance.now() > untilMs)
     if (hasMore) break
     const size = entry.name.length + (entry.item?.value.length ?? 0)
     call.hold(size)
@@ -104,6 +108,7 @@ function groupOf(key: Buffer, { prefix, separators }: Listing): Buffer | null {
   return end < 0 ? null : key.subarray(0, end + 1)
 }
 
+/** Returns the greatest key that a group can have. */
 const lastKeyOf = (group: Buffer): Buffer =>
   Buffer.concat([group, Buffer.alloc(Math.max(0, KEY_BYTES_MAX - group.length), 0xff)])
 

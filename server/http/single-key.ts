@@ -1,6 +1,6 @@
 /** `GET`, `PUT` and `DELETE` of `/kv/KEY`, with conditions on ETags (RFC 9110 §13). */
 import { badArgumentError, parseKeyArgument } from '../../client/arguments.ts'
-import type { WriteOutcome } from '../../client/index.ts'
+import type { Client, WriteOutcome } from '../../client/index.ts'
 import { StoredValue } from '../../client/stored-value.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { MILLIS_MAX } from '../../protocol/limits.ts'
@@ -16,10 +16,10 @@ export async function getKey(call: KeyCall, key: Buffer): Promise<void> {
   call.demand('read', parsedKey)
   const client = await call.client()
   const local = await call.readLocally?.(parsedKey)
-  const found =
-    local === undefined
-      ? await client.get(key).catch(explainWrongType)
-      : local && new StoredValue(local, true)
+  let found: Awaited<ReturnType<Client['get']>> = null
+  const mustAskCluster = local === undefined
+  if (mustAskCluster) found = await client.get(key).catch(explainWrongType)
+  else if (local !== null) found = new StoredValue(local, true)
   call.demand('read', parsedKey) // the grant may have been revoked meanwhile
   if (found === null) return sendJson(response, 404, { found: false })
   if (found.type !== 'string') throw collectionError()
@@ -72,6 +72,7 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
   const { ifAbsent, ifPresent, ...condition } = conditionOfWrite(call.request, etags)
   if (ifAbsent) throw badArgumentError('a DELETE cannot have If-None-Match')
   const outcome = await client.delete(key, { signal: call.signal(), ...condition })
+  // The store accepts the deletion of an absent key, and gives it no version. `If-Match: *` must refuse it.
   const wasAbsent = outcome.applied && outcome.version === 0
   if (ifPresent && wasAbsent) return sendOutcome(call, etags, { applied: false, current: null })
   sendOutcome(call, etags, outcome, outcome.applied ? undefined : outcome.current?.version)
@@ -79,7 +80,7 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
 
 /** @throws {StoreError} `BAD_ARGUMENT` if the URL has any parameter. */
 function refuseParameters({ query }: KeyCall): void {
-  if (query !== '') new QueryParameters(query, [])
+  if (query !== '') new QueryParameters(query, []) // it throws, because no name is allowed
 }
 
 /** @param version - the version of the key after the request, if the key is present. */

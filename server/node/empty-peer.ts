@@ -97,7 +97,8 @@ export class EmptyPeer {
 
   /**
    * Finds the cluster, and removes the node that had this address there.
-   * @throws if that has to wait.
+   * @returns the token for a join, or null if this node has founded the cluster meanwhile.
+   * @throws if the node cannot join yet. The message says what it waits for.
    */
   async #prepareJoin(): Promise<JoinToken | null> {
     const { peers } = this.#parts
@@ -119,14 +120,16 @@ export class EmptyPeer {
       throw new Error('the peers belong to several clusters: see `catenary health`')
     const access = { ...deriveZnodeAuthAndAcl(peers.secret), tls: peers.tls.dial }
     const cluster = { clusterId: member.clusterId, access }
-    const isDone = await withTemporarySession(
+    const removal = await withTemporarySession(
       { ...cluster, members: member.coordinators, timeoutMs: REMOVAL_TIMEOUT_MS },
       (client) => this.#removeFormerNodes(client, cluster),
     )
-    if (isDone === null) throw new Error('the coordinators do not answer. A majority of them must run')
+    const hasTimedOut = removal === null
+    if (hasTimedOut) throw new Error('the coordinators do not answer. A majority of them must run')
     return member.token
   }
 
+  /** Removes the nodes that the roster has at this node's address. They have lost their directories. */
   async #removeFormerNodes(
     client: CoordinatorClient,
     cluster: Parameters<typeof countWorkingCoordinators>[1],
@@ -160,9 +163,11 @@ export class EmptyPeer {
       cluster: PEER_TOKEN.cluster,
     })
     if (join.type === 'refused') return void response.writeHead(403, { connection: 'close' }).end(join.reason)
-    response.end(join.reply(await this.#decide(join).catch((error) => ({ problem: asError(error).message }))))
+    const decision = await this.#decide(join).catch((error) => ({ problem: asError(error).message }))
+    response.end(join.reply(decision))
   }
 
+  /** Answers a peer that asks whether this node is empty, or an operator's request to found a cluster. */
   async #decide({ application }: AuthenticatedJoinRequest): Promise<JoinDecision> {
     const { peers, listeners, foundCluster } = this.#parts
     const checkEmpty = () => {
@@ -172,7 +177,8 @@ export class EmptyPeer {
     checkEmpty()
     if (!application.founds) return { isEmpty: true }
     const own = formatAddress({ host: listeners.host, port: listeners.ports['http-port'] })
-    if (own !== peers.addresses.map(formatAddress)[0])
+    const [firstPeer] = peers.addresses.map(formatAddress)
+    if (own !== firstPeer)
       throw new Error(`only the first of its --peers may found a cluster, and it is ${own}`)
     const others = (await askPeers(peers)).filter(({ decision }) => !('isEmpty' in decision))
     if (others.length > 0)

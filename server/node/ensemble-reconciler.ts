@@ -1,7 +1,7 @@
 /**
  * Carries out this node's steps towards the wanted ensemble. It looks at the ensemble after every change,
  * and remembers nothing about earlier steps. Each `reconfig` names the version that it was planned for, so of
- * two nodes that want the last place, only one gets it.
+ * two nodes that want to add the last coordinator, only one succeeds. `ensemble-step.ts` chooses the steps.
  */
 
 import type { Logger } from 'pino'
@@ -17,6 +17,7 @@ import {
 } from '../../coordinator/znodes/ensemble-rows.ts'
 import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { bracketedHost } from '../../protocol/address.ts'
+import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
@@ -104,6 +105,7 @@ export class EnsembleReconciler {
     }
   }
 
+  /** Runs a round, and schedules the next one. A call during a round only asks for another round. */
   async #reconcile(): Promise<void> {
     this.#needsAnotherRound = true
     if (this.#isWorking) return
@@ -143,20 +145,32 @@ export class EnsembleReconciler {
       return true
     }
     const view = { rows: config.rows, roster, options: cluster?.options ?? {}, registered, drained }
-    const members = config.rows.map(rowToEnsembleMember)
-    directory.update({
-      format: directoryFormatFor(view.options, directory.state.format),
-      coordinators: coordinatorsToRemember(config.rows, { ...directory.state, number }),
-      movedCoordinators: directory.state.movedCoordinators.filter(({ from }) =>
-        members.some((member) => isSameCoordinator(from, member)),
-      ),
-    })
+    this.#storeView(view)
     const hasLostCoordinator = this.#parts.child.loss !== null
     const step = chooseEnsembleStep(view, { ...directory.state, number, hasLostCoordinator })
     this.view = view
     this.#step = step
     if (step !== null) await this.#takeStep(step, view, config.version)
     return step === null
+  }
+
+  /** Stores the format and the coordinators' addresses, and forgets moves that the ensemble knows. */
+  #storeView({
+    rows,
+    options,
+  }: {
+    readonly rows: readonly EnsembleRow[]
+    readonly options: Partial<ClusterOptions>
+  }): void {
+    const { directory, number } = this.#parts
+    const members = rows.map(rowToEnsembleMember)
+    directory.update({
+      format: directoryFormatFor(options, directory.state.format),
+      coordinators: coordinatorsToRemember(rows, { ...directory.state, number }),
+      movedCoordinators: directory.state.movedCoordinators.filter(({ from }) =>
+        members.some((member) => isSameCoordinator(from, member)),
+      ),
+    })
   }
 
   async #takeStep(step: EnsembleStep, { rows }: EnsembleView, version: number): Promise<void> {

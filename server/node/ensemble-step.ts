@@ -1,4 +1,9 @@
-/** Decides what one node does next about the ensemble. The decision depends only on the present state. */
+/**
+ * Decides what one node does next about the ensemble. The decision depends only on the present state.
+ *
+ * Each coordinator is a *row* of the ensemble's configuration, which has ZooKeeper's format. That format
+ * calls a voter a `participant`, and a learner, which only copies the log, an `observer`.
+ */
 
 import { lowestBy } from '../../coordinator/manager/ranking.ts'
 import { rowToEnsembleMember } from '../../coordinator/process/fetch-members.ts'
@@ -44,9 +49,12 @@ export interface EnsembleView {
   readonly drained: readonly string[]
 }
 
+/** Returns the node's next step, or null if it has nothing to do now. */
 export function chooseEnsembleStep(view: EnsembleView, node: LocalNodeInfo): EnsembleStep | null {
   const { rows, roster, options } = view
   const hasMoved = roster.some(({ number, moveId }) => number === node.number && moveId !== undefined)
+  // The number alone is not enough, because an operator may have given it to a separate coordinator. So the
+  // row must also have the node's address, unless the node has moved away from that.
   const own = rows.find(
     (row) => row.number === node.number && (hasMoved || hasPortConflictWithNode(node, row)),
   )
@@ -56,11 +64,7 @@ export function chooseEnsembleStep(view: EnsembleView, node: LocalNodeInfo): Ens
   const wanted = options.coordinators ?? ENSEMBLE_SIZE
   if (own === undefined) {
     if (node.coordinator !== 'none') return { type: 'retire' }
-    const clashes = rows.some((row) => row.number === node.number || hasPortConflictWithNode(node, row))
-    // `node remove` drains a node first, so the node does not undo the removal of its coordinator.
-    const mayAdd =
-      node.number <= NUMBER_MAX && !clashes && !view.drained.includes(serverIdForNode(node.number))
-    return members.length < wanted && mayAdd ? { type: 'add' } : null
+    return members.length < wanted && mayAddCoordinator(view, node) ? { type: 'add' } : null
   }
   if (hasMoved && !isSameCoordinator(rowToEnsembleMember(own), coordinatorOfNode(node)))
     return { type: 'move', role: own.role }
@@ -72,6 +76,12 @@ export function chooseEnsembleStep(view: EnsembleView, node: LocalNodeInfo): Ens
   const learners = members.filter((row) => row.role === 'observer')
   if (members.length % 2 === 0) learners.pop()
   return learners.includes(own) ? { type: 'promote', learners } : null
+}
+
+function mayAddCoordinator({ rows, drained }: EnsembleView, node: LocalNodeInfo): boolean {
+  const clashes = rows.some((row) => row.number === node.number || hasPortConflictWithNode(node, row))
+  // `node remove` drains a node first, so the node does not undo the removal of its coordinator.
+  return node.number <= NUMBER_MAX && !clashes && !drained.includes(serverIdForNode(node.number))
 }
 
 /** Learners leave first, then the coordinators of nodes that are down or drained, and then the newest. */

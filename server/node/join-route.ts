@@ -14,8 +14,10 @@ import { createClosedConnectionLogger } from '../../runtime/closed-connection-lo
 import type { RouteHandler } from '../../runtime/http/listener.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
-import { classifyHost, whyJoiningNodeUnreachable } from './dial-back.ts'
+import { classifyHost } from './classify-host.ts'
+import { whyJoiningNodeUnreachable } from './dial-back.ts'
 import {
+  type AuthenticatedJoinRequest,
   authenticateJoinRequest,
   JOIN_REQUEST_BYTES_MAX,
   type JoinApplication,
@@ -35,6 +37,7 @@ type TokenCheck =
 const JOINS_MAX = 16
 /** The longest wait for the coordinators to say whether a token was revoked. */
 const COORDINATORS_TIMEOUT_MS = 5000
+const REFUSAL_LINES_PER_SECOND = 1
 
 export function joinRequestRoute(options: {
   readonly directory: NodeDirectory
@@ -49,7 +52,11 @@ export function joinRequestRoute(options: {
   // Dial back with TLS only if the operator provides the certificates. A certificate of the cluster's own CA
   // is made from the secret, which the new node does not have yet.
   const tls = options.tls?.files ? options.tls : null
-  const logRefusal = createClosedConnectionLogger(logger, 'a request to join was refused', 1)
+  const logRefusal = createClosedConnectionLogger(
+    logger,
+    'a request to join was refused',
+    REFUSAL_LINES_PER_SECOND,
+  )
   // Copies of one recorded request share an id, so they take only one of the `JOINS_MAX` slots.
   const running = new Set<string>()
 
@@ -74,18 +81,24 @@ export function joinRequestRoute(options: {
     problem ??= await addressProblem(application, directory.state.host, tls)
     running.delete(join.id)
 
-    const host = JSON.stringify(application.host)
-    const success = token === null ? 'may join' : 'gets the secret'
-    const result = problem === null ? success : `is refused: ${problem}`
-    const proof = token === null ? 'has the secret' : `presents the token ${token.id}`
     // A peer that names no ports only asks for the cluster, and may do so every second.
     if (token !== null || application.ports.length > 0)
-      logger.warn({ audit: true }, `the node ${host} at ${remote} ${proof}, and ${result}`)
+      logger.warn({ audit: true }, describeJoin(join, { remote, problem }))
     const { clusterId, coordinators } = directory.state
     const decision =
       problem === null ? { secret: secretFileText, cluster, clusterId, coordinators } : { problem }
     response.end(join.reply(decision))
   }
+}
+
+function describeJoin(
+  { token, application }: AuthenticatedJoinRequest,
+  { remote, problem }: { readonly remote: string; readonly problem: string | null },
+): string {
+  const proof = token === null ? 'has the secret' : `presents the token ${token.id}`
+  const success = token === null ? 'may join' : 'gets the secret'
+  const result = problem === null ? success : `is refused: ${problem}`
+  return `the node ${JSON.stringify(application.host)} at ${remote} ${proof}, and ${result}`
 }
 
 /**

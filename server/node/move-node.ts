@@ -7,7 +7,7 @@ import { randomUUID } from 'node:crypto'
 import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import { formatAddress } from '../../protocol/address.ts'
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
-import { classifyHost } from './dial-back.ts'
+import { classifyHost } from './classify-host.ts'
 import { coordinatorOfNode, isSameCoordinator } from './ensemble-step.ts'
 import type { NodeDirectory, PersistedNodeState } from './node-directory.ts'
 import { checkHost, type NodeAddressOptions, portsAfterRestart, removedNodeText } from './prepare.ts'
@@ -21,13 +21,18 @@ export interface MovedNode {
   readonly ports?: Pick<EnsembleMember, 'peerPort' | 'clientPort'>
 }
 
+interface MoveOptions extends NodeAddressOptions {
+  /** The nodes that move at the same time. This one may be among them. */
+  readonly nodes: readonly MovedNode[]
+}
+
 /**
- * @param options.nodes - the nodes that move at the same time. This one may be among them.
+ * Checks the new addresses, and stores them in the directory, which stays locked.
  * @throws if the node runs, here or with another copy of the directory, or if the addresses conflict.
  */
 export async function moveNode(
   directory: NodeDirectory,
-  options: NodeAddressOptions & { readonly nodes: readonly MovedNode[] },
+  options: MoveOptions,
   tls: ProcessTlsCertificates | null,
 ): Promise<void> {
   const { host, nodes } = options
@@ -43,13 +48,10 @@ export async function moveNode(
     )
   await refuseIfClone(directory, { host, isMoving: true }, tls)
   directory.lock()
-  directory.update(stateAfterMove(directory.state, options))
+  directory.update(stateAfterMove(directory.state, options)) // `lock` has read the state again
 }
 
-function stateAfterMove(
-  state: PersistedNodeState,
-  options: Parameters<typeof moveNode>[1],
-): Partial<PersistedNodeState> {
+function stateAfterMove(state: PersistedNodeState, options: MoveOptions): Partial<PersistedNodeState> {
   const { host, nodes } = options
   const number = state.number ?? 0
   const ports = portsAfterRestart(state, options)

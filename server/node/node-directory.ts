@@ -173,7 +173,7 @@ export class NodeDirectory {
     try {
       this.lock()
     } catch {
-      return false
+      return false // the running node holds the lock
     }
     const { coordinator, firstTokens } = this.state
     if (coordinator === 'founding') this.update({ firstTokens: [...firstTokens, record] })
@@ -230,7 +230,9 @@ export class NodeDirectory {
    */
   revokeGroupAccess(): void {
     const mode = statSync(this.secretFile, { throwIfNoEntry: false })?.mode ?? 0
-    if ((mode & 0o070) !== 0 && (mode & 0o007) === 0) restrictToOwner(this.path)
+    const isOpenToGroup = (mode & 0o070) !== 0
+    const isOpenToAll = (mode & 0o007) !== 0
+    if (isOpenToGroup && !isOpenToAll) restrictToOwner(this.path)
   }
 
   hashSecret(): string {

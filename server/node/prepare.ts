@@ -14,7 +14,6 @@ import { type Binding, checkBoundPorts, replicaPortFor } from '../../runtime/bin
 import type { Logger } from '../../runtime/logger.ts'
 import {
   ClusterSecret,
-  formatSecretFileText,
   generateSecret,
   parseSecretFileText,
   readSecretFile,
@@ -30,13 +29,11 @@ import {
   DIRECTORY_FORMAT_VERSION,
   READABLE_DIRECTORY_FORMATS,
 } from '../../storage/directory/directory-format.ts'
-import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
-import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { askToJoinCluster, JoinTargetUnreachableError } from './ask-to-join.ts'
+import { classifyHost } from './classify-host.ts'
 import {
   checkNodeReachesItself,
   checkServerPortsFree,
-  classifyHost,
   type NodeListeners,
   withPortsListening,
 } from './dial-back.ts'
@@ -54,9 +51,10 @@ import {
 import { askFirstPeerToFound, type Peers } from './peers.ts'
 import { findFreePorts } from './process/free-ports.ts'
 import { readEnsembleAndRoster, serverIdForNode } from './roster.ts'
+import { guessableSecretText, isUnfitForNewCluster } from './secret-checks.ts'
 import { coordinatorClientAddresses, withTemporarySession } from './sessions.ts'
 import {
-  CLUSTER_ID_BYTES,
+  CLUSTER_NAME_BYTES,
   type JoinToken,
   newTokenRecord,
   parseJoinToken,
@@ -147,7 +145,7 @@ function createFirstNode(
     {
       ...newState(listeners),
       format: DIRECTORY_FORMAT_VERSION,
-      cluster: randomBytes(CLUSTER_ID_BYTES).toString('hex'),
+      cluster: randomBytes(CLUSTER_NAME_BYTES).toString('hex'),
       clusterId: null,
       number: 1,
       coordinator: 'founding',
@@ -156,19 +154,6 @@ function createFirstNode(
     },
     { secret, tls: listeners.tls },
   )
-}
-
-const guessableSecretText = ({ secretFile }: { readonly secretFile: string }): string =>
-  `${secretFile} was not made by \`catenary secret\`, and one handshake lets anybody guess a chosen secret offline. Use the output of \`echo "tls.$(catenary secret)"\``
-
-/**
- * Whether a secret can be guessed. One that was kept from an earlier cluster, with that cluster's CA, passes:
- * a restore needs the same CA, however weak the secret is, and `health` then warns.
- */
-async function isUnfitForNewCluster(secret: ClusterSecret): Promise<boolean> {
-  if (!secret.isGuessable) return false
-  const { ClusterCa } = await import('../../runtime/security/cluster-ca.ts')
-  return new ClusterCa(secret).pem !== secret.tls?.ca
 }
 
 async function checkNewNode(
@@ -203,8 +188,8 @@ export async function prepareNodeDirectory(
   options: NodeSetupOptions,
   tls: ProcessTlsCertificates | null,
 ): Promise<ProcessTlsCertificates | null> {
-  if (directory.hasNode) return reopen(directory, options, tls).then(() => tls)
-  const { join, peers, say } = options
+  if (directory.hasNode) return prepareRestart(directory, options, tls).then(() => tls)
+  const { join, peers } = options
   if (peers !== null) return awaitPeers(directory, { ...options, peers }, tls)
   if (join === null) {
     directory.checkEmpty()
@@ -212,17 +197,31 @@ export async function prepareNodeDirectory(
   }
   readJoinToken(join) // report a damaged token before any other problem
   const listeners = await checkNewNode(directory, options, tls)
+  if ('file' in join) return joinWithTokenFile(directory, { ...options, join }, listeners)
+  const token = parseJoinToken(join.token, '--join')
+  checkTokenFile(options, token.cluster)
+  return joinCluster(directory, token, listeners, options.logger)
+}
+
+/** Waits until the file exists and the token's node answers, because all nodes may start at the same time. */
+async function joinWithTokenFile(
+  directory: NodeDirectory,
+  options: NodeSetupOptions & { readonly join: { readonly file: string } },
+  listeners: NodeListeners,
+): Promise<ProcessTlsCertificates | null> {
+  const { join, say, logger } = options
   let lastReason: string | null = null
   for (;;) {
     const token = readJoinToken(join)
-    let reason = `there is no file ${'file' in join ? join.file : ''} yet`
-    if (token !== null) checkTokenFile(options, token.cluster)
-    try {
-      if (token !== null) return await joinCluster(directory, token, listeners, options.logger)
-    } catch (error) {
-      // With a file, all nodes may have been started at the same time.
-      if (!(error instanceof JoinTargetUnreachableError && 'file' in join)) throw error
-      reason = error.message
+    let reason = `there is no file ${join.file} yet`
+    if (token !== null) {
+      checkTokenFile(options, token.cluster)
+      try {
+        return await joinCluster(directory, token, listeners, logger)
+      } catch (error) {
+        if (!(error instanceof JoinTargetUnreachableError)) throw error
+        reason = error.message
+      }
     }
     if (reason !== lastReason) say(`Waiting to join: ${reason}.`)
     lastReason = reason
@@ -258,27 +257,6 @@ async function awaitPeers(
   return tls
 }
 
-/**
- * Makes sure that a node with `--peers` has the secret that it is given. It takes a new one only while the
- * operator changes the secret of all nodes.
- */
-export function adoptGivenSecret(
-  directory: NodeDirectory,
-  secretFile: string,
-  { isChanging }: { readonly isChanging: boolean },
-): void {
-  if (!directory.hasNode || directory.state.isRemoved) return
-  const { tls } = readSecretFile(secretFile)
-  const given = readSecretTextIn(secretFile) ?? ''
-  const stored = directory.readSecretText()
-  if (given === stored) return
-  if (stored !== null && !isChanging)
-    throw new Error(
-      `${secretFile} is not the secret that this node has used so far. If you are changing the secret of all nodes, give --former-secret-file`,
-    )
-  writeFileAtomically(nodeStorage, directory.secretFile, formatSecretFileText(given, tls))
-}
-
 /** Returns null if the token's file does not exist yet. */
 function readJoinToken(join: NonNullable<NodeSetupOptions['join']>): JoinToken | null {
   if ('token' in join) return parseJoinToken(join.token, '--join')
@@ -299,26 +277,6 @@ function checkTokenFile({ tokenFile }: NodeSetupOptions, cluster: string): void 
 export const removedNodeText = ({ state, path }: NodeDirectory): string =>
   `Node ${serverIdForNode(state.number ?? 0)} was removed from its cluster. To use this machine again, delete ${path}, and join with a token from one of the other nodes`
 
-/**
- * A node with a wrong secret would run, but no other process would talk to it.
- * @throws if the secret is missing, has changed although the operator has not announced that, or has
- * changed to one that can be guessed.
- */
-export function checkSecret(
-  directory: NodeDirectory,
-  { isChanging }: { readonly isChanging: boolean },
-): void {
-  if (!directory.hasNode || directory.state.isRemoved) return
-  const { secretFile, state } = directory
-  if (!existsSync(secretFile)) throw new Error(`${secretFile} is missing. Copy it from another node`)
-  if (state.secretHash === undefined || state.secretHash === directory.hashSecret()) return
-  if (isChanging && readSecretFile(secretFile).isGuessable) throw new Error(guessableSecretText(directory))
-  if (isChanging) return
-  throw new Error(
-    `${secretFile} is not the secret that this node has used so far. Copy it from another node. If you are changing the secret of all nodes, give --former-secret-file`,
-  )
-}
-
 /** Returns the ports of the last start, with those that the options change. */
 export function portsAfterRestart(state: PersistedNodeState, options: NodeAddressOptions): NodePorts {
   const ports = { ...state.ports }
@@ -327,7 +285,7 @@ export function portsAfterRestart(state: PersistedNodeState, options: NodeAddres
   return ports
 }
 
-async function reopen(
+async function prepareRestart(
   directory: NodeDirectory,
   options: NodeSetupOptions,
   tls: ProcessTlsCertificates | null,
@@ -349,13 +307,13 @@ async function reopen(
   directory.lock()
   await checkServerPortsFree({ ...options, ports, tls })
   const binding = bindingText(options.binding)
+  const hasBindingChanged = state.binding !== undefined && state.binding !== binding
   // An ordinary restart does not depend on this check, because the network may not be up yet.
-  if (state.movedFrom !== null || binding !== (state.binding ?? binding))
-    await checkNodeReachesItself({ ...options, ports, tls })
+  if (state.movedFrom !== null || hasBindingChanged) await checkNodeReachesItself({ ...options, ports, tls })
   const tlsFiles = tls?.files ?? null
   if (state.tlsFiles !== null && tlsFiles === null)
     options.say('This node has used --tls-cert before, and now uses the CA of its cluster again.')
-  const hasClusterCa = state.hasClusterCa || tls?.files === null
+  const hasClusterCa = state.hasClusterCa || usesClusterCa(tls)
   const secretHash = directory.hashSecret()
   directory.update({ ports, usesTls: tls !== null, hasClusterCa, tlsFiles, binding, secretHash })
   directory.writeSecret(directory.readSecretText() ?? '', tls)
@@ -402,6 +360,9 @@ async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts
   return ports
 }
 
+/** Certificates that come from no files of the operator are those of the cluster's own CA. */
+export const usesClusterCa = (tls: ProcessTlsCertificates | null): boolean => tls?.files === null
+
 const newState = ({ host, ports, binding, tls }: NodeListeners) =>
   ({
     format: READABLE_DIRECTORY_FORMATS[0], // until the node knows the version of its cluster
@@ -409,7 +370,7 @@ const newState = ({ host, ports, binding, tls }: NodeListeners) =>
     host,
     ports,
     usesTls: tls !== null,
-    hasClusterCa: tls?.files === null,
+    hasClusterCa: usesClusterCa(tls),
     tlsFiles: tls?.files ?? null,
     firstTokens: [],
     binding: bindingText(binding),
@@ -420,6 +381,7 @@ const newState = ({ host, ports, binding, tls }: NodeListeners) =>
     movedFrom: null,
   }) satisfies Partial<PersistedNodeState>
 
+/** Gets the secret from the token's node, checks that this node fits in, and writes the directory. */
 async function joinCluster(
   directory: NodeDirectory,
   token: JoinToken,

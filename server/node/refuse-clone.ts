@@ -64,7 +64,7 @@ export async function refuseIfClone(
       throw new Error(markAsClone(serverPath, { server: serverIdForNode(number), host: formerAddress.host }))
     await refuseIfClusterHasOtherCopy(client, directory, host)
   } catch (error) {
-    if (!isCoordinatorError(error)) throw error
+    if (!isCoordinatorError(error)) throw error // if no coordinator serves, the node may start
   } finally {
     clearTimeout(connectTimer)
     await client.close()

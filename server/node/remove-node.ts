@@ -44,24 +44,25 @@ export async function removeNode(client: CoordinatorClient, removal: NodeRemoval
   await removal.awaitDrain((now) => describeChainsLeftToDrain(now, name))
 
   // The drain may have taken long, so look again.
-  const hasCoordinator = await checkRemainingMajority(client, removal)
+  const { hasCoordinator } = await checkRemainingMajority(client, removal)
   if (hasCoordinator) await client.reconfig({ leaving: String(removal.number) })
   await markRemovedInRoster(client, removal.number)
 }
 
 /**
- * Returns whether the node has a coordinator.
+ * Checks that the ensemble keeps a majority without this node's coordinator, if it has one.
  * @throws if too few of the other voters work.
  */
 async function checkRemainingMajority(
   client: CoordinatorClient,
   { number, countWorking }: NodeRemoval,
-): Promise<boolean> {
+): Promise<{ readonly hasCoordinator: boolean }> {
   const { config, roster } = await readEnsembleAndRoster(client)
-  if (!config.rows.some((row) => row.number === number && isCoordinatorInRoster(row, roster))) return false
+  if (!config.rows.some((row) => row.number === number && isCoordinatorInRoster(row, roster)))
+    return { hasCoordinator: false }
   const others = config.rows.filter((row) => row.role === 'participant' && row.number !== number)
   const working = await countWorking(others, config)
-  if (working > others.length / 2) return true
+  if (working > others.length / 2) return { hasCoordinator: true }
   const advice =
     others.length === 0
       ? 'add nodes until there are three'

@@ -41,26 +41,28 @@ export function startReadinessReporter(parts: ReporterParts): () => void {
     if (line !== lastMessage && !isStopped) say(line)
     lastMessage = line
   }
+  const reportReadiness = (status: DataServerStatus) => {
+    const reason = whyNodeServerNotSynced(status)
+    isReady = reason === null
+    if (isReady) announceReady(parts, status)
+    else if (performance.now() - startedMs > NOT_READY_REPORT_DELAY_MS)
+      sayIfChanged(`Not ready yet: ${reason}.`)
+  }
+  const reportRedundancy = async (status: DataServerStatus) => {
+    if (!status.hearsCoordinators) return sayIfChanged('Cluster: this node does not reach the coordinators.')
+    const { view } = parts.reconciler
+    const servers = registered // the watch may replace the list during the probes
+    if (view === null || !servers.includes(status.server)) return
+    // Probes open connections, so they are sent only if there may be something new to say.
+    if (redundancyText(status, view, servers) === lastMessage) return
+    const idleCoordinators = await findIdleCoordinators(view.rows, servers, parts.tls)
+    sayIfChanged(redundancyText(status, view, servers, idleCoordinators))
+  }
   const poll = async () => {
     if (directory.state.isRemoved) return
     const status = parts.status()
-    const reason = isReady ? null : whyNodeServerNotSynced(status)
-    if (reason !== null && performance.now() - startedMs > NOT_READY_REPORT_DELAY_MS)
-      sayIfChanged(`Not ready yet: ${reason}.`)
-    if (reason === null && !isReady) {
-      isReady = true
-      announceReady(parts, status)
-    }
-    const { view } = parts.reconciler
-    if (isReady && !status.hearsCoordinators)
-      sayIfChanged('Cluster: this node does not reach the coordinators.')
-    else if (isReady && view !== null && registered.includes(status.server)) {
-      const servers = registered // the watch may replace the list during the probes
-      if (redundancyText(status, view, servers) !== lastMessage) {
-        const idleCoordinators = await findIdleCoordinators(view.rows, servers, parts.tls)
-        sayIfChanged(redundancyText(status, view, servers, idleCoordinators))
-      }
-    }
+    if (!isReady) reportReadiness(status)
+    if (isReady) await reportRedundancy(status)
     if (!isStopped) timer = setTimeout(poll, isReady ? RUNNING_POLL_MS : STARTING_POLL_MS)
   }
   client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {

@@ -22,20 +22,19 @@ import { deriveZnodeAuthAndAcl } from '../../runtime/security/znode-access.ts'
 import { waitForInodes } from '../../storage/directory/restart-with-room.ts'
 import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
 import { nodeStorage } from '../../storage/files/node-storage.ts'
+import { classifyHost } from './classify-host.ts'
 import { CoordinatorChildProcess, type CoordinatorChildProcessOptions } from './coordinator-child.ts'
-import { classifyHost } from './dial-back.ts'
 import { EnsembleReconciler } from './ensemble-reconciler.ts'
 import { JOIN_HTTP_PATH } from './join-messages.ts'
 import { joinRequestRoute } from './join-route.ts'
 import { FIRST_USERS, NodeDirectory, readTrimmedFile } from './node-directory.ts'
 import { openNodeTls } from './node-tls.ts'
 import {
-  adoptGivenSecret,
-  checkSecret,
   type NodeSetupOptions,
   portsAfterRestart,
   prepareNodeDirectory,
   removedNodeText,
+  usesClusterCa,
 } from './prepare.ts'
 import { type RunningDataServer, startDataServerInThisProcess } from './process/server-process.ts'
 import { openStartListener } from './process/start-listener.ts'
@@ -47,6 +46,7 @@ import {
   whyNodeServerNotSynced,
 } from './reporter.ts'
 import { addToRoster, markRemovedInRoster, serverIdForNode } from './roster.ts'
+import { adoptGivenSecret, checkSecret } from './secret-checks.ts'
 import { coordinatorClientAddresses, retryOnSessionLossOrMissingZnode } from './sessions.ts'
 import { JOIN_TOKEN_TTL_MS, newTokenRecord } from './token.ts'
 import { recordToken } from './token-list.ts'
@@ -150,7 +150,7 @@ async function openDirectory(
   })
   const tls = await prepareNodeDirectory(directory, options, knownTls)
   const { tlsFiles } = directory.state
-  if (options.tlsNames.length > 0 && tls?.files !== null)
+  if (options.tlsNames.length > 0 && !usesClusterCa(tls))
     throw new Error(
       '--tls-names is for the certificates of the cluster’s own CA, which this node does not use',
     )
@@ -230,13 +230,11 @@ function startServer(
     posts: { [JOIN_HTTP_PATH]: joinRoute },
     // `?or-serving` applies only once the node's coordinator has caught up, so a rolling update waits for
     // that.
-    unsynced: (status, query) =>
-      query.has('or-serving') &&
-      reconciler.view !== null &&
-      child.hasCaughtUp &&
-      servesWithoutCoordinators(status)
-        ? null
-        : (whyNodeServerNotSynced(status) ?? reconciler.whyUnsynced),
+    unsynced: (status, query) => {
+      const acceptsServing = query.has('or-serving') && reconciler.view !== null && child.hasCaughtUp
+      if (acceptsServing && servesWithoutCoordinators(status)) return null
+      return whyNodeServerNotSynced(status) ?? reconciler.whyUnsynced
+    },
     redisPort: ports['redis-port'],
     redisProxy: options.isRedisProxy,
     zone: options.zone,

@@ -12,12 +12,15 @@ import type { ClusterSecret } from '../../runtime/security/secret.ts'
 import { CA_FINGERPRINT_BYTES } from '../../transport/ca-fingerprint.ts'
 import { deriveKey } from './encryption.ts'
 
+/** An expiry so far away that it stands for never. */
+const EXPIRY_MAX = 2 ** 40
+
 /** The stored part of a token. It is not a secret. */
 export type TokenRecord = SchemaOutput<typeof tokenRecordSchema>
 export const tokenRecordSchema = v.object({
   id: v.pipe(v.string(), v.regex(/^[\da-f]{12}$/)),
   /** The expiry, in seconds since 1970. */
-  expires: v.pipe(countSchema, v.maxValue(2 ** 40)),
+  expires: v.pipe(countSchema, v.maxValue(EXPIRY_MAX)),
 })
 
 export interface JoinToken extends TokenRecord {
@@ -34,23 +37,25 @@ export interface JoinToken extends TokenRecord {
 }
 
 /** The token that a peer derives from the secret. It needs no record, and no other token has its key. */
-export const PEER_TOKEN = { cluster: 'peers', id: '0'.repeat(12), expires: 2 ** 40 } as const
+export const PEER_TOKEN = { cluster: 'peers', id: '0'.repeat(12), expires: EXPIRY_MAX } as const
 
 export const JOIN_TOKEN_TTL_MS = 3_600_000
 export const JOIN_TOKEN_TTL_MS_MAX = 7 * 86_400_000
-export const CLUSTER_ID_BYTES = 8
+export const CLUSTER_NAME_BYTES = 8
 
 const PREFIX = 'cat1_'
+const EXPIRY_BYTES = 5
 const KEY_BYTES = 16
 const ID_BYTES = 6
 const CHECKSUM_BYTES = 4
-/** The layout: cluster, expiry (5 bytes), key, flags (1 byte), id, pin, address, checksum. */
-const EXPIRES_AT = CLUSTER_ID_BYTES
-const KEY_AT = EXPIRES_AT + 5
-const FLAGS_AT = KEY_AT + KEY_BYTES
-const ID_AT = FLAGS_AT + 1
+/** The layout: cluster, expiry, key, flags (1 byte), id, pin, address, checksum. */
+const EXPIRY_OFFSET = CLUSTER_NAME_BYTES
+const KEY_OFFSET = EXPIRY_OFFSET + EXPIRY_BYTES
+const FLAGS_OFFSET = KEY_OFFSET + KEY_BYTES
+const ID_OFFSET = FLAGS_OFFSET + 1
 /**
- * Tokens of earlier builds have no id. They open nothing, but may still be among the options of a restart.
+ * The bits that say whether the cluster uses TLS, and whether the token has an id and a pin. Tokens of earlier
+ * builds have no id. No node accepts them, but they must parse, because a restart may still be given one.
  */
 const FLAGS = { tls: 1, id: 2, pin: 4 } as const
 
@@ -70,11 +75,11 @@ export const deriveTokenKey = (
 
 export function formatJoinToken(secret: ClusterSecret, token: Omit<JoinToken, 'key'>): string {
   const { cluster, id, expires, usesTls, caPin, address } = token
-  const head = Buffer.alloc(ID_AT)
+  const head = Buffer.alloc(ID_OFFSET)
   head.write(cluster, 'hex')
-  head.writeUIntBE(expires, EXPIRES_AT, KEY_AT - EXPIRES_AT)
-  deriveTokenKey(secret, token).copy(head, KEY_AT)
-  head.writeUInt8(FLAGS.id | (usesTls ? FLAGS.tls : 0) | (caPin === null ? 0 : FLAGS.pin), FLAGS_AT)
+  head.writeUIntBE(expires, EXPIRY_OFFSET, EXPIRY_BYTES)
+  deriveTokenKey(secret, token).copy(head, KEY_OFFSET)
+  head.writeUInt8(FLAGS.id | (usesTls ? FLAGS.tls : 0) | (caPin === null ? 0 : FLAGS.pin), FLAGS_OFFSET)
   const body = Buffer.concat([
     head,
     Buffer.from(id + (caPin ?? ''), 'hex'),
@@ -97,10 +102,10 @@ export function parseJoinToken(text: string, source: string): JoinToken {
     )
   const bytes = Buffer.from(trimmed.slice(PREFIX.length), 'base64url')
   const body = bytes.subarray(0, -CHECKSUM_BYTES)
-  const has = (flag: keyof typeof FLAGS) => ((body[FLAGS_AT] ?? 0) & FLAGS[flag]) !== 0
-  const pinAt = ID_AT + (has('id') ? ID_BYTES : 0)
-  const addressAt = pinAt + (has('pin') ? CA_FINGERPRINT_BYTES : 0)
-  const address = parseHostPort(body.subarray(addressAt).toString())
+  const has = (flag: keyof typeof FLAGS) => ((body[FLAGS_OFFSET] ?? 0) & FLAGS[flag]) !== 0
+  const pinOffset = ID_OFFSET + (has('id') ? ID_BYTES : 0)
+  const addressOffset = pinOffset + (has('pin') ? CA_FINGERPRINT_BYTES : 0)
+  const address = parseHostPort(body.subarray(addressOffset).toString())
   // The decoder skips foreign characters and spare bits, so also compare the text with its own encoding.
   const isWhole =
     PREFIX + bytes.toString('base64url') === trimmed &&
@@ -108,12 +113,12 @@ export function parseJoinToken(text: string, source: string): JoinToken {
   if (!isWhole || address === null)
     throw new Error(`${source}: the token is cut off or mistyped. Copy all of it`)
   return {
-    cluster: body.toString('hex', 0, EXPIRES_AT),
-    id: body.toString('hex', ID_AT, pinAt),
-    expires: body.readUIntBE(EXPIRES_AT, KEY_AT - EXPIRES_AT),
-    key: body.subarray(KEY_AT, FLAGS_AT),
+    cluster: body.toString('hex', 0, EXPIRY_OFFSET),
+    id: body.toString('hex', ID_OFFSET, pinOffset),
+    expires: body.readUIntBE(EXPIRY_OFFSET, EXPIRY_BYTES),
+    key: body.subarray(KEY_OFFSET, FLAGS_OFFSET),
     usesTls: has('tls'),
-    caPin: has('pin') ? body.toString('hex', pinAt, addressAt) : null,
+    caPin: has('pin') ? body.toString('hex', pinOffset, addressOffset) : null,
     address,
   }
 }

@@ -18,16 +18,19 @@ export interface WelcomeOptions {
   readonly showsToken: boolean
 }
 
-/** Only the first node has the passwords, and shows one only here. */
+/**
+ * Returns the text. Only the first node has the passwords, so only its text says how applications connect. The
+ * other nodes only say how to log in for commands.
+ */
 export function welcomeText(options: WelcomeOptions): string {
   const { directory, hasPeers } = options
   const store = storeUrlParts(directory)
   const login = `  catenary login ${quoteForShell(formatStoreUrl(store))} --secret-file ${quoteForShell(directory.secretFile)}`
   const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
-  const stored = directory.state.number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
-  if (stored === null) return ['', ...forCommands].join('\n')
+  const appPassword = directory.state.number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
+  if (appPassword === null) return ['', ...forCommands].join('\n')
   // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
-  const password = process.stdout.isTTY ? stored : 'PASSWORD'
+  const password = process.stdout.isTTY ? appPassword : 'PASSWORD'
   return [
     '',
     ...(hasPeers ? [] : addNodeLines(options)),

@@ -25,8 +25,8 @@ export class ThreeNodes extends LocalNodes {
   private constructor(network: NamespaceNetwork) {
     const nodes = NODE_NAMES.map((name) => {
       const path = join(root, name)
-      const words = ['--tls-names=catenary.test']
-      const options = { path, logFile: `${path}.log`, entry: PROGRAM, ports: DEFAULT_NODE_PORTS, words }
+      const moreOptions = ['--tls-names=catenary.test']
+      const options = { path, logFile: `${path}.log`, entry: PROGRAM, ports: DEFAULT_NODE_PORTS, moreOptions }
       return new LocalNode({ ...options, ...network.site(name) })
     })
     super({ directory: root, entry: PROGRAM, nodes })

@@ -63,7 +63,7 @@ export async function prepareTestbed({
       path: join(directory, label, 'data'),
       logFile,
       entry,
-      words,
+      moreOptions: words,
       host: site === undefined ? '127.0.0.1' : `${label}.test`,
       address: site?.host ?? '127.0.0.1',
       ports: (site === undefined && freePorts[i]) || DEFAULT_NODE_PORTS,

@@ -3,8 +3,10 @@
  * may have lost their disks and started a new cluster. So the server checks the cluster id in their tree
  * before it reads or writes anything else there.
  */
+
 import type { CoordinatorClient, Znode } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { sleep } from '../../../client/sleep.ts'
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import {
   CLUSTER_ZNODE_PATHS,
@@ -63,14 +65,14 @@ export class ClusterIdentityVerifier {
       const options = znode === null ? null : optionsOf(znode)
       // Mutant: follows-any-cluster
       const isOurs = options?.clusterId === clusterId
-      if (znode !== null && options !== null && isOurs && this.#isNewest(options)) {
+      if (znode !== null && options !== null && isOurs && this.#checkGeneration(options)) {
         this.#lastProblem = ''
         server.setOtherCluster(null)
         return { client, askedMs, clusterVersion: znode.stat.version, options }
       }
       if (options !== null && options.clusterId !== clusterId) this.#onOtherCluster(options.clusterId)
       await client.close()
-      await this.#pause(Math.min(PAUSE_STEP_MS * tries, PAUSE_MS_MAX))
+      await sleep(environment.timers, Math.min(PAUSE_STEP_MS * tries, PAUSE_MS_MAX))
     }
     return null
   }
@@ -101,9 +103,9 @@ export class ClusterIdentityVerifier {
   /**
    * Whether this coordinator's data is at least as new as what this server remembers. `generation` grows each
    * time an operator recovers the cluster or moves a node. A coordinator from before that may start again
-   * with its old data, and must be ignored.
+   * with its old data, and must be ignored. That case is logged.
    */
-  #isNewest({ generation = 0 }: ClusterOptions): boolean {
+  #checkGeneration({ generation = 0 }: ClusterOptions): boolean {
     const { savedState, coordinators } = this.#options
     if (generation >= (savedState?.options?.generation ?? 0)) return true
     this.#logProblemOnce(
@@ -126,12 +128,6 @@ export class ClusterIdentityVerifier {
   #logProblemOnce(problem: string): void {
     if (problem !== this.#lastProblem) this.#options.environment.logger.error(problem)
     this.#lastProblem = problem
-  }
-
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#options.environment.timers.after(ms, resolve)
-    })
   }
 
   async stop(): Promise<void> {

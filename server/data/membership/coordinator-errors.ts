@@ -1,15 +1,8 @@
-import { CoordinatorError } from '../../../client/coordinator/errors.ts'
-
-export const coordinatorErrorCode = (error: unknown): string | null =>
-  error instanceof CoordinatorError ? error.code : null
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 
 /**
  * Whether an error means that the connection or the session is lost. The request is then repeated on the next
  * connection or session.
  */
-export const isConnectionOrSessionLost = (error: unknown): boolean => {
-  const code = coordinatorErrorCode(error)
-  return (
-    code === 'CONNECTION_LOSS' || code === 'SESSION_EXPIRED' || code === 'SESSION_MOVED' || code === 'CLOSED'
-  )
-}
+export const isConnectionOrSessionLost = (error: unknown): boolean =>
+  isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_EXPIRED', 'SESSION_MOVED', 'CLOSED')

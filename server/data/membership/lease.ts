@@ -3,11 +3,17 @@
  * readers, and returns it when they are gone or when the manager has raised its fence. It has one renewal or
  * return in flight at a time, so it never takes the reply to a renewal after it has returned the lease.
  *
+ * The *fence* is a znode that the manager raises before it drops the server from a chain. A *delegation*
+ * lets a client answer reads from its cache. The lease's length is *published* in another znode, so that the
+ * manager knows how long to wait.
+ *
  * A renewal writes only if the length changes. Otherwise it is a linearizable read.
  */
+
 import type { CoordinatorClient, MultiStep } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { tryLinearizableSync } from '../../../client/coordinator/session-client.ts'
+import { ANY_VERSION } from '../../../coordinator/znodes/writes.ts'
 import type { Incarnation } from '../../../protocol/ids.ts'
 import {
   BASE_LEASE_MS,
@@ -36,14 +42,14 @@ interface LeaseOptions {
   /** See `MembershipOptions.steadyLeaseMs`. */
   readonly steadyMs: number | undefined
   readonly timers: ControlPlaneEnvironment['timers']
-  /** Reads the configurations of all chains. Resolves when the server's replicas have taken them. */
-  readonly takeConfigurations: () => Promise<void>
+  /** Reads the configurations of all chains. Resolves when the server's replicas have adopted them. */
+  readonly loadConfigurations: () => Promise<void>
   /** Called when the coordinators have refused a request. The lease tries again after a pause. */
   readonly onRefused: (error: unknown) => void
 }
 
 /** A server keeps its lease for this long after its last reader. */
-const READERS_MS = 2_000
+const KEEP_AFTER_READER_MS = 2_000
 /**
  * A lease keeps its length while that is between `min` and `max` round trips to the coordinators, because
  * each change is a write. A new length is `target` round trips, rounded up to `LENGTH_STEP_MS`. A higher
@@ -70,6 +76,7 @@ export class ServerLease {
   readonly #server: DataServerForMembership
   /** The fence as last read, or null if it may have changed since. */
   #fence: (LeaseFence & { readonly stat: Stat }) | null = null
+  /** Counts the calls of `rereadFence`, so that a read that one of them has overtaken is discarded. */
   #fenceChanges = 0
   /** The latest end of a lease that was asked for, whether or not the answer came. */
   #askedUntilMs = NEVER
@@ -84,10 +91,10 @@ export class ServerLease {
   /** The length of a lease without the time for delegations. */
   #lengthMs = 0
   #renewAtMs = AT_ONCE
-  #readAtMs = NEVER
-  #cachedAtMs = NEVER
+  #lastReaderAtMs = NEVER
+  #lastCachingReaderAtMs = NEVER
   readonly #roundTripsMs: number[] = []
-  #isOver = false
+  #hasEnded = false
   #wake: () => void = () => {}
 
   constructor(options: LeaseOptions) {
@@ -103,9 +110,10 @@ export class ServerLease {
    */
   noteReader(isCaching: boolean): boolean {
     const nowMs = this.#server.clock.nowMs()
-    const isFirst = nowMs - (isCaching ? this.#cachedAtMs : this.#readAtMs) >= READERS_MS
-    this.#readAtMs = nowMs
-    if (isCaching) this.#cachedAtMs = nowMs
+    const isFirst =
+      nowMs - (isCaching ? this.#lastCachingReaderAtMs : this.#lastReaderAtMs) >= KEEP_AFTER_READER_MS
+    this.#lastReaderAtMs = nowMs
+    if (isCaching) this.#lastCachingReaderAtMs = nowMs
     if (!isFirst) return false
     this.#renewAtMs = AT_ONCE
     this.#wake()
@@ -122,26 +130,26 @@ export class ServerLease {
 
   /** Keeps the lease until `end` is called. Call it once, when the incarnation has registered. */
   async run(): Promise<void> {
-    while (!this.#isOver) {
+    while (!this.#hasEnded) {
       try {
         await this.#step()
       } catch (error) {
         if (!isCoordinatorError(error)) throw error
         this.#fence = null
         if (error.code === 'BAD_VERSION') continue // the fence has changed
-        if (error.code === 'NO_NODE')
-          this.#inheritedUntilMs = null // an operator has deleted a znode
-        else if (!isConnectionOrSessionLost(error)) this.#options.onRefused(error)
-        // A new connection ends this pause, and it may have come already.
-        if (!isConnectionOrSessionLost(error) || this.#options.client.state !== 'connected')
-          await this.#sleep(BASE_LEASE_MS)
+        const isDisconnected = isConnectionOrSessionLost(error)
+        const isZnodeDeleted = error.code === 'NO_NODE' // only an operator deletes one
+        if (isZnodeDeleted) this.#inheritedUntilMs = null
+        else if (!isDisconnected) this.#options.onRefused(error)
+        const hasReconnected = isDisconnected && this.#options.client.state === 'connected'
+        if (!hasReconnected) await this.#sleep(BASE_LEASE_MS) // a new connection ends this pause early
       }
     }
   }
 
   /** Stops renewing, and ends the lease. */
   end(): void {
-    this.#isOver = true
+    this.#hasEnded = true
     this.#server.dropLease()
     this.#wake()
   }
@@ -159,7 +167,8 @@ export class ServerLease {
     if (this.#inheritedUntilMs === null) return this.#readEarlierLease()
     if (fence === null) return this.#readFence()
     const nowMs = this.#server.clock.nowMs()
-    const hasReaders = nowMs - this.#readAtMs < READERS_MS || this.#server.delegations?.mayExist === true
+    const hasReaders =
+      nowMs - this.#lastReaderAtMs < KEEP_AFTER_READER_MS || this.#server.delegations?.mayExist === true
     const isWanted = hasReaders || this.#options.steadyMs !== undefined
     // Mutant: renewal-while-fenced
     const isFenced = fence.isRaised
@@ -175,8 +184,8 @@ export class ServerLease {
   async #readEarlierLease(): Promise<void> {
     const { id, clock, delegationMs, seen = {} } = this.#server
     // If the znode is missing although this server has been in a cluster, the coordinators have lost it.
-    const lost: PublishedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
-    const { data } = await this.#readOrCreate(leasePath(id), lost)
+    const ifMissing: PublishedLease = { ms: Object.keys(seen).length > 0 ? this.#lengthMs + delegationMs : 0 }
+    const { data } = await this.#readOrCreate(leasePath(id), ifMissing)
     const publishedMs = leaseMsFromJson(decoder.decode(data))
     // Mutant: restart-forgets-lease
     const untilMs = clock.nowMs() + publishedMs
@@ -194,9 +203,9 @@ export class ServerLease {
     const lifted: LeaseFence = { isRaised: false }
     const { data, stat } = await this.#readOrCreate(leaseFencePath(this.#server.id), lifted, this.rereadFence)
     const { isRaised } = leaseFenceFromJson(decoder.decode(data))
-    if (this.#isOver) return
+    if (this.#hasEnded) return
     // Mutant: renewal-before-configuration
-    await this.#options.takeConfigurations()
+    await this.#options.loadConfigurations()
     if (changes === this.#fenceChanges) this.#fence = { isRaised, stat }
   }
 
@@ -218,7 +227,7 @@ export class ServerLease {
 
   get #usualRoundTripMs(): number {
     const sorted = [...this.#roundTripsMs].sort((a, b) => a - b)
-    return sorted[(sorted.length - 1) >> 1] ?? 0
+    return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0
   }
 
   #adjustLength(): void {
@@ -234,7 +243,7 @@ export class ServerLease {
     // Mutant: lease-from-the-reply, lease-from-after-the-sync
     const sentAtMs = clock.nowMs()
     const lengthMs = this.#lengthMs
-    const isCaching = sentAtMs - this.#cachedAtMs < READERS_MS
+    const isCaching = sentAtMs - this.#lastCachingReaderAtMs < KEEP_AFTER_READER_MS
     const wantedMs = Math.min(lengthMs + (isCaching ? delegationMs : 0), LEASE_MS_MAX)
     // An earlier lease may still run, and the manager waits only for the published length.
     // Mutant: earlier-lease-uncovered
@@ -255,7 +264,7 @@ export class ServerLease {
       return
     }
     // Mutant: lease-read-during-return
-    if (this.#isOver || this.#server.storageError !== null) return
+    if (this.#hasEnded || this.#server.storageError !== null) return
     // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for
     // longer.
     if (this.#server.work?.hasDelayed !== true) this.#roundTripsMs.push(clock.nowMs() - sentAtMs)
@@ -319,20 +328,20 @@ export class ServerLease {
     const { id } = this.#server
     const published: PublishedLease = { ms }
     // Mutant: statement-outlives-incarnation
-    const ofIncarnation: MultiStep[] = [
-      { type: 'check', path: incarnationPath(id, incarnation), version: -1 },
+    const incarnationChecks: MultiStep[] = [
+      { type: 'check', path: incarnationPath(id, incarnation), version: ANY_VERSION },
     ]
     // Mutant: lease-read-while-in-doubt, lease-read-of-unconfirmed-length
     this.#confirmedMs = null
     await client.multi([
-      ...ofIncarnation,
+      ...incarnationChecks,
       ...checks,
       { type: 'setData', path: leasePath(id), data: JSON.stringify(published) },
     ])
     this.#confirmedMs = ms
   }
 
-  /** Resolves when something has changed, and at the latest after `ms`. */
+  /** Resolves when something has changed, and at the latest after `ms`. Null sets no limit. */
   #sleep(ms: number | null): Promise<void> {
     return new Promise((resolve) => {
       const timer = ms === null ? null : this.#options.timers.after(Math.ceil(ms), resolve)

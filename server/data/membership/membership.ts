@@ -2,11 +2,16 @@
  * A data server's connection to the control plane. It keeps the session, lease, registration and reports, and
  * watches the configurations and the other servers (docs/internals/failover.md,
  * docs/internals/leases.md). No read or write waits for it.
+ *
+ * An *incarnation* is the server's membership during one coordinator session. The *registration* is the
+ * ephemeral znode that tells the manager and the other servers about it.
  */
 
 import type { Znode } from '../../../client/coordinator/api.ts'
-import { CoordinatorError } from '../../../client/coordinator/errors.ts'
+import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { keepSessionAlive } from '../../../client/coordinator/session-client.ts'
+import { sleep } from '../../../client/sleep.ts'
+import { ANY_VERSION } from '../../../coordinator/znodes/writes.ts'
 import { findMember } from '../../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
@@ -29,7 +34,7 @@ import {
   type ClusterVerifiedSession,
   COORDINATOR_ACCESS_DENIED_MESSAGE,
 } from './cluster-verifier.ts'
-import { coordinatorErrorCode, isConnectionOrSessionLost } from './coordinator-errors.ts'
+import { isConnectionOrSessionLost } from './coordinator-errors.ts'
 import type { IncarnationState } from './incarnation.ts'
 import { ServerLease } from './lease.ts'
 import type { DataServerForMembership, MembershipOptions } from './membership-options.ts'
@@ -52,7 +57,7 @@ export class ClusterMembershipAgent {
   readonly #clusterVerifier: ClusterIdentityVerifier
   #incarnation: IncarnationState | null = null
   #formerIncarnations: Incarnation[] = []
-  #closed = false
+  #isStopped = false
 
   constructor(options: MembershipOptions) {
     this.#options = options
@@ -81,7 +86,7 @@ export class ClusterMembershipAgent {
     if (found === null) return
     this.#options.savedState?.learnOptions(found.options)
     const incarnation = await nextNumber()
-    if (this.#closed || incarnation === null) return found.client.close()
+    if (this.#isStopped || incarnation === null) return found.client.close()
     this.#beginIncarnation(found, incarnation)
   }
 
@@ -104,7 +109,9 @@ export class ClusterMembershipAgent {
         server: this.#server.id,
         environment: this.#environment,
         isCurrent: () => this.#isCurrent(incarnation),
-        onError: (error) => isConnectionOrSessionLost(error) || this.#onRefused(incarnation, error),
+        onError: (error) => {
+          if (!isConnectionOrSessionLost(error)) this.#onRefused(incarnation, error)
+        },
       }),
     }
     this.#incarnation = incarnation
@@ -161,7 +168,7 @@ export class ClusterMembershipAgent {
     this.#formerIncarnations = [...this.#formerIncarnations, incarnation.number].slice(
       -FORMER_INCARNATIONS_MAX,
     )
-    if (this.#closed || this.#server.storageError !== null) return
+    if (this.#isStopped || this.#server.storageError !== null) return
     this.#logger.warn(`${why}: looking for the coordinators of this cluster`)
     this.#inBackground(this.#connectToOwnCluster(() => this.#rejoin()))
   }
@@ -176,7 +183,7 @@ export class ClusterMembershipAgent {
       this.#onIncarnationNotStored(error as Error)
       return null
     }
-    if (this.#closed) return null
+    if (this.#isStopped) return null
     this.#logger.warn({ incarnation: next }, 'rejoining as a new incarnation')
     this.#server.beginIncarnation(next)
     return next
@@ -199,8 +206,8 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Returns the path of the ephemeral znode that stands for one incarnation of this server. Writes to
-   * the server's registration check that this znode exists, so a delayed write of an earlier run fails.
+   * Returns the path of the ephemeral znode that stands for one incarnation of this server. Writes to the
+   * registration check that this znode exists, so a delayed write of an earlier incarnation fails.
    */
   #incarnationPath(incarnation: Incarnation): string {
     return incarnationPath(this.#server.id, incarnation)
@@ -238,12 +245,14 @@ export class ClusterMembershipAgent {
         this.#onRegistered(incarnation)
       } catch (error) {
         if (isConnectionOrSessionLost(error)) return // the next connection, or the next incarnation, tries again
-        if (coordinatorErrorCode(error) === 'NODE_EXISTS') await this.#removeEarlierRegistration(incarnation)
+        if (isCoordinatorError(error, 'NODE_EXISTS')) await this.#removeEarlierRegistration(incarnation)
         // BAD_VERSION means that the znode with the cluster's id has changed. It needs no handling here,
         // because the watch on that znode checks whether the coordinators still belong to our cluster.
-        else if (coordinatorErrorCode(error) !== 'NO_NODE' && coordinatorErrorCode(error) !== 'BAD_VERSION')
-          this.#onRefused(incarnation, error)
-        await this.#pause(Math.min(REGISTER_PAUSE_STEP_MS * (tries + 1), REGISTER_PAUSE_MS_MAX))
+        else if (!isCoordinatorError(error, 'NO_NODE', 'BAD_VERSION')) this.#onRefused(incarnation, error)
+        await sleep(
+          this.#environment.timers,
+          Math.min(REGISTER_PAUSE_STEP_MS * (tries + 1), REGISTER_PAUSE_MS_MAX),
+        )
       }
     }
   }
@@ -295,21 +304,21 @@ export class ClusterMembershipAgent {
       ])
     } catch (error) {
       if (!this.#isCurrent(incarnation)) return
-      if (coordinatorErrorCode(error) === 'NO_NODE') await this.#deleteIncarnationZnode(incarnation)
-      else if (!isConnectionOrSessionLost(error) && coordinatorErrorCode(error) !== 'BAD_VERSION')
+      if (isCoordinatorError(error, 'NO_NODE')) await this.#deleteIncarnationZnode(incarnation)
+      else if (!isConnectionOrSessionLost(error) && !isCoordinatorError(error, 'BAD_VERSION'))
         this.#onRefused(incarnation, error)
     }
   }
 
   /**
-   * Deletes the ephemeral znode of this run of the server, after an operator has deleted the server's
+   * Deletes the ephemeral znode of this incarnation, after an operator has deleted the server's
    * registration.
    */
   async #deleteIncarnationZnode(incarnation: IncarnationState): Promise<void> {
     try {
       await incarnation.client.delete(this.#incarnationPath(incarnation.number))
     } catch (error) {
-      if (!isConnectionOrSessionLost(error) && coordinatorErrorCode(error) !== 'NO_NODE')
+      if (!isConnectionOrSessionLost(error) && !isCoordinatorError(error, 'NO_NODE'))
         this.#onRefused(incarnation, error)
     }
   }
@@ -326,7 +335,7 @@ export class ClusterMembershipAgent {
       incarnation: incarnation.number,
       steadyMs: this.#options.steadyLeaseMs,
       timers: this.#environment.timers,
-      takeConfigurations: () => this.#takeConfigurations(incarnation),
+      loadConfigurations: () => this.#loadConfigurations(incarnation),
       onRefused: (error) => this.#onRefused(incarnation, error),
     })
     this.#inBackground(incarnation.lease.run())
@@ -340,13 +349,13 @@ export class ClusterMembershipAgent {
     incarnation.published = json
     try {
       await incarnation.client.multi([
-        { type: 'check', path: this.#incarnationPath(incarnation.number), version: -1 },
+        { type: 'check', path: this.#incarnationPath(incarnation.number), version: ANY_VERSION },
         { type: 'setData', path: this.#registrationPath, data: json },
       ])
     } catch (error) {
       incarnation.published = null
       if (isConnectionOrSessionLost(error)) return
-      if (coordinatorErrorCode(error) !== 'NO_NODE') return this.#onRefused(incarnation, error)
+      if (!isCoordinatorError(error, 'NO_NODE')) return this.#onRefused(incarnation, error)
       if (!incarnation.registered) return
       incarnation.registered = false // an operator has deleted the registration
       await this.#register(incarnation)
@@ -365,7 +374,7 @@ export class ClusterMembershipAgent {
    * has no lease, so it answers strong reads only after checking with the whole chain.
    */
   #onRefused(incarnation: IncarnationState, error: unknown): void {
-    if (!(error instanceof CoordinatorError)) throw error
+    if (!isCoordinatorError(error)) throw error
     if (incarnation.refusal === error.code) return
     incarnation.refusal = error.code
     this.#logger.error(
@@ -376,7 +385,7 @@ export class ClusterMembershipAgent {
   }
 
   #isCurrent(incarnation: IncarnationState): boolean {
-    return this.#incarnation === incarnation && !this.#closed
+    return this.#incarnation === incarnation && !this.#isStopped
   }
 
   #watch(incarnation: IncarnationState): void {
@@ -441,24 +450,20 @@ export class ClusterMembershipAgent {
     const path = serverRegistrationPath(id)
     if (incarnation.watched.has(path)) return
     incarnation.watched.add(path)
-    let registration: ServerRegistration | null | 'unread' = 'unread'
-    while (registration === 'unread' && this.#isCurrent(incarnation)) {
+    let znode: Znode | null = null
+    while (znode === null && this.#isCurrent(incarnation)) {
       try {
-        registration = serverRegistrationFromJson(
-          decoder.decode((await incarnation.client.getData(path)).data),
-        )
+        znode = await incarnation.client.getData(path)
       } catch (error) {
         // Retry the read after a lost connection. The coordinators announce a new server only once, so
-        // without a retry we would never learn its address, and could never reply to it.
-        if (
-          coordinatorErrorCode(error) !== 'CONNECTION_LOSS' &&
-          coordinatorErrorCode(error) !== 'SESSION_MOVED'
-        )
-          break
+        // without a retry we would never learn its address, and could never reply to it. After any other
+        // error, the server's next message causes a new read (`onUnknownServer`).
+        if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_MOVED')) break
       }
     }
     incarnation.watched.delete(path)
-    if (registration === 'unread' || !this.#isCurrent(incarnation)) return
+    if (znode === null || !this.#isCurrent(incarnation)) return
+    const registration = serverRegistrationFromJson(decoder.decode(znode.data))
     // A registration under another server's name would direct messages to the wrong address.
     if (registration?.server !== id) this.#logInvalidZnode(path, 'is not a registration of that server')
     else this.#server.learnServer(registration)
@@ -470,19 +475,23 @@ export class ClusterMembershipAgent {
     incarnation.watched.add(path)
     incarnation.client.watchData(path, (znode) => {
       if (znode === null) return
-      const taken = this.#takeChain(incarnation, chain, znode)
+      const passed = this.#passConfiguration(incarnation, chain, znode)
       this.#inBackground(
-        taken.then((problem) => (problem === null ? undefined : this.#logInvalidZnode(path, problem))),
+        passed.then((problem) => (problem === null ? undefined : this.#logInvalidZnode(path, problem))),
       )
     })
   }
 
   /**
-   * Passes a chain's configuration to the server. Resolves when its replica has taken it.
+   * Passes a chain's configuration to the server. Resolves when its replica has adopted it.
    *
    * @returns what is wrong with the znode, or null.
    */
-  async #takeChain(incarnation: IncarnationState, chain: ChainId, { data }: Znode): Promise<string | null> {
+  async #passConfiguration(
+    incarnation: IncarnationState,
+    chain: ChainId,
+    { data }: Znode,
+  ): Promise<string | null> {
     if (!this.#isCurrent(incarnation)) return null
     const json = decoder.decode(data)
     const config = chainConfigFromJson(chain, json)
@@ -503,34 +512,35 @@ export class ClusterMembershipAgent {
    * this server's chains is invalid or gone, it may have dropped this server before. So this waits for its
    * repair.
    */
-  async #takeConfigurations(incarnation: IncarnationState): Promise<void> {
+  async #loadConfigurations(incarnation: IncarnationState): Promise<void> {
     for (let tries = 0; this.#isCurrent(incarnation); tries++) {
-      const unread = await this.#takeChains(incarnation)
+      const unreadable = await this.#loadConfigurationsOnce(incarnation)
       // Mutant: unreadable-configuration-trusted
-      const isComplete = unread.length === 0
+      const isComplete = unreadable.length === 0
       if (isComplete) return
       if (tries === 0)
         this.#logger.error(
-          { znodes: unread.map(chainConfigPath) },
+          { znodes: unreadable.map(chainConfigPath) },
           'a configuration cannot be read: strong reads are slower until it is corrected',
         )
-      await this.#pause(REFRESH_MS)
+      await sleep(this.#environment.timers, REFRESH_MS)
     }
   }
 
   /**
-   * Takes the configuration of every chain.
-   * @returns those of this server's chains that have none.
+   * Reads the configuration of every chain, and passes it to the server.
+   * @returns those of this server's chains whose configuration is invalid or gone.
    */
-  async #takeChains(incarnation: IncarnationState): Promise<ChainId[]> {
+  async #loadConfigurationsOnce(incarnation: IncarnationState): Promise<ChainId[]> {
     const { client, ownChains } = incarnation
     const chains = (await client.getChildren(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
     const problems = await Promise.all(
       chains.map(async (chain) =>
-        this.#takeChain(incarnation, chain, await client.getData(chainConfigPath(chain))),
+        this.#passConfiguration(incarnation, chain, await client.getData(chainConfigPath(chain))),
       ),
     )
-    return [...ownChains].filter((chain) => problems[chains.indexOf(chain)] !== null)
+    const readable = new Set(chains.filter((_, i) => problems[i] === null))
+    return [...ownChains].filter((chain) => !readable.has(chain))
   }
 
   /** Logs an invalid znode, which any client may have written. The server keeps using the earlier content. */
@@ -566,18 +576,12 @@ export class ClusterMembershipAgent {
     return incarnation?.client.state === 'connected' && incarnation.reports.isHealthConfirmed
   }
 
-  #pause(ms: number): Promise<void> {
-    return new Promise((resolve) => {
-      this.#environment.timers.after(ms, resolve)
-    })
-  }
-
   /**
    * Returns the lease and closes the session, so that the manager need wait for neither. The server must have
-   * stopped serving.
+   * stopped serving, or its disk must have failed.
    */
   async stop(): Promise<void> {
-    this.#closed = true
+    this.#isStopped = true
     await this.#clusterVerifier.stop()
     const incarnation = this.#incarnation
     if (incarnation === null) return
@@ -585,10 +589,5 @@ export class ClusterMembershipAgent {
     await this.#server.delegations?.end()
     incarnation.lease?.returnAtStop()
     await incarnation.client.close()
-  }
-
-  /** Closes the session after a disk failure, so that the manager removes this server. */
-  async abandon(): Promise<void> {
-    await this.stop()
   }
 }

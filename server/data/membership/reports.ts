@@ -6,6 +6,7 @@
 
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { sleep } from '../../../client/sleep.ts'
 import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
@@ -27,6 +28,7 @@ interface ReportsOptions {
 
 interface OwnReport {
   newest: ReplicaReport | HealthReport
+  /** Whether the coordinators have stored `newest`. */
   isConfirmed: boolean
   isWriting: boolean
   /** The data version of our znode after the last write, or null if the znode must be looked up first. */
@@ -34,6 +36,7 @@ interface OwnReport {
 }
 
 const PARENT_PAUSE_MS = 100
+const NEW_ZNODE_VERSION = 0
 
 export class StatusReportPublisher {
   readonly #options: ReportsOptions
@@ -105,15 +108,15 @@ export class StatusReportPublisher {
       }
       const stat = await client.exists(path)
       if (!isCurrent()) return null
-      if (stat === null) return await client.create(path, json, { ephemeral: true }).then(() => 0)
+      if (stat === null)
+        return await client.create(path, json, { ephemeral: true }).then(() => NEW_ZNODE_VERSION)
       if (stat.ephemeralOwner === client.session.sessionId)
         return await this.#tryWrite(path, json, stat.version)
       await client.delete(path, stat.version) // an earlier session created it
     } catch (error) {
       if (!isCoordinatorError(error, 'NO_NODE', 'NODE_EXISTS', 'BAD_VERSION')) throw error
       // Wait for the manager to create the parent znode.
-      if (error.code === 'NO_NODE')
-        await new Promise<void>((done) => environment.timers.after(PARENT_PAUSE_MS, done))
+      if (error.code === 'NO_NODE') await sleep(environment.timers, PARENT_PAUSE_MS)
     }
     return null
   }

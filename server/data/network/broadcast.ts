@@ -1,6 +1,9 @@
 /**
  * Connects the Redis listener to `BroadcastChain`. It gathers what clients publish into one batch at a time,
  * ends their waiting, and notices when the messages of other servers no longer arrive.
+ *
+ * All messages pass down the *first chain*: the chain with the lowest number that has not been removed. That
+ * gives them one order at all servers. Servers that are not members of that chain are *outside*.
  */
 import { BroadcastChain, bytesOfMessages } from '../../../chain/extensions/broadcast.ts'
 import {
@@ -22,8 +25,8 @@ const WAITING_BYTES_MAX = 256 * 1024 * 1024
 /** A server with subscribers sends an empty batch when nothing has been delivered for this long. */
 const PROBE_MS = 1000
 /**
- * Subscribers are closed when nothing has been delivered for this long. A member waits longer, because no
- * message is acknowledged without it for as long as it is one.
+ * Subscribers are closed when nothing has been delivered for this long. A member of the first chain waits
+ * longer. It cannot miss a message, because none is acknowledged before all members have it.
  */
 const SILENCE_MS = { outside: 3000, member: LOCAL_REQUEST_DEADLINE_MS }
 
@@ -37,7 +40,7 @@ export interface BroadcastSubscribers {
   onGap(reason: string): void
 }
 
-interface Request {
+interface PublishRequest {
   readonly messages: readonly Uint8Array[]
   readonly done: (failure: Failure | null) => void
   readonly beganAtMs: number
@@ -57,14 +60,14 @@ export class ServerBroadcast implements BroadcastDriver {
   readonly #server: DataServer
   readonly #chain: BroadcastChain
   /**
-   * Whether messages pass down the first chain. A protocol with fixed members would wait for a dead one.
-   * There, a message goes straight to each server, at most once.
+   * Whether messages pass down the first chain. They do not if the replication protocol has fixed members,
+   * because a dead member would block them. A message then goes straight to each server, at most once.
    */
   #isOrdered = false
-  readonly #waiting: Request[] = []
+  readonly #waiting: PublishRequest[] = []
   #waitingBytes = 0
   /** The requests of the batch that is under way. */
-  #submitted: Request[] = []
+  #submitted: PublishRequest[] = []
   #batchCount = 0
   /** The sum of all ticks. A pause of this process counts as one tick. */
   #tickedMs = 0
@@ -78,7 +81,7 @@ export class ServerBroadcast implements BroadcastDriver {
       gap: (hasLostOwn) => {
         const reason = 'this server may have missed published messages'
         this.subscribers?.onGap(reason)
-        if (hasLostOwn) this.#endSubmitted(uncertainFailure(reason))
+        if (hasLostOwn) this.#finishBatch(uncertainFailure(reason))
       },
     })
     server.peers.broadcast = this
@@ -100,7 +103,7 @@ export class ServerBroadcast implements BroadcastDriver {
    * Sends messages to all other servers, behind all earlier ones. `done` is called once, perhaps at once. If
    * it gets no failure, the messages are acknowledged, and it must deliver them to this server's subscribers.
    */
-  publish(messages: readonly Uint8Array[], done: Request['done']): void {
+  publish(messages: readonly Uint8Array[], done: PublishRequest['done']): void {
     if (!this.#isOrdered) {
       for (const message of messages) this.#server.peers.tell(message)
       return done(null)
@@ -124,7 +127,7 @@ export class ServerBroadcast implements BroadcastDriver {
     this.#waitingBytes -= bytes
     this.#submitted = this.#waiting.splice(0, count)
     const { id, replicas } = this.#server
-    this.#core.submit({
+    this.#updatedChain().submit({
       id: `${id} ${replicas.incarnation} ${++this.#batchCount}`,
       messages: this.#submitted.flatMap(({ messages }) => messages),
     })
@@ -133,15 +136,21 @@ export class ServerBroadcast implements BroadcastDriver {
   /** Handles a message of another server. A malformed one counts as lost. */
   receive(from: ServerId, payload: Uint8Array): void {
     const message = decodeBroadcastMessage(payload)
-    if (message !== null) this.#core.onMessage(from, message)
+    if (message !== null) this.#updatedChain().onMessage(from, message)
   }
 
   onTick(stepMs: number): void {
     this.#tickedMs += stepMs
-    this.#core.onTick(stepMs)
+    this.#updatedChain().onTick(stepMs)
     const { cutOff } = this.#server.health
     const reason = cutOff ?? `the first chain has not answered in ${LOCAL_REQUEST_DEADLINE_MS} ms`
-    this.#giveUp(cutOff === null ? this.#tickedMs - LOCAL_REQUEST_DEADLINE_MS : this.#tickedMs, reason)
+    const allowedMs = cutOff === null ? LOCAL_REQUEST_DEADLINE_MS : 0
+    this.#failRequestsBegunBy(this.#tickedMs - allowedMs, reason)
+    this.#probeIfSilent()
+  }
+
+  /** Sends an empty batch if subscribers have not heard of the first chain lately, and later reports a gap. */
+  #probeIfSilent(): void {
     if (this.isCurrent || this.subscribers?.isListening !== true) return
     const silenceMs = this.#chain.isMember ? SILENCE_MS.member : SILENCE_MS.outside
     // Mutant: broadcast-silence-unnoticed
@@ -151,10 +160,11 @@ export class ServerBroadcast implements BroadcastDriver {
   }
 
   /** Fails the requests that began at or before a time. */
-  #giveUp(beganAtMs: number, reason: string): void {
-    const isLate = (request: Request | undefined) => request !== undefined && request.beganAtMs <= beganAtMs
+  #failRequestsBegunBy(beganAtMs: number, reason: string): void {
+    const isLate = (request: PublishRequest | undefined) =>
+      request !== undefined && request.beganAtMs <= beganAtMs
     if (isLate(this.#submitted[0]))
-      this.#endSubmitted(this.#chain.giveUp() ? uncertainFailure(reason) : tryAgainFailure(reason))
+      this.#finishBatch(this.#chain.giveUp() ? uncertainFailure(reason) : tryAgainFailure(reason))
     if (!isLate(this.#waiting[0])) return
     for (const { messages, done } of this.#waiting.splice(0, this.#waiting.findLastIndex(isLate) + 1)) {
       this.#waitingBytes -= bytesOfMessages(messages)
@@ -162,19 +172,19 @@ export class ServerBroadcast implements BroadcastDriver {
     }
   }
 
-  #endSubmitted(failure: Failure | null): void {
+  #finishBatch(failure: Failure | null): void {
     for (const { done } of this.#submitted.splice(0)) done(failure)
     if (this.#waiting.length > 0) this.#server.iteration.schedule()
   }
 
   #deliver({ messages }: BroadcastEntry, isOwn: boolean): void {
     this.#deliveredAtMs = this.#tickedMs
-    if (isOwn) this.#endSubmitted(null)
+    if (isOwn) this.#finishBatch(null)
     else for (const message of messages) this.subscribers?.onMessage(message)
   }
 
-  /** Returns the core, after it has learned this server's present incarnation. */
-  get #core(): BroadcastChain {
+  /** Returns `#chain`, after telling it this server's present incarnation. */
+  #updatedChain(): BroadcastChain {
     this.#chain.onIncarnation(this.#server.replicas.incarnation)
     return this.#chain
   }
@@ -182,12 +192,12 @@ export class ServerBroadcast implements BroadcastDriver {
   #followFirstChain(): void {
     const { view } = this.#server
     this.#isOrdered ||= view.protocol.members === 'managed' && view.chains.length > 0
-    let chain = 0
-    while (view.config(asChainId(`c${chain}`))?.removed) chain++
-    const config = view.config(asChainId(`c${chain}`))
+    let chainNumber = 0
+    while (view.config(chainIdOfNumber(chainNumber))?.removed) chainNumber++
+    const config = view.config(chainIdOfNumber(chainNumber))
     if (config === null || !this.#isOrdered) return
     const members = config.members.map(({ server, incarnation }) => ({ server, incarnation }))
-    this.#core.onRoute({ chain, epoch: config.epoch, members })
+    this.#updatedChain().onRoute({ chain: chainNumber, epoch: config.epoch, members })
   }
 
   #send(to: readonly ServerId[] | 'outside', message: RoutedBroadcastMessage): void {
@@ -197,9 +207,11 @@ export class ServerBroadcast implements BroadcastDriver {
       !members.some((member) => member.server === server) && health.presenceOf(server) !== 'gone'
     const servers = to === 'outside' ? [...view.redisListeners.keys()].filter(isOutside) : to
     if (servers.length > 0)
-      this.#server.peers.tell(encodeBroadcastMessage(message), servers, asChainId(`c${chain}`))
+      this.#server.peers.tellBroadcasts(encodeBroadcastMessage(message), servers, chainIdOfNumber(chain))
   }
 }
+
+const chainIdOfNumber = (number: number) => asChainId(`c${number}`)
 
 const uncertainFailure = (reason: string): Failure => ({
   type: 'failure',

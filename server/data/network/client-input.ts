@@ -34,6 +34,7 @@ interface DataServerForClientInput extends Pick<ServerContext, 'environment'> {
   readonly native: Pick<NativeProtocolListener, 'onMessage' | 'refuseOverdue'>
 }
 
+/** The parts of `IncomingMessageDispatcher` that a client's input uses. */
 interface Dispatcher {
   readonly memoryLimit: BufferMemoryLimit
   /** @throws {FrameError} the payload is malformed, or this client may not send it. */
@@ -60,9 +61,9 @@ export class ClientInput implements BufferingConnection {
   readonly #dispatcher: Dispatcher
   #payloads: QueuedPayload[] = []
   /** The index of the first payload that has not been handled completely. */
-  #first = 0
+  #firstUnhandledIndex = 0
   #isPaused = false
-  /** When a turn of this client last ended before its requests did. */
+  /** When a time slice of this client last ended before its requests did. */
   #interruptedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(client: string, server: DataServerForClientInput, dispatcher: Dispatcher) {
@@ -95,7 +96,7 @@ export class ClientInput implements BufferingConnection {
    */
   clear(): void {
     this.#payloads = []
-    this.#first = 0
+    this.#firstUnhandledIndex = 0
     this.heldBytes = 0
     this.#dispatcher.memoryLimit.forget(this)
   }
@@ -105,6 +106,7 @@ export class ClientInput implements BufferingConnection {
     return this.heldBytes > 0 && this.#interruptedAtMs < sinceMs
   }
 
+  /** Drops the queued requests, and closes the client's connection. */
   giveUp(reason: string): void {
     this.clear()
     this.#server.outgoing.sender.refuse?.(this.#client, reason)
@@ -118,11 +120,11 @@ export class ClientInput implements BufferingConnection {
       return this.giveUp(error.message)
     }
     // Drop the handled payloads once they are half of the array, so that the copying stays linear.
-    if (2 * this.#first >= this.#payloads.length) {
+    if (2 * this.#firstUnhandledIndex >= this.#payloads.length) {
       if (this.#payloads.length === 1)
         this.#payloads.pop() // the usual case, which allocates nothing
-      else this.#payloads = this.#payloads.slice(this.#first)
-      this.#first = 0
+      else this.#payloads = this.#payloads.slice(this.#firstUnhandledIndex)
+      this.#firstUnhandledIndex = 0
     }
     if (this.#payloads.length > 0) {
       this.#interruptedAtMs = this.#server.environment.clock.nowMs()
@@ -132,9 +134,13 @@ export class ClientInput implements BufferingConnection {
   }
 
   #handlePayloads(): void {
-    for (let next = this.#payloads[this.#first]; next !== undefined; next = this.#payloads[this.#first]) {
+    for (
+      let next = this.#payloads[this.#firstUnhandledIndex];
+      next !== undefined;
+      next = this.#payloads[this.#firstUnhandledIndex]
+    ) {
       if (!this.#handleMessages(next)) return
-      this.#first++
+      this.#firstUnhandledIndex++
       this.heldBytes -= next.bytes
       if (this.heldBytes === 0 || this.queue.isOver) return
     }

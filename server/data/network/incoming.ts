@@ -36,6 +36,7 @@ const QUOTED_CLUSTER_ID_LENGTH_MAX = 64
 const WAITING_BYTES_MAX = 256 * 1024 * 1024
 /** Decoding this many bytes counts as one unit of work (`WorkSigns`). */
 const DECODED_BYTES_PER_UNIT = 128
+const ONE_BYTE_VARINT_MAX = 0x7f
 
 type ClusterCheck =
   | { readonly type: 'this-cluster' }
@@ -85,9 +86,10 @@ export class IncomingMessageDispatcher {
    */
   onBatch(from: string, batch: MessageBatch, principal: Principal = UNRESTRICTED_PRINCIPAL): void {
     if (batch.type === 'client') return this.#inputOf(from).push(batch, principal)
-    if (batch.type === 'server') return
+    if (batch.type === 'server') return // these are replies, which only a client expects
     const { view, replicas, iteration, peers, health, options } = this.#server
     this.#checkServer(batch, principal)
+    // A work sign comes alone, and may use a connection whose name is not that of its server.
     const first = batch.items[0]?.message
     if (first?.type === 'work-sign') return health.onWorkSign(first)
     this.#server.work.nextStep()
@@ -106,7 +108,7 @@ export class IncomingMessageDispatcher {
     return this.#inputOf(client).queue
   }
 
-  /** Returns the clients whose requests are queued, and have had no turn since the given time. */
+  /** Returns the clients that have queued requests, but have used up no time slice since `sinceMs`. */
   queuedClients(sinceMs: number): string[] {
     const clients: string[] = []
     if (this.#server.scheduler.isBehind)
@@ -200,7 +202,8 @@ function isServerPayload(payload: Uint8Array): boolean {
   // This runs for every payload, so it avoids creating a `FieldReader` in the usual case. In that case the
   // payload has the cluster id near its start, and the length of the id fits into one byte.
   const length = payload[1] ?? 0
-  if (payload[0] === PAYLOAD_KIND.cluster && length < 0x80) return payload[2 + length] === PAYLOAD_KIND.chain
+  if (payload[0] === PAYLOAD_KIND.cluster && length <= ONE_BYTE_VARINT_MAX)
+    return payload[2 + length] === PAYLOAD_KIND.chain
   if (payload[0] !== PAYLOAD_KIND.cluster) return payload[0] === PAYLOAD_KIND.chain
   try {
     return readPayloadKind(new FieldReader(payload)) === PAYLOAD_KIND.chain

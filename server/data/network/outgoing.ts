@@ -29,7 +29,7 @@ const PAYLOAD_BYTES = 4 * 1024 * 1024
  * result. This keeps the client's queue below the transport's limit, even when the largest reply is added.
  * Reaching the transport's limit would close the connection, and the client would retry all its requests.
  */
-const UNREAD_BYTES_MAX = 24 * 1024 * 1024
+const WAITING_REPLY_BYTES_MAX = 24 * 1024 * 1024
 
 /** The counters of what this server has sent to other servers. */
 export type SentTrafficCounters = Record<Exclude<keyof TrafficAndSyncCounters, 'syncs'>, number>
@@ -61,7 +61,7 @@ export class OutgoingMessageBatcher {
    * Clients to which a send has failed in this event loop iteration. They have disconnected, or are too slow
    * and are being disconnected.
    */
-  readonly #refused = new Set<string>()
+  readonly #droppedClients = new Set<string>()
   readonly #onBytes: (bytes: number) => void
 
   /** @param onBytes - called with the size of each message when it is queued. */
@@ -74,34 +74,34 @@ export class OutgoingMessageBatcher {
     const bytes = peerMessageBytes(message)
     this.#onBytes(bytes)
     batch.bytes += bytes
-    if (batch.bytes >= PAYLOAD_BYTES) this.#sendServer(batch)
+    if (batch.bytes >= PAYLOAD_BYTES) this.#sendToServer(batch)
   }
 
   /** Whether messages to this client are being dropped, so that work for it should stop. */
   refuses(client: string): boolean {
-    return this.#refused.has(client)
+    return this.#droppedClients.has(client)
   }
 
   /** Whether so many replies are queued for this client that it must not be sent more data. */
   isFull(client: string): boolean {
     const waiting = this.sender.waitingBytes?.(client) ?? 0
-    return waiting + this.#toClients.bytesOf(client) > UNREAD_BYTES_MAX
+    return waiting + this.#toClients.bytesOf(client) > WAITING_REPLY_BYTES_MAX
   }
 
   toClient(to: string, message: ServerToClientMessage): void {
-    if (this.#refused.has(to)) return
+    if (this.#droppedClients.has(to)) return
     const batch = this.#toClients.add(to, message)
     const bytes = serverToClientMessageBytes(message)
     this.#onBytes(bytes)
     batch.bytes += bytes
-    if (batch.bytes >= PAYLOAD_BYTES) this.#sendClient(batch)
+    if (batch.bytes >= PAYLOAD_BYTES) this.#sendToClient(batch)
   }
 
   /** Sends everything, other servers first. */
   flush(): void {
-    for (const batch of this.#toServers.take()) this.#sendServer(batch)
-    for (const batch of this.#toClients.take()) this.#sendClient(batch)
-    if (this.#refused.size > 0) this.#refused.clear()
+    for (const batch of this.#toServers.take()) this.#sendToServer(batch)
+    for (const batch of this.#toClients.take()) this.#sendToClient(batch)
+    if (this.#droppedClients.size > 0) this.#droppedClients.clear()
     this.sender.flush()
   }
 
@@ -109,7 +109,7 @@ export class OutgoingMessageBatcher {
     this.#toClients.forget(client)
   }
 
-  #sendServer(batch: Batch<ServerId, PeerMessageWithChainId>): void {
+  #sendToServer(batch: Batch<ServerId, PeerMessageWithChainId>): void {
     if (batch.bytes > BATCH_PART_BYTES)
       for (const part of splitBatch(batch.items, ({ message }) => peerMessageBytes(message)))
         this.sender.toServer(batch.to, part)
@@ -118,9 +118,9 @@ export class OutgoingMessageBatcher {
     batch.bytes = 0
   }
 
-  #sendClient(batch: Batch<string, ServerToClientMessage>): void {
+  #sendToClient(batch: Batch<string, ServerToClientMessage>): void {
     if (batch.items.length > 0 && !this.sender.toClient(batch.to, batch.items, batch.bytes))
-      this.#refused.add(batch.to)
+      this.#droppedClients.add(batch.to)
     batch.items = []
     batch.bytes = 0
   }
@@ -184,7 +184,7 @@ export const createMessageSender = (
     for (const payload of encodePeerPayloads(items, clusterId)) {
       sent.payloads++
       sent.bytes += payload.length
-      if (!transport.send(to, payload)) onDropped(to, refusalOf(payload))
+      if (!transport.send(to, payload)) onDropped(to, whyDropped(payload))
     }
   },
   toClient: (to, messages, expectedBytes) =>
@@ -199,7 +199,7 @@ export const createMessageSender = (
   close: () => transport.close(),
 })
 
-const refusalOf = ({ length }: Uint8Array): string =>
+const whyDropped = ({ length }: Uint8Array): string =>
   length > TRANSPORT_LIMITS.frameBytesMax
     ? overLimitMessage(`a payload has ${length} bytes`, TRANSPORT_LIMITS.frameBytesMax)
     : `its queue has no room for ${length} bytes, or its address is not known`

@@ -54,12 +54,19 @@ export class PeerRouter {
   /** Handles a message from another server. A message for a chain without a replica here is dropped. */
   receive(from: ServerId, chain: ChainId, message: PeerMessage): void {
     const { health, configs, replicas } = this.#server
-    if (message.type === 'pubsub' && chain === NO_CHAIN_ID) this.onPeerPayload(message.payload, from)
-    else if (message.type === 'pubsub') this.broadcast?.receive(from, message.payload)
-    else if (message.type === 'probe') health.onProbe(from, message)
-    else if (message.type === 'probe-reply') health.onProbeReply(from, message)
-    else if (message.type === 'work-sign') health.onWorkSign(message)
-    else if (!configs.holdBack(from, chain, message)) replicas.get(chain)?.receive(from, message)
+    switch (message.type) {
+      case 'pubsub':
+        if (chain === NO_CHAIN_ID) return this.onPeerPayload(message.payload, from)
+        return this.broadcast?.receive(from, message.payload)
+      case 'probe':
+        return health.onProbe(from, message)
+      case 'probe-reply':
+        return health.onProbeReply(from, message)
+      case 'work-sign':
+        return health.onWorkSign(message)
+      default: // all other messages are for a replica
+        if (!configs.holdBack(from, chain, message)) replicas.get(chain)?.receive(from, message)
+    }
   }
 
   /** Sends a message to replicas of a chain whose members the sender does not know. */
@@ -80,14 +87,27 @@ export class PeerRouter {
       replicas.atPresentTime(chain)?.receive(id, message)
   }
 
+  /** Sends a payload to the Redis listeners of these servers. Default: of all other servers. */
+  tell(payload: Uint8Array, to?: readonly ServerId[]): void {
+    this.#sendUnlessCongested(
+      payload,
+      to ?? (Object.keys(this.#server.view.map.addresses) as ServerId[]),
+      NO_CHAIN_ID,
+    )
+  }
+
+  /** Sends a payload to the `BroadcastDriver` of each of these servers. `chain` orders the broadcast. */
+  tellBroadcasts(payload: Uint8Array, to: readonly ServerId[], chain: ChainId): void {
+    this.#sendUnlessCongested(payload, to, chain)
+  }
+
   /**
-   * Sends a message to these servers or to all others, at most once, and in order while the link is up. It is
-   * for their broadcast if it names a chain, and otherwise for their Redis listeners. The message is dropped
-   * if the link is congested. Otherwise a fast publisher could break the link, which the chains also use.
+   * Sends a payload at most once, and in order while the link is up. It is dropped if the link is congested.
+   * Otherwise a fast publisher could break the link, which the chains also use.
    */
-  tell(payload: Uint8Array, to?: readonly ServerId[], chain = NO_CHAIN_ID): void {
-    const { id, view, outgoing, iteration } = this.#server
-    for (const server of to ?? (Object.keys(view.map.addresses) as ServerId[])) {
+  #sendUnlessCongested(payload: Uint8Array, to: readonly ServerId[], chain: ChainId): void {
+    const { id, outgoing, iteration } = this.#server
+    for (const server of to) {
       const waiting = outgoing.sender.waitingBytes?.(server) ?? 0
       if (server !== id && waiting <= WAITING_BYTES_MAX)
         outgoing.toServer(server, chain, { type: 'pubsub', payload })

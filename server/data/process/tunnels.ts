@@ -1,6 +1,7 @@
 /**
- * The server's end of the tunnels of commands (transport/tunnel.ts). A tunnel leads only to a port of this
- * cluster, where its user has to log in again.
+ * The server's end of a tunnel (transport/tunnel.ts). A command of the CLI that reaches only this server, for
+ * example through a forwarded port, uses tunnels to reach the other processes. A tunnel leads only to a port
+ * of this cluster, where its user has to log in again.
  */
 import { connect } from 'node:net'
 import { pipeline } from 'node:stream'
@@ -12,7 +13,7 @@ import { Tunnel } from '../../../transport/tunnel.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
 /** The most tunnels of one user. Their connections count as this server's at the target. */
-const TUNNELS_MAX = { admin: 64, other: 16 }
+const TUNNELS_MAX = { operator: 64, other: 16 }
 /** The first payload of a tunnel is its target, as `host:port`. Only this much of it is read. */
 const TARGET_BYTES_MAX = 300
 const TARGET_FORBIDDEN = 'the forwarded server opens no tunnel to this address for this user'
@@ -34,13 +35,19 @@ export class ServerTunnels {
   onPayload(from: string, payload: Uint8Array, principal: Principal): void {
     const known = this.#open.get(from)
     if (known !== undefined) return known.tunnel.onPayload(payload)
-    const tunnel = new Tunnel((bytes) => this.#parts.transport()?.send(from, bytes)).on('error', () => {})
-    const target = parseHostPort(Buffer.from(payload.subarray(0, TARGET_BYTES_MAX)).toString())
-    const refusal = target === null ? null : this.#refusal(formatAddress(target), principal)
+    this.#openTunnel(from, payload, principal)
+  }
+
+  /** Connects a new tunnel to its target. A refused tunnel is destroyed, but stays known until `onDown`. */
+  #openTunnel(from: string, firstPayload: Uint8Array, principal: Principal): void {
+    const tunnel = new Tunnel((bytes) => this.#parts.transport()?.send(from, bytes))
+    tunnel.on('error', () => {}) // an error ends only this tunnel
+    const target = parseHostPort(Buffer.from(firstPayload.subarray(0, TARGET_BYTES_MAX)).toString())
+    const refusal = target === null ? TARGET_FORBIDDEN : this.#whyRefused(formatAddress(target), principal)
     this.#open.set(from, { tunnel, user: principal.name })
-    if (target === null) return void tunnel.destroy(new Error(TARGET_FORBIDDEN))
-    if (refusal !== null) return void tunnel.destroy(new Error(refusal))
-    pipeline(tunnel, connect({ ...target, lookup, noDelay: true }), tunnel, () => {})
+    if (refusal !== null) tunnel.destroy(new Error(refusal))
+    else if (target !== null)
+      pipeline(tunnel, connect({ ...target, lookup, noDelay: true }), tunnel, () => {})
   }
 
   onDown(peer: string): void {
@@ -48,15 +55,13 @@ export class ServerTunnels {
     this.#open.delete(peer)
   }
 
-  #refusal(target: string, principal: Principal): string | null {
+  #whyRefused(target: string, principal: Principal): string | null {
     const { view, coordinators } = this.#parts
     const isOperator = principal.member || isAdmin(principal)
-    const allowed = [
-      ...Object.values(view.map.addresses).map(formatAddress),
-      ...(isOperator ? [...view.httpListeners.values()].map(formatAddress).concat(coordinators()) : []),
-    ]
+    const allowed = Object.values(view.map.addresses).map(formatAddress)
+    if (isOperator) allowed.push(...[...view.httpListeners.values()].map(formatAddress), ...coordinators())
     if (!allowed.includes(target)) return TARGET_FORBIDDEN
     const count = [...this.#open.values()].filter(({ user }) => user === principal.name).length
-    return count < TUNNELS_MAX[isOperator ? 'admin' : 'other'] ? null : 'this user has too many tunnels'
+    return count < TUNNELS_MAX[isOperator ? 'operator' : 'other'] ? null : 'this user has too many tunnels'
   }
 }

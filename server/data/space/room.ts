@@ -1,4 +1,9 @@
-/** Computes how much room a disk has for each store (docs/internals/space.md). It reads no file. */
+/**
+ * Computes how much room a disk has for each store (docs/internals/space.md). It reads no file.
+ *
+ * The *reserve* is the free space that the data must leave, so that the log and deletions still work. A
+ * store's *room* is how much it may grow until only the reserve is free.
+ */
 import type { SpaceLevel } from '../../../protocol/space.ts'
 import type { DiskSpace } from '../../../storage/files/disk-space.ts'
 
@@ -30,6 +35,11 @@ const LOG_SHARE_MAX = 1 / 4
 const WINDOWS_SHARE_MIN = 1 / 16
 /** Pending changes of up to this size never pause the commits. */
 const HARMLESS_PENDING_SHARE = 1 / 64
+/** With less room than this, the level is `low`. */
+const ENOUGH_ROOM_SHARE = 1 / 4
+
+/** The stores divide this fraction of the space that is still unclaimed among their `windowBytes`. */
+const WINDOWS_SHARE_OF_SPARE = 1 / 4
 
 export class DiskRoom {
   /** The room for a store that has no free pages. */
@@ -61,7 +71,8 @@ export class DiskRoom {
     const aboveFloorBytes =
       freeBytes - reserveBytes * FLOOR_SHARE + Math.min(shrunkBytes, reserveBytes * FLOOR_CREDIT_SHARE_MAX)
     const spareBytes = Math.min(roomBytes, aboveFloorBytes - this.#pendingBytes)
-    const shareBytes = Math.max(reserveBytes * WINDOWS_SHARE_MIN, spareBytes / 4) / this.#storeCount
+    const shareBytes =
+      Math.max(reserveBytes * WINDOWS_SHARE_MIN, spareBytes * WINDOWS_SHARE_OF_SPARE) / this.#storeCount
     return {
       level: aboveFloorBytes < 0 ? 'exhausted' : levelOfRoom(roomBytes, reserveBytes),
       roomBytes,
@@ -90,6 +101,6 @@ export class DiskRoom {
 
 function levelOfRoom(roomBytes: number, reserveBytes: number): SpaceLevel {
   if (roomBytes >= reserveBytes) return 'ample'
-  if (roomBytes >= reserveBytes / 4) return 'enough'
+  if (roomBytes >= reserveBytes * ENOUGH_ROOM_SHARE) return 'enough'
   return roomBytes > 0 ? 'low' : 'full'
 }

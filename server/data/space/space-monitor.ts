@@ -1,6 +1,7 @@
 /**
  * Watches the room on a server's disk, and tells the replicas and the manager (docs/internals/space.md).
  * It measures at each tick, and also whenever the replicas have written a small part of the room.
+ * `room.ts` defines the terms *room* and *reserve*.
  */
 
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
@@ -55,7 +56,7 @@ export class SpaceMonitor {
   } | null = null
   #bytesUntilMeasurement = 0
   #isFlushing = false
-  #mustPause = false
+  #neededPauseAtMeasurement = false
   #flushedAtMs = Number.NEGATIVE_INFINITY
   #logged = { isFull: false, atMs: Number.NEGATIVE_INFINITY }
 
@@ -70,7 +71,7 @@ export class SpaceMonitor {
 
   /** Whether no further entry may be confirmed as durable, until the stores have written their changes. */
   get mustPause(): boolean {
-    return this.#mustPause && this.#isFlushing
+    return this.#neededPauseAtMeasurement && this.#isFlushing
   }
 
   /** Most bytes of changes that may wait in memory to be written to the stores, for all chains together. */
@@ -97,7 +98,7 @@ export class SpaceMonitor {
     this.#limitRetainedLog(disk)
     if (disk === null) return
     const isPlenty = disk.freeBytes >= PLENTY_RESERVES * disk.reserveBytes
-    const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#usageOf(hosted)]))
+    const usages = new Map(Array.from(replicas.values(), (hosted) => [hosted, this.#measureUsage(hosted)]))
     const room = new DiskRoom(disk, isPlenty ? 0 : (environment.logBytes?.() ?? 0), [...usages.values()])
     const stores = new Map<ChainId, StoreRoom>()
     for (const [hosted, usage] of usages) {
@@ -110,11 +111,11 @@ export class SpaceMonitor {
       disk.reserveBytes * MEASURE_AFTER.reserveShare,
       room.roomBytes * MEASURE_AFTER.roomShare,
     )
-    this.#mustPause = room.needsPause
+    this.#neededPauseAtMeasurement = room.needsPause
     const level = this.#worstLevel
-    const isDue =
+    const isFlushDue =
       isSpaceAtOrBelow(level, 'low') && environment.clock.nowMs() - this.#flushedAtMs >= LOW_FLUSH_EVERY_MS
-    if (room.needsFlush || isDue) this.#flushStores()
+    if (room.needsFlush || isFlushDue) this.#flushStores()
     this.#logChange(isSpaceAtOrBelow(level, 'full'), disk)
   }
 
@@ -143,7 +144,7 @@ export class SpaceMonitor {
     }
   }
 
-  #spaceOf(hosted: ReplicaHost): ReplicaSpace {
+  #recordOf(hosted: ReplicaHost): ReplicaSpace {
     const replicaSpace = this.#replicaSpaces.get(hosted) ?? {
       fileBytes: 0,
       usedBytes: 0,
@@ -154,10 +155,10 @@ export class SpaceMonitor {
     return replicaSpace
   }
 
-  #usageOf(hosted: ReplicaHost): StoreSpaceUsage {
+  #measureUsage(hosted: ReplicaHost): StoreSpaceUsage {
     const { store, uncommittedBytes = 0 } = hosted
     const { fileBytes = 0, usedBytes = 0 } = store.file?.size ?? {}
-    const replicaSpace = this.#spaceOf(hosted)
+    const replicaSpace = this.#recordOf(hosted)
     const hasGrown = fileBytes > replicaSpace.fileBytes && usedBytes > replicaSpace.usedBytes
     replicaSpace.peakUsedBytes = Math.min(
       fileBytes,
@@ -174,8 +175,9 @@ export class SpaceMonitor {
 
   #announceRoom(hosted: ReplicaHost, room: StoreRoom): void {
     const { id, replicas } = this.#server
-    const replicaSpace = this.#spaceOf(hosted)
-    const limit = room.level === 'ample' && room.windowBytes >= CHAIN_LIMITS.dirtyBytesMax ? null : room
+    const replicaSpace = this.#recordOf(hosted)
+    const isUnlimited = room.level === 'ample' && room.windowBytes >= CHAIN_LIMITS.dirtyBytesMax
+    const limit = isUnlimited ? null : room
     if (
       limit?.level === replicaSpace.announced?.level &&
       limit?.windowBytes === replicaSpace.announced?.windowBytes
@@ -196,7 +198,7 @@ export class SpaceMonitor {
     Promise.all(Array.from(replicas.values(), ({ store }) => store.flush()))
       .then(
         () => {
-          const wasPaused = this.#mustPause
+          const wasPaused = this.#neededPauseAtMeasurement
           this.#isFlushing = false
           if (wasPaused) this.#server.onPauseEnded()
         },

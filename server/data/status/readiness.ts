@@ -1,6 +1,5 @@
 import { desiredChainLength } from '../../../protocol/cluster.ts'
-import type { ChainId } from '../../../protocol/ids.ts'
-import type { DataServerStatus } from '../../../protocol/status.ts'
+import type { DataServerStatus, HostedReplicaStatus } from '../../../protocol/status.ts'
 
 const NOT_REGISTERED = 'this server is not registered at the coordinators yet'
 
@@ -30,21 +29,32 @@ export function whyServerNotSynced(status: DataServerStatus): string | null {
   const problem = whyCannotServe(status) ?? whyOtherCluster(status)
   if (problem !== null) return problem
   if (!status.admitted) return NOT_REGISTERED
-  const wantedLength = (chain: ChainId) =>
-    status.cluster === null ? 0 : desiredChainLength(status.cluster, chain)
-  for (const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } of status.replicas) {
-    if (unreadable) return `${chain}: ${unreadable.text}`
-    if (role === 'joining') return `${chain}: joining, receiving a copy of the data`
-    if (members.some((member) => member.server === status.server)) {
-      if (leaving) return `${chain}: leaving`
-      if (!serving) return `${chain}: a member, not serving yet`
-    } else if (holdsData && epoch === 0) return `${chain}: its configuration is not known here yet`
-    else if (holdsData && members.filter((member) => member.serving).length < wantedLength(chain))
-      return `${chain}: it lacks members, and this server has not joined it yet`
+  for (const replica of status.replicas) {
+    const reason = whyReplicaNotSynced(replica, status)
+    if (reason !== null) return `${replica.chain}: ${reason}`
   }
   const isSpare = status.replicas.every(({ role }) => role === 'none')
   if (isSpare && status.isFull) return 'its disk is full: no chain can use it'
   return null
+}
+
+function whyReplicaNotSynced(
+  replica: HostedReplicaStatus,
+  { server, cluster }: DataServerStatus,
+): string | null {
+  const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } = replica
+  if (unreadable) return unreadable.text
+  if (role === 'joining') return 'joining, receiving a copy of the data'
+  if (members.some((member) => member.server === server)) {
+    if (leaving) return 'leaving'
+    return serving ? null : 'a member, not serving yet'
+  }
+  // A server that still has the chain's data is expected to join again, if the chain needs it.
+  if (!holdsData) return null
+  if (epoch === 0) return 'its configuration is not known here yet'
+  const servingCount = members.filter((member) => member.serving).length
+  const lacksMembers = cluster !== null && servingCount < desiredChainLength(cluster, chain)
+  return lacksMembers ? 'it lacks members, and this server has not joined it yet' : null
 }
 
 function whyCannotServe(status: DataServerStatus): string | null {

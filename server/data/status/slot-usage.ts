@@ -8,6 +8,7 @@ import { isReservedKey } from '../../../protocol/collections.ts'
 import { asChainId, type Key } from '../../../protocol/ids.ts'
 import { countSchema } from '../../../protocol/json.ts'
 import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
+import { asError } from '../../../runtime/as-error.ts'
 import type { RouteHandler } from '../../../runtime/http/listener.ts'
 import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
@@ -21,10 +22,12 @@ export const slotSizesSchema = v.object({ keys: countPerSlotSchema, bytes: count
 
 /** Requests are counted for this long. */
 export const LOAD_SAMPLE_SECONDS = 3
+/** A count pauses whenever it has read this much. */
 const PAGE_BYTES = 128 * 1024
 /** A smaller item counts as this large, so that a page has a limited number of items. */
 const ITEM_BYTES_MIN = 64
-const COUNTS_AT_ONCE_MAX = 4
+const CONCURRENT_REQUESTS_MAX = 4
+const HEARTBEAT_EVERY_MS = 1000
 
 export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fill(0)
 
@@ -47,7 +50,7 @@ export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () =
     }
     readBytes += Math.max(itemBytes, ITEM_BYTES_MIN)
     if (readBytes < PAGE_BYTES) continue
-    await sleep(performance.now() - begunMs)
+    await sleep(performance.now() - begunMs) // rest for as long as the page took
     onPage()
     begunMs = performance.now()
     readBytes = 0
@@ -63,7 +66,7 @@ export function createHttpProcessingHeartbeat(response: ServerResponse): () => v
   let sentAtMs = performance.now()
   return () => {
     if (response.destroyed) throw new Error('the reader has disconnected')
-    if (performance.now() - sentAtMs < 1000) return
+    if (performance.now() - sentAtMs < HEARTBEAT_EVERY_MS) return
     sentAtMs = performance.now()
     response.writeProcessing()
   }
@@ -77,11 +80,12 @@ export function slotUsageRoutes(server: DataServer): Record<string, RouteHandler
     async (_, response, query) => {
       running++
       try {
-        if (running > COUNTS_AT_ONCE_MAX) throw new Error('slots are being counted here; try again later')
+        if (running > CONCURRENT_REQUESTS_MAX)
+          throw new Error('slots are being counted here; try again later')
         const json = JSON.stringify(await count(response, query))
         response.writeHead(200, { 'content-type': 'application/json' }).end(json)
       } catch (error) {
-        response.writeHead(503, { 'content-type': 'text/plain' }).end(`${(error as Error).message}\n`)
+        response.writeHead(503, { 'content-type': 'text/plain' }).end(`${asError(error).message}\n`)
       } finally {
         running--
       }

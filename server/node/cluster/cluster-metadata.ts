@@ -1,4 +1,4 @@
-/** Reads everything that the coordinators know about the cluster. */
+/** Reads what the coordinators know about the cluster, and answers questions about it. */
 
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import { type ChainZnode, readChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
@@ -89,11 +89,13 @@ async function readSlotOrders(client: CoordinatorClient): Promise<SlotMoveOrder[
   return names.flatMap((name, i) => slotMoveOrderFromJson(name, texts[i] ?? '') ?? [])
 }
 
+/** Returns the data of a znode as text, or null if there is no such znode. */
 export async function textAt(client: CoordinatorClient, path: string): Promise<string | null> {
   const znode = await nullIfNoNode(client.getData(path))
   return znode === null ? null : new TextDecoder().decode(znode.data)
 }
 
+/** Returns the names of a znode's children. A missing znode has none. */
 export const childrenOf = async (client: CoordinatorClient, path: string): Promise<string[]> => [
   ...((await nullIfNoNode(client.getChildren(path))) ?? []),
 ]

@@ -134,7 +134,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   const session = openSession({ ...coordinator.access, servers: address, sessionTimeoutMs })
   stops.push(() => session.close())
 
-  const cluster = await settleOptions(session, options.replicas)
+  const cluster = await createOrUpdateOptions(session, options.replicas)
   const replicas = Math.min(cluster.replicationFactor, LOCAL_STORE_REPLICAS_MAX)
   // Start every server that has a directory, even if fewer are wanted now. Any of them may be the only one
   // with the newest writes. Those that the chain does not need become spares.
@@ -162,7 +162,7 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
  */
 function claimDirectory(directory: string, stops: Stop[]): number {
   const isNew = mkdirSync(directory, { recursive: true }) !== undefined
-  const storedCount = countStoredServers(directory)
+  const storedCount = highestStoredServerNumber(directory)
   const lock = lockDirectory(directory)
   stops.push(async () => lock.release())
   if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
@@ -238,16 +238,18 @@ function clientAddresses(
  *
  * @returns the highest number of a data server that has a directory in it, or 0.
  */
-function countStoredServers(directory: string): number {
+function highestStoredServerNumber(directory: string): number {
   const ignored = ['lost+found', LOCK_HOLDER_FILE]
   const names = readdirSync(directory).filter((name) => !name.startsWith('.') && !ignored.includes(name))
-  if (names.length > 0 && (!names.includes(COORDINATOR) || names.includes('coordinator-2')))
+  // A directory of `LocalCluster` has the same names, but may have more than one coordinator.
+  const isDevStore = names.includes(COORDINATOR) && !names.includes('coordinator-2')
+  if (names.length > 0 && !isDevStore)
     throw new Error(`${directory} is not empty, and holds no store of \`catenary dev\`: name another folder`)
   return Math.max(0, ...names.map((name) => Number(/^n(\d)$/.exec(name)?.[1] ?? 0)))
 }
 
 /** Writes the options of a new store, or changes the number of replicas of an existing one. */
-async function settleOptions(
+async function createOrUpdateOptions(
   session: CoordinatorClient,
   replicas: number | undefined,
 ): Promise<ClusterOptions> {

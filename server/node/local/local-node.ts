@@ -9,7 +9,7 @@ import { StoreProcess, type StoreProcessOptions, toFlags } from './store-process
 
 export interface LocalNodeOptions extends Omit<StoreProcessOptions, 'args' | 'nodeArgs' | 'readSecret'> {
   /** Further options of each start. */
-  readonly words?: readonly string[]
+  readonly moreOptions?: readonly string[]
 }
 
 const STOP_GRACE_MS = 120_000
@@ -22,11 +22,11 @@ export class LocalNode extends StoreProcess {
   readonly addressArgs: readonly string[]
   #startedAtMs = 0
 
-  constructor({ words = [], ...options }: LocalNodeOptions) {
+  constructor({ moreOptions = [], ...options }: LocalNodeOptions) {
     const addressArgs = toFlags({ data: options.path, host: options.host, ...options.ports })
     super({
       ...options,
-      args: ['node', ...addressArgs, ...words],
+      args: ['node', ...addressArgs, ...moreOptions],
       nodeArgs: NODEJS_MEMORY_FLAGS.server,
       readSecret: () => readSecretFile(new NodeDirectory(options.path).secretFile),
     })

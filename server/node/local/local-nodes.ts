@@ -51,7 +51,7 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
     first.start()
     await this.untilSynced([first])
     this.#logins = this.logins
-    for (const words of settings) await this.command(...words)
+    for (const args of settings) await this.command(...args)
     for (const node of others) {
       node.start('--join', token)
       await this.until(
@@ -92,24 +92,24 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
    * @returns its output.
    * @throws unless it ends with status 0.
    */
-  command(...words: string[]): Promise<string> {
+  command(...args: string[]): Promise<string> {
     const servers = this.#running.map((node) => node.addressOf('port'))
-    return this.#run([], this.options.entry, words, `catenarys://admin:${this.logins.admin}@${servers}`)
+    return this.#run([], this.options.entry, args, `catenarys://admin:${this.logins.admin}@${servers}`)
   }
 
   async newToken(at: Node): Promise<string> {
     return tokenIn(await this.#runAt(at, ['node', 'token', '--data', at.options.path]))
   }
 
-  #runAt({ options, entry }: Node, words: readonly string[]): Promise<string> {
-    return this.#run(options.launcher ?? [], entry, words)
+  #runAt({ options, entry }: Node, args: readonly string[]): Promise<string> {
+    return this.#run(options.launcher ?? [], entry, args)
   }
 
-  #run(launcher: readonly string[], entry: string, words: readonly string[], url?: string): Promise<string> {
+  #run(launcher: readonly string[], entry: string, args: readonly string[], url?: string): Promise<string> {
     const { directory, signal, waitTimeoutMs: timeout = DEFAULT_WAIT_TIMEOUT_MS } = this.options
-    const [program = '', ...rest] = [...launcher, process.execPath, entry, ...words]
+    const [program = '', ...rest] = [...launcher, process.execPath, entry, ...args]
     const env = { ...inheritedVariables(), XDG_CONFIG_HOME: directory, CATENARY_URL: url }
-    const line = `catenary ${words.join(' ')}`
+    const line = `catenary ${args.join(' ')}`
     const began = new Date().toISOString()
     return new Promise((resolve, reject) => {
       execFile(program, rest, { timeout, signal, env }, (error, stdout, stderr) => {
@@ -150,14 +150,14 @@ const tokenIn = (output: string): string => /cat1_\S+/.exec(output)?.[0] ?? ''
 /**
  * Founds a cluster on 127.0.0.1, with the directories `n1`, `n2` and so on. The caller must `kill` it.
  *
- * @param options.wordsOf - returns further options for the node with this name.
+ * @param options.moreOptionsOf - returns further options for the node with this name.
  * @param options.settings - commands that run while the cluster has one node.
  */
 export async function startLocalNodes(options: {
   readonly directory: string
   readonly entry: string
   readonly count: number
-  readonly wordsOf?: (name: string) => readonly string[]
+  readonly moreOptionsOf?: (name: string) => readonly string[]
   readonly settings?: readonly (readonly string[])[]
   readonly signal?: AbortSignal | undefined
 }): Promise<LocalNodes> {
@@ -165,8 +165,8 @@ export async function startLocalNodes(options: {
   mkdirSync(directory, { recursive: true, mode: 0o700 })
   const nodes = (await findFreeNodePorts(options.count)).map((ports, i) => {
     const path = join(directory, `n${i + 1}`)
-    const words = options.wordsOf?.(`n${i + 1}`) ?? []
-    return new LocalNode({ path, logFile: `${path}.log`, entry, host: '127.0.0.1', ports, words })
+    const moreOptions = options.moreOptionsOf?.(`n${i + 1}`) ?? []
+    return new LocalNode({ path, logFile: `${path}.log`, entry, host: '127.0.0.1', ports, moreOptions })
   })
   const cluster = new LocalNodes({ directory, entry, nodes, signal: options.signal })
   await cluster.found(nodes, options.settings).catch(async (error: unknown) => {

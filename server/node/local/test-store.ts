@@ -1,7 +1,9 @@
 /** The store behind `startStore`: a coordinator and data servers, each in a child process of this one. */
+
 import { setTimeout as sleep } from 'node:timers/promises'
 import { formatStoreUrl } from '../../../client/url.ts'
 import { type ChainConfig, lastMembersOf } from '../../../protocol/chain-config.ts'
+import type { DataServerStatus } from '../../../protocol/status.ts'
 import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 import { areAllChainsFullyReplicated, newestChainConfigs } from '../cluster/chain-state.ts'
 import { LOOPBACK_ADDRESS, openPortForwarder } from './forwarder.ts'
@@ -146,11 +148,7 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       if (statuses.length === 0) return null
       const config = newestChainConfigs(statuses).get('c0') ?? null
       if (config !== null && statuses.every((status) => status?.admitted)) {
-        const lastMembers = lastMembersOf(config)
-        const runningCount = lastMembers.filter((name) => cluster.process(name).isRunning).length
-        const isServed = statuses.some((status) => status?.replicas.some(({ serving }) => serving))
-        const awaitsSecondMember = runningCount === 1 && lastMembers.length > 1 && !isServed
-        if (runningCount === 0 || awaitsSecondMember) return null
+        if (this.#waitsForKilledMember(config, statuses)) return null
         if (areAllChainsFullyReplicated(statuses, { chainCount: 1, members: statuses.length })) return config
       }
       if (performance.now() > untilMs) {
@@ -159,6 +157,15 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       }
       await sleep(POLL_EVERY_MS)
     }
+  }
+
+  /** Whether none of the chain's last members runs, or only one of several, which does not serve alone. */
+  #waitsForKilledMember(config: ChainConfig, statuses: readonly (DataServerStatus | null)[]): boolean {
+    const lastMembers = lastMembersOf(config)
+    const runningCount = lastMembers.filter((name) => this.#cluster.process(name).isRunning).length
+    const isServed = statuses.some((status) => status?.replicas.some(({ serving }) => serving))
+    const awaitsSecondMember = runningCount === 1 && lastMembers.length > 1 && !isServed
+    return runningCount === 0 || awaitsSecondMember
   }
 }
 

@@ -4,7 +4,6 @@ import type { Logger } from 'pino'
 import { connect } from '../../../client/connect.ts'
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
-import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { crashOnBug } from '../../../client/crash-on-bug.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { FORWARDER_NAME } from '../../../protocol/client-id.ts'
@@ -24,11 +23,7 @@ import {
 } from '../../../runtime/binding.ts'
 import { answerCloneChallenges, findRunningOriginal } from '../../../runtime/clone-znodes.ts'
 import { createClosedConnectionLogger } from '../../../runtime/closed-connection-logger.ts'
-import {
-  CLUSTER_ZNODE_PATHS,
-  chainStatusNotesFromJson,
-  clusterOptionsFromJson,
-} from '../../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, chainStatusNotesFromJson } from '../../../runtime/cluster-znodes.ts'
 import type { ControlPlaneEnvironment } from '../../../runtime/control-environment.ts'
 import type { HttpListener, RouteHandler } from '../../../runtime/http/listener.ts'
 import { LatencyHistogram } from '../../../runtime/latency.ts'
@@ -65,10 +60,6 @@ import { createLocalReader } from '../../data/clients/http-reads.ts'
 import { Compactor } from '../../data/compaction/compactor.ts'
 import type { DataServer } from '../../data/data-server.ts'
 import type { ReplicationProtocol } from '../../data/hosting/host-options.ts'
-import {
-  COORDINATOR_ACCESS_DENIED_MESSAGE,
-  INITIAL_SESSION_TIMEOUT_MS,
-} from '../../data/membership/cluster-verifier.ts'
 import type { ClusterMembershipAgent } from '../../data/membership/membership.ts'
 import type { SavedClusterState } from '../../data/membership/saved-cluster-state.ts'
 import { attachBroadcast } from '../../data/network/broadcast.ts'
@@ -88,6 +79,11 @@ import { leaveRoomForBuffers } from './memory-flags.ts'
 import { SignThread } from './signs/sign-thread.ts'
 import { openStartListener, type StartListener } from './start-listener.ts'
 import { checkStoresAfterDeaths } from './store-check.ts'
+import { waitForClusterOptions } from './wait-for-options.ts'
+
+/** Any client of the coordinators may have written the order to scrub, so only this much of it is kept. */
+const SCRUB_ORDER_BYTES_MAX = 64
+const FAULT_LINES_PER_SECOND = 1
 
 interface ServerProcessOptions {
   readonly id: string
@@ -382,7 +378,7 @@ function openHttp(
 /** Starts the agent that registers the server with the coordinators, unless the server is a clone. */
 function joinCluster(
   { options, data, accessControl, environment, savedState, incarnation, wiring }: StartContext,
-  { server, redis, compactor }: Pick<Parts, 'server' | 'redis' | 'compactor'>,
+  { server, redis, compactor }: Pick<RunningParts, 'server' | 'redis' | 'compactor'>,
 ): void {
   const { id, logger } = options
   const copy = { server: id, copyId: directoryCopyId(data.path), host: options.host }
@@ -402,7 +398,7 @@ function joinCluster(
       const original = await findRunningOriginal(session, copy)
       if (original === null) return
       const message = markAsClone(data.path, original)
-      await wiring.agent?.abandon()
+      await wiring.agent?.stop()
       options.onClone?.(message)
     },
     onOptions: ({ plainRedis }) => {
@@ -432,7 +428,7 @@ function checkOptions(options: ServerProcessOptions): void {
 
 function registrationOf(
   { host, zone, site, binding = BIND_AS_ADVERTISED }: ServerProcessOptions,
-  parts: Pick<Parts, 'server' | 'redis'> & { readonly copyId: string },
+  parts: Pick<RunningParts, 'server' | 'redis'> & { readonly copyId: string },
 ) {
   const { server, redis, copyId } = parts
   return {
@@ -457,7 +453,8 @@ const createWatchInstaller =
   (session: CoordinatorClient) => {
     compactor.follow(session)
     session.watchData(CLUSTER_ZNODE_PATHS.scrubOrder, (znode) => {
-      server.scrubs.order = znode === null ? null : Buffer.from(znode.data).toString('utf8', 0, 64)
+      server.scrubs.order =
+        znode === null ? null : Buffer.from(znode.data).toString('utf8', 0, SCRUB_ORDER_BYTES_MAX)
     })
     accessControl.users?.follow(session)
     session.watchData(CLUSTER_ZNODE_PATHS.notes, (znode) => {
@@ -466,7 +463,8 @@ const createWatchInstaller =
     })
   }
 
-interface Parts {
+/** Everything that a running server has to stop. */
+interface RunningParts {
   readonly server: DataServer
   readonly membership: ClusterMembershipAgent | null
   readonly compactor: Compactor
@@ -480,7 +478,7 @@ interface Parts {
   readonly logger: Logger
 }
 
-async function stopAll(parts: Parts, recordCleanStop: () => void): Promise<void> {
+async function stopAll(parts: RunningParts, recordCleanStop: () => void): Promise<void> {
   const { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger } = parts
   compactor.stop()
   await keys?.close()
@@ -499,7 +497,10 @@ async function stopAll(parts: Parts, recordCleanStop: () => void): Promise<void>
   logger.info('data server has stopped')
 }
 
-/** Its client logs in as a process of the cluster, and learns the other servers from this one. */
+/**
+ * Creates the HTTP API for keys. Its client logs in as a process of the cluster, and learns the other
+ * servers from this one.
+ */
 function createKeyApi(
   { transport, clusterName: cluster, secret = null, site, logger }: ServerProcessOptions,
   server: DataServer,
@@ -546,9 +547,9 @@ async function openRedis(
   const { address } = server
   const replica = boundAddress(binding, { host, port: options.redisReplicaPort ?? replicaPortFor(redisPort) })
   // Clients learn a proxy's second port from the sentinels, so it need not be the usual one.
-  const isTaken =
+  const isReplicaPortTaken =
     redisProxy && options.redisReplicaPort == null && !(await isPortFree(replica.port, replica.host))
-  if (isTaken)
+  if (isReplicaPortTaken)
     logger.warn(`port ${replica.port} is taken, so Redis clients read from replicas at a free port`)
   const wantedReplicaPort = redisProxy || chainCount > 1 ? replica.port : null
   const security = {
@@ -563,7 +564,7 @@ async function openRedis(
       ? new ProxyRedisStore({ local, address, site, environment: programs.environment, dial })
       : local,
     ...boundAddress(binding, { host, port: redisPort }),
-    replicaPort: isTaken ? 0 : wantedReplicaPort,
+    replicaPort: isReplicaPortTaken ? 0 : wantedReplicaPort,
     proxies: redisProxy,
     access: createRedisAuthenticator(accessControl),
     tls,
@@ -583,7 +584,7 @@ function createFaultLogger(logger: Logger, listener: 'redis' | 'http'): (error: 
   const log = createClosedConnectionLogger(
     logger,
     `${listener}: a request has failed because of a bug; please report it`,
-    1,
+    FAULT_LINES_PER_SECOND,
   )
   return (error) => log('a client', (error instanceof Error && error.stack) || String(error))
 }
@@ -611,80 +612,4 @@ async function beginIncarnation(
   savedState.learnOptions(cluster)
   await savedState.flush()
   return { cluster, savedState, incarnation: data.nextIncarnation() }
-}
-
-const sessionOptions = ({ coordinators, sessionTimeoutMs }: ServerProcessOptions) => ({
-  servers: coordinators,
-  sessionTimeoutMs: sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS,
-})
-
-/**
- * At its start, a server waits this long for the coordinators. If it has stored its cluster's options
- * earlier, it then starts without the coordinators.
- */
-const COORDINATORS_WAIT_MS = 5000
-const REMINDER_EVERY_MS = 5000
-const OPTIONS_POLL_MS = 100
-
-/**
- * Waits until the cluster's first manager has written the options. A server that has belonged to the cluster
- * before also starts without the coordinators. It serves nothing until they admit it, but it can report which
- * data it has.
- */
-async function waitForClusterOptions(
-  options: ServerProcessOptions,
-  { openSession }: Pick<ControlPlaneEnvironment, 'openSession'>,
-  remembered: ClusterOptions | null,
-): Promise<ClusterOptions> {
-  const client = openSession(sessionOptions(options))
-  let isLate = false
-  const deadline = setTimeout(() => {
-    isLate = remembered !== null
-    if (isLate) void client.close() // this aborts the pending request
-  }, COORDINATORS_WAIT_MS)
-  const reminder = setInterval(() => {
-    options.logger.warn(
-      { coordinators: options.coordinators },
-      'waiting for the coordinators and the cluster options',
-    )
-  }, REMINDER_EVERY_MS)
-  let loggedInvalidVersion: number | null = null
-  let hasLoggedDenial = false
-  try {
-    for (;;) {
-      const found = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch((error: unknown) => {
-        if (isCoordinatorError(error, 'NO_AUTH') && !hasLoggedDenial) {
-          options.logger.error(COORDINATOR_ACCESS_DENIED_MESSAGE)
-          hasLoggedDenial = true
-        }
-        return null
-      })
-      const cluster = found === null ? null : clusterOptionsFromJson(Buffer.from(found.data).toString('utf8'))
-      // If the coordinators serve another cluster or an older generation, start with the options that this
-      // server has stored. `ClusterMembershipAgent` handles the mismatch later.
-      if (cluster !== null) {
-        const isOurs = cluster.clusterId === remembered?.clusterId
-        const isCurrent = isOurs && (cluster.generation ?? 0) >= (remembered.generation ?? 0)
-        return isCurrent ? cluster : (remembered ?? cluster)
-      }
-      if (isLate && remembered !== null) {
-        options.logger.warn(
-          { coordinators: options.coordinators },
-          'no coordinator answers: this server started with its saved cluster options. It serves nothing until they admit it',
-        )
-        return remembered
-      }
-      if (found !== null && found.stat.version !== loggedInvalidVersion) {
-        loggedInvalidVersion = found.stat.version
-        options.logger.error(
-          `${CLUSTER_ZNODE_PATHS.cluster} has no valid cluster options: waiting until it is corrected`,
-        )
-      }
-      await new Promise((resolve) => setTimeout(resolve, OPTIONS_POLL_MS))
-    }
-  } finally {
-    clearInterval(reminder)
-    clearTimeout(deadline)
-    await client.close()
-  }
 }

@@ -67,14 +67,14 @@ export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promis
   const file = join(dataPath, UNFINISHED_RUNS_FILE)
   const deaths = fs.existsSync(file) ? Number(fs.readFileSync(file, 'utf8')) || 0 : 0
   const hasDiedTwice = deaths >= DEATHS_BEFORE_CHECK
-  await checkStores(options, hasDiedTwice)
+  await checkStores(options, { hasDiedTwice })
   const recordUnfinishedRuns = (count: number) => {
     try {
       // This needs no sync, because it only has to outlast the process.
       fs.writeFileSync(file, `${count}\n`)
       for (const [, path] of storesIn(dataPath))
         if (count > DEATHS_BEFORE_CHECK) beginNotingKeys(path)
-        else takeLastKeys(path)
+        else takeLastKeys(path) // this ends the noting
     } catch (err) {
       logger.warn({ err }, `cannot write ${file}`) // a full disk must not prevent the start
     }
@@ -93,9 +93,10 @@ function storesIn(dataPath: string): (readonly [ChainId, string])[] {
 }
 
 async function checkStores(
-  { dataPath, maySetAside, logger }: StoreCheckOptions,
-  hasDiedTwice: boolean,
+  options: StoreCheckOptions,
+  { hasDiedTwice }: { readonly hasDiedTwice: boolean },
 ): Promise<void> {
+  const { dataPath, logger } = options
   const storePath = (chain: string) => join(dataPath, 'chains', chain)
   const disk = () => diskSpaceAt(dataPath)
   const stores = lmdbStoreFiles(storePath, () => {})
@@ -118,23 +119,29 @@ async function checkStores(
     if (verdict.type === 'sound') continue
     await endChild(child) // the damage may have corrupted its memory, and another store would get the blame
     child = null
-    const { type, reason } = verdict
-    if (type === 'unknown') {
-      logger.warn({ chain }, `the store of ${chain} was not checked: ${reason}`)
-      continue
-    }
-    logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
-    try {
-      files.mark(chain, reason + OWN_MARK_SUFFIX)
-      // A store with a damaged row stays, because it may be the last copy of its other rows.
-      if (type === 'damaged' || !maySetAside) continue
-      const kept = files.setAside(chain, 'unopenable', [])
-      logger.warn({ event: 'set-aside', chain, path: kept }, `the old store of ${chain} is kept in ${kept}`)
-    } catch (err) {
-      logger.error({ err, chain }, `${chain}: cannot record the damage`) // the other chains may still serve
-    }
+    if (verdict.type === 'unknown')
+      logger.warn({ chain }, `the store of ${chain} was not checked: ${verdict.reason}`)
+    else recordDamage(chain, verdict, { ...options, files })
   }
   if (child !== null) await endChild(child)
+}
+
+/** Marks a store as damaged. One that no process survives reading is also set aside, if that is allowed. */
+function recordDamage(
+  chain: ChainId,
+  { type, reason }: Exclude<Verdict, { type: 'sound' }>,
+  { files, maySetAside, logger }: StoreCheckOptions & { readonly files: DamageFiles },
+): void {
+  logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
+  try {
+    files.mark(chain, reason + OWN_MARK_SUFFIX)
+    // A store with a damaged row stays, because it may be the last copy of its other rows.
+    if (type === 'damaged' || !maySetAside) return
+    const kept = files.setAside(chain, 'unopenable', [])
+    logger.warn({ event: 'set-aside', chain, path: kept }, `the old store of ${chain} is kept in ${kept}`)
+  } catch (err) {
+    logger.error({ err, chain }, `${chain}: cannot record the damage`) // the other chains may still serve
+  }
 }
 
 function askChild(child: ChildProcess, request: StoreCheckRequest): Promise<Verdict> {

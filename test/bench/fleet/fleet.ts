@@ -29,7 +29,7 @@ export class Fleet {
   constructor(network: NamespaceNetwork, { directory, entry }: { directory: string; entry: string }) {
     this.#network = network
     const placeOf = (name: string) => ({ ...network.site(name), logFile: join(directory, `${name}.log`) })
-    const common = { entry, ports: DEFAULT_NODE_PORTS, words: ['--log-level=info'] }
+    const common = { entry, ports: DEFAULT_NODE_PORTS, moreOptions: ['--log-level=info'] }
     const nodes = NODE_NAMES.map(
       (name) => new LocalNode({ ...common, ...placeOf(name), path: join(directory, name) }),
     )

@@ -46,7 +46,13 @@ export class MeasuredNode extends LocalNode {
 
   constructor({ groupFile, ...options }: NodeOptions) {
     const launcher = groupFile === null ? [] : ['sh', '-c', 'echo $$ > "$0" && exec "$@"', groupFile]
-    super({ ...options, ports: PORTS, launcher, logFile: `${options.path}.log`, words: ['--log-level=info'] })
+    super({
+      ...options,
+      ports: PORTS,
+      launcher,
+      logFile: `${options.path}.log`,
+      moreOptions: ['--log-level=info'],
+    })
     this.storeFile = join(options.path, 'server/chains/c0', DATA_FILE)
   }
 

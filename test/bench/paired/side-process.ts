@@ -35,7 +35,7 @@ const cluster = await startLocalNodes({
   directory,
   entry: built('cli/main.js'),
   count: side.replicas,
-  wordsOf: (name) => [`--zone=${name}`],
+  moreOptionsOf: (name) => [`--zone=${name}`],
   settings: [
     ['scale', '--replicas', `${side.replicas}`, '--yes'],
     ['settings', '--durability', side.durability, '--yes'],

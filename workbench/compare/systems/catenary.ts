@@ -78,7 +78,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
     directory,
     entry: buildOutputPath(ENTRY),
     count: replicas,
-    wordsOf: (name) => [`--zone=${name}`],
+    moreOptionsOf: (name) => [`--zone=${name}`],
     settings: [
       ['scale', '--replicas', `${replicas}`, '--yes'],
       ['settings', '--durability', durability.store, '--yes'],
