@@ -59,13 +59,13 @@ async function* skipBytes(count: number, chunks: AsyncIterable<Buffer>): AsyncGe
   }
 }
 
-/** Says which znodes a backup lacks, in words that follow its name. Returns null if it has all. */
+/** Says which znodes a backup lacks, or returns null. The text continues a sentence that begins with its name. */
 export function describeMissingParts({ znodes, znodesLeftOut = 0 }: BackupHeader): string | null {
   if (znodes === undefined) return 'has only keys: it lacks the users, settings and znodes'
   return znodesLeftOut === 0 ? null : `lacks ${znodesLeftOut} znodes that could not be read`
 }
 
-/** Lists why the data in a backup may be wrong, each in words that follow its name. */
+/** Lists why a backup's data may be wrong. Each text continues a sentence that begins with the backup's name. */
 export function describeBackupWarnings({
   isStale,
   chainsLeftOut = [],

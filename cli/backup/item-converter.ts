@@ -3,7 +3,8 @@ import { collectionMemberNameOfItem, collectionTypeOfItem } from '../../server/d
 import { CollectionRecordBatcher } from '../records/collection-record-batcher.ts'
 import type { ImportExportRecord } from '../records/record.ts'
 
-const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
+/** Converts a stored key or name, in which each character stands for one byte. */
+export const bytesOfStoredName = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /** Converts the items of one chain in a backup to the records that `import` stores. */
 export class BackupItemConverter {
@@ -14,11 +15,11 @@ export class BackupItemConverter {
   take(item: StoredItem): ImportExportRecord[] {
     const name = collectionMemberNameOfItem(item)
     if (name !== null) {
-      const fullRecord = this.#collection?.add(bytesOf(name), Buffer.from(item.value)) ?? null
+      const fullRecord = this.#collection?.add(bytesOfStoredName(name), Buffer.from(item.value)) ?? null
       return fullRecord === null ? [] : [fullRecord]
     }
     const records = this.end()
-    const key = bytesOf(item.key)
+    const key = bytesOfStoredName(item.key)
     const expiresAt = item.expiresAtWallMs > 0 ? item.expiresAtWallMs : null
     const type = collectionTypeOfItem(item)
     if (type === null) return [...records, { key, value: Buffer.from(item.value), expiresAt }]

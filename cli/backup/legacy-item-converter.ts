@@ -7,9 +7,8 @@ import {
 import type { Key } from '../../protocol/ids.ts'
 import { CollectionRecordBatcher } from '../records/collection-record-batcher.ts'
 import type { CollectionRecord, ImportExportRecord } from '../records/record.ts'
+import { bytesOfStoredName } from './item-converter.ts'
 import { decodeLegacyPartKey, type LegacyCollectionPart, legacyCollectionType } from './legacy-layout.ts'
-
-const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1')
 
 /**
  * Converts the items of one chain in a backup of an earlier build to the records that `import` stores. Such a
@@ -54,9 +53,9 @@ export class LegacyBackupItemConverter {
     const records = this.#collection?.prefix === prefix ? [] : this.#endCollection()
     this.#collection ??= {
       prefix,
-      batcher: new CollectionRecordBatcher({ key: bytesOf(key), type, expiresAt: null }),
+      batcher: new CollectionRecordBatcher({ key: bytesOfStoredName(key), type, expiresAt: null }),
     }
-    const fullRecord = this.#collection.batcher.add(bytesOf(member), Buffer.from(value))
+    const fullRecord = this.#collection.batcher.add(bytesOfStoredName(member), Buffer.from(value))
     return fullRecord === null ? records : [...records, fullRecord]
   }
 
@@ -74,6 +73,6 @@ export class LegacyBackupItemConverter {
 function recordOf({ key, value, expiresAtWallMs }: StoredItem): ImportExportRecord | null {
   const type = legacyCollectionType(value)
   const expiresAt = expiresAtWallMs > 0 ? expiresAtWallMs : null
-  if (type === null) return { key: bytesOf(key), value: Buffer.from(value), expiresAt }
-  return expiresAt === null ? null : { key: bytesOf(key), type, members: [], more: true, expiresAt }
+  if (type === null) return { key: bytesOfStoredName(key), value: Buffer.from(value), expiresAt }
+  return expiresAt === null ? null : { key: bytesOfStoredName(key), type, members: [], more: true, expiresAt }
 }

@@ -26,6 +26,30 @@ interface SettingsPlan {
   readonly warnings: readonly string[]
 }
 
+/** Collects the changes and warnings of a plan. */
+class DraftPlan implements SettingsPlan {
+  readonly change: Partial<ClusterOptions> = {}
+  readonly warnings: string[] = []
+  readonly #saved: ClusterOptions
+
+  constructor(saved: ClusterOptions) {
+    this.#saved = saved
+  }
+
+  set(options: Partial<ClusterOptions>): void {
+    Object.assign(this.change, options)
+  }
+
+  /** Gives these options their saved values. */
+  restore(...names: (keyof ClusterOptions)[]): void {
+    for (const name of names) this.set({ [name]: this.#saved[name] })
+  }
+
+  skipWithWarning(setting: string, why: string): void {
+    this.warnings.push(`the setting ${setting} is not restored: ${why}`)
+  }
+}
+
 const DEFAULT_COORDINATOR_COUNT = 3
 
 /**
@@ -37,55 +61,65 @@ const DEFAULT_COORDINATOR_COUNT = 3
 export function planSettings(saved: SavedSettings, target: RestoreTarget): SettingsPlan {
   const old = saved.options
   const current = target.options
-  const change: Partial<ClusterOptions> = {}
-  const warnings: string[] = []
-  const restore = (...names: (keyof ClusterOptions)[]) => {
-    for (const name of names) Object.assign(change, { [name]: old[name] })
-  }
-  const skipWithWarning = (setting: string, why: string) =>
-    warnings.push(`the setting ${setting} is not restored: ${why}`)
+  const plan = new DraftPlan(old)
 
-  restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'lateAfterMs', 'autoCompact')
-  restore('openSentinel', 'splitMset', 'scriptWork')
+  plan.restore('durability', 'sessionTimeoutMs', 'silenceMs', 'aloneAfterMs', 'lateAfterMs', 'autoCompact')
+  plan.restore('openSentinel', 'splitMset', 'scriptWork')
   if (old.replication !== current.replication)
-    skipWithWarning(`replication ${old.replication}`, `this cluster was created with ${current.replication}`)
+    plan.skipWithWarning(
+      `replication ${old.replication}`,
+      `this cluster was created with ${current.replication}`,
+    )
   if (countChains(old) !== countChains(current))
-    skipWithWarning(
+    plan.skipWithWarning(
       `chains ${countChains(old)}`,
       `this cluster has ${countChains(current)}; see \`catenary scale --chains\``,
     )
 
+  planReplicasAndPlacement(plan, old, target)
+  planNodeSettings(plan, saved, target)
+
+  const { change, warnings } = plan
+  const loss = describeWeakerDurability(current, { ...current, ...change })
+  return { change, warnings: loss === null ? warnings : [...warnings, `as in the old cluster: ${loss}`] }
+}
+
+function planReplicasAndPlacement(plan: DraftPlan, old: ClusterOptions, target: RestoreTarget): void {
+  const current = target.options
   const countsOfChains = Object.entries(old.chainReplicas ?? {}).map(
     ([chain, count]) => `${chain} has ${count}`,
   )
   const replicas = `replicas ${[old.replicationFactor, ...countsOfChains].join(', ')}`
   const replicasObstacle = obstacleToReplicas(old, target)
-  if (replicasObstacle === null) restore('replicationFactor', 'chainReplicas')
-  else skipWithWarning(replicas, replicasObstacle)
-  if (!hasFixedMembers(current.replication)) restore('autoBalance', 'demoteSlow')
+  if (replicasObstacle === null) plan.restore('replicationFactor', 'chainReplicas')
+  else plan.skipWithWarning(replicas, replicasObstacle)
+  if (!hasFixedMembers(current.replication)) plan.restore('autoBalance', 'demoteSlow')
 
-  const placementObstacle = obstacleToPlacement(old, { ...target, options: { ...current, ...change } })
-  if (placementObstacle === null) restore('placement')
+  const placementObstacle = obstacleToPlacement(old, { ...target, options: { ...current, ...plan.change } })
+  if (placementObstacle === null) plan.restore('placement')
   else {
-    skipWithWarning(`placement ${placementToText(old.placement ?? [])}`, placementObstacle)
-    if (!placementFits({ ...current, ...change })) Object.assign(change, { placement: [] })
+    plan.skipWithWarning(`placement ${placementToText(old.placement ?? [])}`, placementObstacle)
+    if (!placementFits({ ...current, ...plan.change })) plan.set({ placement: [] })
   }
+}
 
+/** Plans the settings that only a cluster of `catenary node` processes has. */
+function planNodeSettings(plan: DraftPlan, saved: SavedSettings, target: RestoreTarget): void {
+  const old = saved.options
+  const current = target.options
   const { coordinators = DEFAULT_COORDINATOR_COUNT } = old
   if (coordinators !== (current.coordinators ?? DEFAULT_COORDINATOR_COUNT) && saved.hasNodes) {
-    if (target.hasNodes && target.servers.length >= coordinators) Object.assign(change, { coordinators })
-    else skipWithWarning(`coordinators ${coordinators}`, 'see `catenary scale --coordinators`')
+    if (target.hasNodes && target.servers.length >= coordinators) plan.set({ coordinators })
+    else plan.skipWithWarning(`coordinators ${coordinators}`, 'see `catenary scale --coordinators`')
   }
 
   // A cluster without nodes has no settings for their ports, so its backup says nothing about them.
   for (const { name, setting, needsTls } of saved.hasNodes ? portSettings(old) : []) {
-    if (old[name] !== undefined && !target.hasNodes) skipWithWarning(setting, 'it is for `catenary node`')
-    else if (needsTls && !target.usesTls) skipWithWarning(setting, 'this cluster has no TLS')
-    else restore(name)
+    if (old[name] !== undefined && !target.hasNodes)
+      plan.skipWithWarning(setting, 'it is for `catenary node`')
+    else if (needsTls && !target.usesTls) plan.skipWithWarning(setting, 'this cluster has no TLS')
+    else plan.restore(name)
   }
-
-  const loss = describeWeakerDurability(current, { ...current, ...change })
-  return { change, warnings: loss === null ? warnings : [...warnings, `as in the old cluster: ${loss}`] }
 }
 
 /** Lists the options of ports, each with its text for warnings, and whether its value needs TLS. */

@@ -1,4 +1,4 @@
-/** Restores what the coordinators hold: the level of fencing tokens, znodes, settings and users. */
+/** Restores what the coordinators hold: the lower bound of fencing tokens, znodes, settings and users. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
@@ -48,7 +48,7 @@ const savedText = (saved: SavedTree, path: string) =>
 export async function raiseFencingTokens(client: CoordinatorClient, saved: SavedTree): Promise<void> {
   const path = CLUSTER_ZNODE_PATHS.zxidFloor
   const oldFloor = zxidFloorFromText(savedText(saved, path)) ?? 0
-  // The floor is a time in microseconds.
+  // A fencing token is a zxid. The *floor* is the least zxid from now on, and is a time in microseconds.
   let floor = 1000 * Math.max(Date.now(), Date.parse(saved.header.begunAt) || 0)
   if (floor <= oldFloor) {
     warn('the fencing tokens of the old cluster were ahead of the clock of this machine: check that clock')
@@ -152,14 +152,9 @@ export async function restoreUsers(
   if (!overwrite) return
 
   const saved = new Set(users.map(({ path }) => path))
-  for (const name of present ?? []) {
-    const path = userZnodePath(name)
-    if (saved.has(path) || !isOtherUser(path)) continue
-    await repeatUntilAnswered(() => client.delete(path)).catch((error: unknown) => {
-      if (!isCoordinatorError(error, 'NO_NODE')) throw error
-    })
-    printToStderr(`removed the user ${name}, whom the backup does not have`)
-  }
+  const isObsolete = (name: string) => !saved.has(userZnodePath(name)) && isOtherUser(userZnodePath(name))
+  for (const name of (present ?? []).filter(isObsolete)) await removeUser(client, name)
+  // The closing remark would be wrong if some users could not be restored.
   if (wanted.length < others.length) return
   const remark =
     ticket === null
@@ -170,7 +165,14 @@ export async function restoreUsers(
   )
 }
 
-/** Returns the users that every node can read, and reports the others as an error. */
+async function removeUser(client: CoordinatorClient, name: string): Promise<void> {
+  await repeatUntilAnswered(() => client.delete(userZnodePath(name))).catch((error: unknown) => {
+    if (!isCoordinatorError(error, 'NO_NODE')) throw error
+  })
+  printToStderr(`removed the user ${name}, whom the backup does not have`)
+}
+
+/** Leaves out the users with a rotated password if some node cannot read those yet, and reports an error. */
 async function selectReadableUsers(client: CoordinatorClient, users: SavedZnode[]): Promise<SavedZnode[]> {
   const rotated = users.filter(({ data }) => {
     const user = userFromJson(Buffer.from(data ?? '', 'base64').toString())

@@ -1,4 +1,8 @@
-/** Decides what a stale backup copies, and from which servers. */
+/**
+ * Decides what a *stale* backup copies, and from which servers. Such a backup is for a cluster that has lost so
+ * many servers that no member can confirm its data. It takes the newest copies on the *survivors*, which are the
+ * data servers that still answer.
+ */
 
 import { type ChainConfig, lastSlotMoveNumber } from '../../protocol/chain-config.ts'
 import {
@@ -36,7 +40,7 @@ export function listStaleSources(statuses: readonly DataServerStatus[], chain: s
 
 /**
  * Gives each slot to exactly one chain. The end of a slot move changes two configurations, and the survivors
- * may know only one of them for ever. The moved slots then have two owners, or none.
+ * may never learn of one of them. The moved slots then have two owners, or none.
  */
 export function assignSlots(
   chains: readonly { readonly chain: string; readonly config: ChainConfig | null }[],

@@ -44,6 +44,7 @@ const FIRST_RETRY_PAUSE_MS = 100
 /** A backup restarts if the cluster changes meanwhile, but at most this many times. */
 const RESTARTS_MAX = 20
 
+const HTTP_OK = 200
 const HTTP_FORBIDDEN = 403
 const HTTP_NOT_IMPLEMENTED = 501
 
@@ -71,6 +72,7 @@ export interface TakeOptions {
 }
 
 export interface BackupProgressCallbacks {
+  /** Called when the copy of a chain begins, with the number of its keys. */
   onBegun?(keys: number): void
   onKeys?(count: number): void
   /** Called when a server fails during the copy. Its chain is then copied again. */
@@ -353,12 +355,12 @@ export async function httpRequestToDataServer(
     )
     request.on('error', (error) => reject(new Error(httpFailureText(error, tls), { cause: error })))
   })
-  if (response.statusCode === 200) return response
+  if (response.statusCode === HTTP_OK) return response
   let text = ''
   for await (const chunk of response.setEncoding('utf8')) text += chunk
   if (response.statusCode === BACKUP_BUSY_STATUS || 'retry-after' in response.headers)
     throw new BusyError(text)
-  throw [HTTP_FORBIDDEN, HTTP_NOT_IMPLEMENTED].includes(response.statusCode ?? 0)
-    ? new BackupRefusedError(text.trim())
-    : new Error(text)
+  if (response.statusCode === HTTP_FORBIDDEN || response.statusCode === HTTP_NOT_IMPLEMENTED)
+    throw new BackupRefusedError(text.trim())
+  throw new Error(text)
 }

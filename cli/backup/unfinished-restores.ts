@@ -1,6 +1,7 @@
 /**
  * A restore records each of its parts in a znode before it writes, and deletes that record when the part is
- * done. So the cluster knows of an unfinished restore, however the command has ended.
+ * done. So the cluster knows of an unfinished restore, however the command has ended. A part is either the keys
+ * with some prefix, or the *tree*: the users, settings and znodes.
  */
 
 import { randomUUID } from 'node:crypto'
@@ -48,6 +49,7 @@ export async function recordRestore(
   const coveredPaths = [...earlier].flatMap(([path, { part }]) => (covers(restore.part, part) ? path : []))
   const ownPath = await createRecord(client, restore)
   return async () => {
+    // Record what this part has in common with each inherited restore, which is the narrower of the two.
     for (const other of inherited) {
       if (covers(restore.part, other.part)) await createRecord(client, other)
       else if (covers(other.part, restore.part)) await createRecord(client, { ...other, part: restore.part })
