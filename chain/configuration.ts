@@ -3,7 +3,7 @@
  * configuration with the next epoch. The configuration gives each replica its role and its neighbours.
  */
 import { type ChainConfig, findMember, servingMembers } from '../protocol/chain-config.ts'
-import { asMillis, type Incarnation, NO_EPOCH, NO_SEQ } from '../protocol/ids.ts'
+import { asMillis, type Incarnation, NO_EPOCH, NO_SEQ, type ServerId } from '../protocol/ids.ts'
 import { commitAtTail } from './commit.ts'
 import type { ReplicaOutbox } from './events.ts'
 import type { PreviousConfigAndRole } from './hooks.ts'
@@ -52,7 +52,9 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
 function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void {
   const member = ownMemberRecord(replica)
   const { serving: wasServing, standsBy } = replica
-  replica.serving ||= standsBy // for the choice below; `serveOrStandBy` decides again at the end
+  // A replica that stands by has all entries, so it counts as serving here. `serveOrStandBy` decides again at
+  // the end whether it must still stand by.
+  replica.serving ||= standsBy
   replica.standsBy = false
   // A replica that has missed an epoch may have been replaced in it, and chosen again since.
   const wasHeadOfLastEpoch =
@@ -166,14 +168,12 @@ function updateLinks(replica: Replica, out: ReplicaOutbox): void {
  */
 export function suspectSilentNeighbours(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, downstream, limits } = replica
-  const silentPredecessor =
-    upstream !== null && neighbourSilenceMs(replica, upstream, out) >= limits.stallMs ? upstream.server : null
-  const expected = replica.serving || replica.standsBy ? downstreamServer(replica) : null
-  const silentSuccessor =
-    downstream !== null && expected !== null && neighbourSilenceMs(replica, downstream, out) >= limits.stallMs
-      ? downstream.server
-      : null
-  replica.suspects = silentSuccessor ?? silentPredecessor
+  const isSilent = (link: { readonly server: ServerId; readonly heardAt: number }) =>
+    neighbourSilenceMs(replica, link, out) >= limits.stallMs
+  const expectsSuccessor = (replica.serving || replica.standsBy) && downstreamServer(replica) !== null
+  if (downstream !== null && expectsSuccessor && isSilent(downstream)) replica.suspects = downstream.server
+  else if (upstream !== null && isSilent(upstream)) replica.suspects = upstream.server
+  else replica.suspects = null
 }
 
 /**

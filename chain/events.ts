@@ -235,7 +235,7 @@ export type WriteAheadLogRecord =
  */
 export interface ReplicaOutbox {
   /**
-   * Appends a record to the write-ahead log. A `durable` event later reports the position of an `entry`,
+   * Appends a record to the write-ahead log. A `durable` event later reports the position of an `entries`,
    * `truncate`, `reset` or `encoded` record.
    */
   persist(record: WriteAheadLogRecord): void

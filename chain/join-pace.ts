@@ -4,7 +4,7 @@
  * The clients' natural write rate cannot be measured while writes are throttled. So the sender works in
  * rounds. In a *free* round it delays no commit, and measures that rate. In the following *limited* rounds it
  * commits at a slightly lower rate. A joiner that is as fast as the members thus catches up, however much
- * clients write. A joiner that does not get closer is reported to the manager.
+ * clients write. A joiner that does not get closer in a *trial* of several rounds is reported to the manager.
  */
 import type { ServerIncarnation } from '../protocol/chain-config.ts'
 import { NO_SEQ } from '../protocol/ids.ts'
@@ -55,18 +55,7 @@ export function updateJoinPace(replica: Replica, link: DownstreamLink | null, ou
   if (joiner === null) return
   const isLinked = link?.server === joiner.server
   if (replica.joinPace === null && !isLinked) return
-  replica.joinPace ??= {
-    joiner,
-    beganAt: nowMs,
-    round: newRound(replica, link, { type: 'free' }),
-    trial: newTrial(),
-    starvedSince: null,
-    recentCommits: [],
-    dueSeq: NO_SEQ,
-    isRoundTripSteady: false,
-    isBehind: false,
-    isOutrun: false,
-  }
+  replica.joinPace ??= newJoinPace(replica, joiner, link)
 
   const pace = replica.joinPace
   if (isLinked) measureLag(replica, pace, link)
@@ -172,6 +161,19 @@ function addRoundToTrial(pace: JoinPace, next: Round, lags: boolean): void {
   pace.isOutrun = trial.laggingRounds > 0 && trial.confirmedBytes < neededShare * trial.committedBytes
   pace.trial = newTrial()
 }
+
+const newJoinPace = (replica: Replica, joiner: ServerIncarnation, link: DownstreamLink | null): JoinPace => ({
+  joiner,
+  beganAt: replica.nowMs,
+  round: newRound(replica, link, { type: 'free' }),
+  trial: newTrial(),
+  starvedSince: null,
+  recentCommits: [],
+  dueSeq: NO_SEQ,
+  isRoundTripSteady: false,
+  isBehind: false,
+  isOutrun: false,
+})
 
 const newRound = (replica: Replica, link: DownstreamLink | null, rate: CommitRate): Round => ({
   rate,

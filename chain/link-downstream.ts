@@ -3,9 +3,10 @@
  * §2.3). It also answers the handshake of a new successor or of a joiner (CRAQ §5.3).
  */
 
+import type { ServerIncarnation } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type EntryBatch, NO_ENTRIES } from '../protocol/codec/entry-batch.ts'
-import { asMillis, asSeq, type LogPosition, type Seq, type ServerId } from '../protocol/ids.ts'
+import { asMillis, asSeq, type LogPosition, NO_SEQ, type Seq, type ServerId } from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { BATCH_PART_BYTES } from '../protocol/message-bytes.ts'
 import { creditCatchUp, trackCatchUp } from './catch-up.ts'
@@ -20,12 +21,13 @@ import { beginRecount, WHOLE_STORE } from './recovery/recount.ts'
 import { mayLinkDownstream } from './recovery/second-member.ts'
 import { beginOutgoingSnapshot } from './recovery/snapshot-outgoing.ts'
 import { joinerSendWindowFactor, recordJoinerRoundTrip } from './recovery/snapshot-pace.ts'
-import { NEEDS_SNAPSHOT_AFTER_RECOUNT } from './recovery/snapshot-state.ts'
+import { NEEDS_SNAPSHOT_AFTER_RECOUNT, NO_SNAPSHOT } from './recovery/snapshot-state.ts'
 import { roundTripToHeadMs } from './round-trip.ts'
 import {
   type DownstreamLink,
   downstreamServer,
   durableSeqFromHeadToHere,
+  FORCE_APPEND,
   isTail,
   type Replica,
 } from './state.ts'
@@ -168,6 +170,7 @@ export function updateLinkFromAck(replica: Replica, downstream: DownstreamLink, 
  */
 const REPLAYED_ENTRIES_MAX = 50_000
 
+/** Answers a handshake: decides where the entries begin, and whether the successor needs a snapshot. */
 export function onLinkRequest(
   replica: Replica,
   from: ServerId,
@@ -189,15 +192,16 @@ export function onLinkRequest(
   const { log } = replica
   const isLongReplay =
     message.last.seq === 0 &&
-    message.transfer === 0 &&
+    message.transfer === NO_SNAPSHOT &&
     (log.commit.seq > REPLAYED_ENTRIES_MAX || log.base.seq > 0)
   const common = isLongReplay ? null : commonPosition(replica, message)
-  const needsSnapshot = common === null || message.transfer !== 0
+  const needsSnapshot = common === null || message.transfer !== NO_SNAPSHOT
   // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later
   // position.
   const mayContinue = common !== null && message.commit.seq <= log.commit.seq
   const rightUpTo = mayContinue ? (message.keptRows?.rightUpTo ?? null) : null
-  const start = !needsSnapshot || rightUpTo !== null ? (common ?? log.commit) : log.commit
+  const beginsSnapshot = needsSnapshot && rightUpTo === null
+  const start = common === null || beginsSnapshot ? log.commit : common
   if (message.transfer === NEEDS_SNAPSHOT_AFTER_RECOUNT) beginRecount(replica, WHOLE_STORE)
 
   const accept: LinkAccept = {
@@ -206,42 +210,51 @@ export function onLinkRequest(
     incarnation: replica.incarnation,
     attempt: message.attempt,
     from: start,
-    transfer: needsSnapshot ? ++replica.transfers : 0,
+    transfer: needsSnapshot ? ++replica.transfers : NO_SNAPSHOT,
     // Mutant: handoff-to-commit
     last: log.last,
     ...(lacksCommittedEntry(log, message.commit) && { lacksCommit: true }),
     ...(needsSnapshot && message.keptRows && { keptRows: { rightUpTo } }),
     ...scrubFindingsForLink(replica),
   }
-  replica.downstream = {
-    server: from,
-    incarnation: message.incarnation,
-    attempt: message.attempt,
-    accept,
-    sent: start.seq,
-    received: start.seq,
-    unconfirmed: [],
-    unconfirmedBytes: 0,
-    commit: asSeq(0),
-    sentDurable: asSeq(-1), // forces an append at once
-    sentCommit: asSeq(0),
-    sentAt: asMillis(0),
-    heardAt: replica.nowMs,
-    hopMs: old?.server === from ? old.hopMs : 0,
-    leastHopMs: null,
-    belowMs: 0,
-    readsPerSecond: 0,
-    catchUp: null,
-    snapshot: needsSnapshot ? beginOutgoingSnapshot(replica, accept) : null,
-  }
+  replica.downstream = newDownstreamLink(replica, target, accept)
   out.send(from, accept)
   const successorLast = `${message.last.epoch}/${message.last.seq}`
   const how = `${describeTransfer(accept)}${start.seq < log.base.seq ? ', with the log from its disk' : ''}`
   out.note(`links ${from} (it holds ${successorLast}): ${how}, epoch ${replica.config.epoch}`)
 }
 
+function newDownstreamLink(
+  replica: Replica,
+  { server, incarnation }: ServerIncarnation,
+  accept: LinkAccept,
+): DownstreamLink {
+  const old = replica.downstream
+  return {
+    server,
+    incarnation,
+    attempt: accept.attempt,
+    accept,
+    sent: accept.from.seq,
+    received: accept.from.seq,
+    unconfirmed: [],
+    unconfirmedBytes: 0,
+    commit: NO_SEQ,
+    sentDurable: FORCE_APPEND,
+    sentCommit: NO_SEQ,
+    sentAt: asMillis(0),
+    heardAt: replica.nowMs,
+    hopMs: old?.server === server ? old.hopMs : 0,
+    leastHopMs: null,
+    belowMs: 0,
+    readsPerSecond: 0,
+    catchUp: null,
+    snapshot: accept.transfer === NO_SNAPSHOT ? null : beginOutgoingSnapshot(replica, accept),
+  }
+}
+
 function describeTransfer({ transfer, keptRows, from }: LinkAccept): string {
-  if (transfer === 0) return `sends entries from ${from.seq + 1}`
+  if (transfer === NO_SNAPSHOT) return `sends entries from ${from.seq + 1}`
   if (keptRows === undefined) return 'sends a snapshot'
   return keptRows.rightUpTo === null ? 'compares the stores' : 'continues a snapshot'
 }

@@ -24,7 +24,12 @@ import {
   rowsToKeep,
   storePagesAtCommitPoint,
 } from './recovery/snapshot-incoming.ts'
-import { NEEDS_SNAPSHOT, NEEDS_SNAPSHOT_AFTER_RECOUNT, type SnapshotPage } from './recovery/snapshot-state.ts'
+import {
+  NEEDS_SNAPSHOT,
+  NEEDS_SNAPSHOT_AFTER_RECOUNT,
+  NO_SNAPSHOT,
+  type SnapshotPage,
+} from './recovery/snapshot-state.ts'
 import { neighbourSilenceMs, roundTripToTailMs, timeoutWithRoundTripMs } from './round-trip.ts'
 import { isJoiner, isTail, localDurableSeq, ownMemberRecord, type Replica, upstreamServer } from './state.ts'
 
@@ -75,6 +80,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
   }
+  // A joiner that is behind must also reach what has committed since the handshake.
   if ((upstream.isBehind || replica.incoming !== null) && isJoiner(replica)) {
     upstream.isBehind = message.commit > log.last
     if (upstream.isBehind) upstream.target = asSeq(Math.max(upstream.target ?? 0, message.commit))
@@ -94,7 +100,7 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
  */
 export function advanceCommitAndRecovery(replica: Replica, out: ReplicaOutbox): void {
   endSnapshotIfChecked(replica, out)
-  if (holdsTarget(replica)) caughtUp(replica, out)
+  if (hasCaughtUp(replica)) onCaughtUp(replica, out)
   commitAtTail(replica, out)
   if (replica.serving && replica.barriers.size > 0 && isTail(replica)) answerQueuedReadBarriers(replica, out)
 }
@@ -161,7 +167,7 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
     target: null,
     isBehind: true,
     hasReceivedAppend: false,
-    echo: asMillis(-1),
+    echo: asMillis(-1), // no append has arrived, so there is no timestamp to send back
     aboveMs: replica.upstream?.server === source.server ? replica.upstream.aboveMs : 0,
     ackedCommit: NO_SEQ,
     ackedDurableCommit: NO_SEQ,
@@ -173,7 +179,11 @@ export function reconnectUpstream(replica: Replica, out: ReplicaOutbox): void {
   requestUpstreamLink(replica, out)
 }
 
-/** @param last - the newest entry that the predecessor may have, too. */
+/**
+ * Sends the `link-request` of the current handshake.
+ *
+ * @param last - the newest entry that the predecessor may have, too.
+ */
 export function requestUpstreamLink(
   replica: Replica,
   out: ReplicaOutbox,
@@ -203,9 +213,10 @@ function wantedTransfer(replica: Replica): number {
   const lacksRows = incoming?.state === 'copying' || incoming?.state === 'miscounted'
   const needsSnapshot =
     lacksRows || hasCorruptLog(replica) || needsRebuild(replica) || outranksMemberThatWentOnAlone(replica)
-  return needsSnapshot ? NEEDS_SNAPSHOT : 0
+  return needsSnapshot ? NEEDS_SNAPSHOT : NO_SNAPSHOT
 }
 
+/** Ends the handshake, or repeats it with an earlier position if the two logs differ at the offered one. */
 export function onLinkAccept(
   replica: Replica,
   from: ServerId,
@@ -217,10 +228,10 @@ export function onLinkAccept(
   if (upstream.attempt !== message.attempt || upstream.linked) return // it answers an earlier handshake
   invariant(
     'CleanMeansCommitted',
-    message.transfer === 0 || !replica.serving,
+    message.transfer === NO_SNAPSHOT || !replica.serving,
     () => `${replica.chain}: a snapshot is offered to serving ${replica.self}`,
   )
-  const keepsLog = message.transfer === 0 || continuesSnapshot(message)
+  const keepsLog = message.transfer === NO_SNAPSHOT || continuesSnapshot(message)
   if (keepsLog && !log.has(message.from)) {
     // The logs differ at `from` or before it.
     const shared = log.newestPossiblyShared(message.from)
@@ -233,7 +244,7 @@ export function onLinkAccept(
   }
   if (keepsLog) dropAbove(replica, message, out)
   else if (!setAsideIfDiverged(replica, message, out)) return
-  if (message.transfer !== 0) {
+  if (message.transfer !== NO_SNAPSHOT) {
     replica.standsBy = false
     if (message.scrub !== undefined) offerRightRows(replica, message.scrub, out)
     if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) {
@@ -322,7 +333,7 @@ export function onDamaged(replica: Replica, reason: string, out: ReplicaOutbox):
 }
 
 /** Whether all entries that the predecessor had at the handshake are durable here. */
-function holdsTarget(replica: Replica): boolean {
+function hasCaughtUp(replica: Replica): boolean {
   const { upstream } = replica
   if (upstream === null || upstream.target === null || replica.incoming !== null) return false
   if (replica.damage !== null) return false
@@ -340,7 +351,7 @@ function holdsTarget(replica: Replica): boolean {
  * predecessor has adopted this epoch, so it no longer commits as the tail. And `target` is its last entry,
  * not its commit point, so it covers all that a failed tail may have committed.
  */
-function caughtUp(replica: Replica, out: ReplicaOutbox): void {
+function onCaughtUp(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, config } = replica
   if (upstream === null || config === null) return
   if (isJoiner(replica)) {

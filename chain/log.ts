@@ -5,12 +5,12 @@ import { type Entry, type EntryHeader, entryBytes, type KeyWrite } from '../prot
 import {
   asMillis,
   asSeq,
+  EMPTY_LOG_POSITION,
   type Epoch,
   isSameLogPosition,
   type Key,
   type LogPosition,
   type Millis,
-  NO_EPOCH,
   NO_SEQ,
   type Seq,
 } from '../protocol/ids.ts'
@@ -38,7 +38,6 @@ export interface LogOnDisk {
   shiftAt(seq: number): number | null
 }
 
-const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
 /** Decoded entries are cached up to this size, because all watches read the same ones. */
 const DECODED_BYTES_MAX = 1024 * 1024
 /**
@@ -60,8 +59,8 @@ export class InMemoryChainLog {
   #batches: EntryBatch[] = []
   readonly #packer = new EntryPacker()
   /** Position of the entry before the oldest one that the log still has. */
-  #base: LogPosition = EMPTY
-  #commit: LogPosition = EMPTY
+  #base: LogPosition = EMPTY_LOG_POSITION
+  #commit: LogPosition = EMPTY_LOG_POSITION
   #last = NO_SEQ
   #bytes = 0
   #dirtyBytes = 0

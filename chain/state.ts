@@ -77,6 +77,9 @@ interface UpstreamLink {
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 
+/** A `sentDurable` below every seq, which makes the next flush send an append even without new entries. */
+export const FORCE_APPEND = asSeq(-1)
+
 /** The link to the successor (or, at the tail, to the joiner). */
 export interface DownstreamLink {
   readonly server: ServerId
@@ -89,6 +92,7 @@ export interface DownstreamLink {
   /** Appends with entries that the successor has not confirmed, oldest first. */
   unconfirmed: { readonly last: Seq; readonly bytes: number }[]
   unconfirmedBytes: number
+  /** The highest commit point that the successor has acked. */
   commit: Seq
   /**
    * The durable seq that was sent to the successor in the last append. `sentCommit` is the commit point that
@@ -176,7 +180,7 @@ export interface Replica extends ReplicaExtensionState {
   upstreamDurable: Seq
   /** Whether the tail has not committed all that it could, so that a joiner can catch up. */
   isCommitHeld: boolean
-  /** Set once a joiner has lagged behind this replica, while two members serve. */
+  /** The measurements of a joiner that has linked to this replica, while two members serve. */
   joinPace: JoinPace | null
 
   // Writes.
@@ -222,7 +226,7 @@ export interface Replica extends ReplicaExtensionState {
     readonly member: Member | null
   }
   /**
-   * Whether this replica is in service, so that it may answer clients. `beginServing` and `caughtUp` set it.
+   * Whether this replica is in service, so that it may answer clients. `beginServing` and `onCaughtUp` set it.
    */
   serving: boolean
   /**

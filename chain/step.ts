@@ -6,7 +6,7 @@
 
 import { type ChainConfig, tailOf } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
-import { asEpoch, asSeq, type ServerId } from '../protocol/ids.ts'
+import { asEpoch, type ServerId } from '../protocol/ids.ts'
 import { invariant, unreachable } from '../protocol/invariants.ts'
 import {
   forwardReadBarriers,
@@ -54,7 +54,7 @@ import { continueRecounts } from './recovery/recount.ts'
 import { askForMorePages, onStoreFlushed } from './recovery/snapshot-incoming.ts'
 import { onSnapshotReply, sendSnapshotPages } from './recovery/snapshot-outgoing.ts'
 import { sendReplicaReportIfChanged } from './report.ts'
-import { isMemberOrJoiner, isTail, type ReadQueryInFlight, type Replica } from './state.ts'
+import { FORCE_APPEND, isMemberOrJoiner, isTail, type ReadQueryInFlight, type Replica } from './state.ts'
 import { onWrite } from './write-path.ts'
 
 /**
@@ -249,7 +249,7 @@ export function resendAfterEpochMismatch(
   if (type === 'config') out.send(from, { type: 'config-request', epoch })
   // Force an append even if there are no new entries. It names the last entry that was sent, so the successor
   // notices that it has missed some.
-  if (downstream?.server === from) downstream.sentDurable = asSeq(-1)
+  if (downstream?.server === from) downstream.sentDurable = FORCE_APPEND
   if (tailOf(config)?.server === from) resendVersionQueryOrBarrier(replica, out)
   replica.hooks.onFenced(replica, from)
   if (upstream?.server !== from) return

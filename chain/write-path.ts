@@ -98,9 +98,9 @@ class HeadContext implements WriteEvaluationContext {
     this.session = nextSeq
     this.seq = asSeq(nextSeq + replica.hooks.versionShift(replica))
     this.keepsResult = identity !== null
-    const needsNoExpiry =
+    const ignoresOldExpiry =
       command.type === 'delete' || (command.type === 'put' && command.expiry.type !== 'keep')
-    this.#overwrites = needsNoExpiry && command.condition === null
+    this.#overwrites = ignoresOldExpiry && command.condition === null
   }
 
   get wallMs(): Millis {

@@ -54,6 +54,10 @@ export const asRequestId = (n: number) => n as RequestId
 export const NO_SEQ = asSeq(0)
 /** The epoch before the first configuration. */
 export const NO_EPOCH = asEpoch(0)
+/** The position before the first entry. */
+export const EMPTY_LOG_POSITION: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
+/** The `expiresAtWallMs` of a key that has no time to live. */
+export const NEVER_EXPIRES = asMillis(0)
 
 /** Identifies a position in the log. `{epoch: 0, seq: 0}` is the position before the first entry. */
 export interface LogPosition {

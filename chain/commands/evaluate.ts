@@ -9,7 +9,7 @@ import type {
   WriteResult,
 } from '../../protocol/commands.ts'
 import type { KeyWrite } from '../../protocol/entry.ts'
-import { asMillis, type Key, type Millis, NO_SEQ, type Seq } from '../../protocol/ids.ts'
+import { asMillis, type Key, type Millis, NEVER_EXPIRES, NO_SEQ, type Seq } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import type { KeyEvent } from '../../protocol/key-events.ts'
 import { overLimitMessage, valueGrowthMessage } from '../../protocol/limit-messages.ts'
@@ -46,8 +46,6 @@ export interface EvaluationContext {
     call: ProgramCall,
   ): Pick<CommandOutcome, 'events'> & { readonly writes: readonly Mutation[]; readonly reply: Uint8Array }
 }
-
-const NEVER = asMillis(0)
 
 /**
  * Runs one command at the head against the newest versions (CRAQ §4.1). Departs: a condition may see a dirty
@@ -134,7 +132,7 @@ function evaluateMutation(
 }
 
 function writeOf(mutation: Mutation, context: EvaluationContext): KeyWrite {
-  if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER }
+  if (mutation.type === 'delete') return { key: mutation.key, value: null, expiresAtWallMs: NEVER_EXPIRES }
   const old = mutation.expiry.type === 'keep' ? context.newest(mutation.key) : null
   return writeOfValue(mutation, mutation.expiry, old, context)
 }
@@ -150,15 +148,15 @@ function writeOfValue(
   { wallMs }: EvaluationContext,
 ): KeyWrite {
   const expiresAtWallMs = expiryOf(expiry, old, wallMs)
-  const isPast = expiresAtWallMs !== NEVER && expiresAtWallMs <= wallMs
+  const isPast = expiresAtWallMs !== NEVER_EXPIRES && expiresAtWallMs <= wallMs
   return value === null || isPast
-    ? { key, value: null, expiresAtWallMs: NEVER }
+    ? { key, value: null, expiresAtWallMs: NEVER_EXPIRES }
     : { key, value, expiresAtWallMs }
 }
 
 function expiryOf(expiry: Expiry, old: VersionedValue | null, wallMs: Millis): Millis {
   if (expiry.type === 'span') return asMillis(Math.min(Math.ceil(wallMs + expiry.ms), MILLIS_MAX))
-  return expiry.type === 'set' ? expiry.atWallMs : (old?.expiresAtWallMs ?? NEVER)
+  return expiry.type === 'set' ? expiry.atWallMs : (old?.expiresAtWallMs ?? NEVER_EXPIRES)
 }
 
 /** Whether a condition holds for the newest version. */
@@ -203,7 +201,7 @@ function evaluateConcatenation(
   value.set(second, first.length)
   if (isCollectionRoot(value))
     return refused('WRONG_TYPE', `${command.type}: the value would look like a collection`)
-  const write = { key: command.key, value, expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
+  const write = { key: command.key, value, expiresAtWallMs: old?.expiresAtWallMs ?? NEVER_EXPIRES }
   return { writes: [write], result: written(context.seq, length) }
 }
 
@@ -233,7 +231,7 @@ function evaluateIncrement(key: Key, by: number, context: EvaluationContext): Co
     const message = `increment: the value is not an integer, or the result leaves ±${Number.MAX_SAFE_INTEGER}`
     return refused('NOT_A_NUMBER', message)
   }
-  const write = { key, value: encodeInteger(sum), expiresAtWallMs: old?.expiresAtWallMs ?? NEVER }
+  const write = { key, value: encodeInteger(sum), expiresAtWallMs: old?.expiresAtWallMs ?? NEVER_EXPIRES }
   return { writes: [write], result: written(context.seq, sum) }
 }
 
@@ -257,10 +255,7 @@ function evaluateTransaction(
   const applied = command.compares.every(({ key, condition }) =>
     conditionHolds(condition, context.newest(key)),
   )
-  if (!applied || command.writes.length === 0) {
-    return { writes: [], result: { type: 'read-back', applied, version: context.seq, reads } }
-  }
-  const writes = writesOf(command.writes, context)
+  const writes = applied && command.writes.length > 0 ? writesOf(command.writes, context) : []
   return { writes, result: { type: 'read-back', applied, version: context.seq, reads } }
 }
 
@@ -293,7 +288,7 @@ function evaluateProgram(call: ProgramCall, context: EvaluationContext): Command
     const message = refusal?.message ?? overLimitMessage(`the reply has ${reply.length} bytes`, replyBytesMax)
     return refused('TOO_LARGE', message)
   }
-  const answer = { value: reply, version: context.seq, expiresAtWallMs: NEVER }
+  const answer = { value: reply, version: context.seq, expiresAtWallMs: NEVER_EXPIRES }
   return {
     writes: writesOf(writes, context),
     result: { type: 'read-back', applied: true, version: context.seq, reads: [answer] },

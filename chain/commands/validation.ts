@@ -101,8 +101,14 @@ export function validateMutationLimits(writes: readonly Mutation[], limits: Chai
   const keyBytesMax = limits.commandKeyBytesMax
   if (keyBytes > keyBytesMax)
     return newFailure('TOO_LARGE', overLimitMessage(`the keys to change have ${keyBytes} bytes`, keyBytesMax))
-  const bytesMax = limits.valueBytesMax
-  if (bytes <= bytesMax) return null
+  return bytes <= limits.valueBytesMax ? null : validateLargeEntry(writes, bytes, limits.valueBytesMax)
+}
+
+/**
+ * Checks writes whose stored size, `bytes`, is above the limit for values. They may still fit, because the
+ * layout of collections has a limit of its own.
+ */
+function validateLargeEntry(writes: readonly Mutation[], bytes: number, bytesMax: number): Failure | null {
   const valueBytes = valueBytesIn(writes)
   if (valueBytes > bytesMax)
     return newFailure(

@@ -7,6 +7,9 @@
  * 3. The tail tells the other members, and sends the entry to the servers outside the chain.
  * 4. Each server delivers the committed entries in order. The sender of a batch then answers its clients.
  *
+ * A *route* names the members in one epoch. With each new route, a server sends `follow` to the server that
+ * feeds it, and gets the entries that it lacks. It is then *linked*.
+ *
  * A server whose log cannot be continued reports a *gap*, and begins anew. Nothing is sent until the first
  * batch is submitted. This core knows no client, and does not read the messages.
  */
@@ -119,7 +122,8 @@ export class BroadcastChain {
       case 'append':
         return this.#onAppend(from, message)
       case 'commit':
-        return this.#isLinked ? this.#commit(message.seq) : undefined
+        if (this.#isLinked) this.#commit(message.seq)
+        return
       case 'follow':
         return this.#onFollow(from, message)
       case 'gap':
@@ -139,7 +143,10 @@ export class BroadcastChain {
     this.#waitedMs = 0
     this.#retryMs = Math.min(2 * this.#retryMs, RETRY_MS_MAX)
     this.#isFollowPending = false
-    if (!this.#isLinked) return this.#isWanted ? this.#link() : undefined
+    if (!this.#isLinked) {
+      if (this.#isWanted) this.#link()
+      return
+    }
     // The tail does not push entries to a server that it considers dead, so ask for them.
     if (this.#pending !== null && !this.isMember) this.#sendFollow()
     this.#sendPendingBatch()
@@ -253,11 +260,13 @@ export class BroadcastChain {
   #forward(entry: BroadcastEntry | null): void {
     const members = this.#route?.members.map(({ server }) => server) ?? []
     const memberIndex = this.#memberIndex
+    const isMember = memberIndex >= 0
+    // A server outside the chain gets only committed entries, so it commits at once, like the tail.
     // Mutant: broadcast-commits-early
-    const isLast = memberIndex < 0 || memberIndex === members.length - 1
-    if (memberIndex >= 0) this.#send(members.slice(memberIndex + 1, memberIndex + 2), this.#appendOf(entry))
+    const isLast = !isMember || memberIndex === members.length - 1
+    if (isMember) this.#send(members.slice(memberIndex + 1, memberIndex + 2), this.#appendOf(entry))
     if (!isLast) return
-    if (memberIndex >= 0) {
+    if (isMember) {
       this.#send(members.slice(0, memberIndex), { type: 'commit', seq: this.#lastSeq })
       this.#send('outside', this.#appendOf(entry))
     }

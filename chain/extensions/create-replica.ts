@@ -99,12 +99,8 @@ import {
   onSlotsPageRequest,
 } from './slots/slot-source.ts'
 import { lastSeqCopiedByTarget, newSlotMoveState } from './slots/slot-state.ts'
-import {
-  continueSweepIfIdle,
-  onSlotsPage,
-  requestSlotsPage,
-  sweepAfterSlotMove,
-} from './slots/slot-target.ts'
+import { continueSweepIfIdle, sweepAfterSlotMove } from './slots/slot-sweep.ts'
+import { onSlotsPage, requestSlotsPage } from './slots/slot-target.ts'
 import { newestShift, refreshCleanShift } from './slots/version-shift.ts'
 import {
   abandonJoinWithoutSpace,

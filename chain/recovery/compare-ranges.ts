@@ -31,6 +31,7 @@ export interface DifferingRows {
 
 /** A fingerprint is a 32-bit hash of the key and the version, followed by the 32-bit checksum of the row. */
 const FINGERPRINT_BYTES = 8
+const CHECKSUM_OFFSET = 4
 /** The fingerprint index of a row that the receiver lacks. */
 const NO_MATCH = -1
 const ALL_KEYS = asKey('')
@@ -65,7 +66,7 @@ export function describeNextRange(
   const view = new DataView(fingerprints.buffer)
   rows.forEach((row, index) => {
     view.setInt32(index * FINGERPRINT_BYTES, hashOfKeyAndVersion(row))
-    view.setInt32(index * FINGERPRINT_BYTES + 4, row.checksum)
+    view.setInt32(index * FINGERPRINT_BYTES + CHECKSUM_OFFSET, row.checksum)
   })
   described.open.push({ until, keys: rows.map(({ key }) => key), settled: 0 })
   described.after = until
@@ -125,6 +126,9 @@ function setBit(bitmap: Uint8Array, index: number): void {
   bitmap[index >> 3] = (bitmap[index >> 3] as number) | (1 << (index & 7))
 }
 
+const hasBit = (bitmap: Uint8Array, index: number): boolean =>
+  ((bitmap[index >> 3] ?? 0) & (1 << (index & 7))) !== 0
+
 function hasRowUpTo(store: CleanStore, after: Key | null, until: Key | null): boolean {
   const [next] = store.scan({ prefix: ALL_KEYS, after, limit: 1, keysOnly: true })
   return next !== undefined && (until === null || next.key <= until)
@@ -141,7 +145,7 @@ function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => numb
     const index = fingerprintIndexes.get(hashOfKeyAndVersion(row)) ?? NO_MATCH
     if (index === NO_MATCH) return index
     // Mutant: versions-alone-compared
-    const isEqual = view.getInt32(index * FINGERPRINT_BYTES + 4) === (row.checksum | 0)
+    const isEqual = view.getInt32(index * FINGERPRINT_BYTES + CHECKSUM_OFFSET) === (row.checksum | 0)
     return isEqual ? index : NO_MATCH
   }
 }
@@ -159,7 +163,7 @@ export function deleteRowsNotKept(
   const [range] = open
   if (range === undefined || compared === undefined) return null
   const { keys, until } = range
-  const isKept = (index: number) => ((compared.kept[index >> 3] ?? 0) & (1 << (index & 7))) !== 0
+  const isKept = (index: number) => hasBit(compared.kept, index)
   const lastKept = keys.findLast((_, index) => isKept(index))
   const lastSent = items.at(-1)?.key
   const endsWithKeptRow = lastSent === undefined || (lastKept !== undefined && lastKept > lastSent)

@@ -7,7 +7,7 @@
  * replica's own work. Both read first, and only then append or send.
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
-import { asMillis, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
+import { asMillis, NEVER_EXPIRES, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
 import type { ScrubDifference } from '../../protocol/scrub.ts'
 import { newFailure } from '../commands/validation.ts'
 import type { ReplicaEvent, ReplicaOutbox } from '../events.ts'
@@ -143,7 +143,7 @@ export function runUnlessDamaged(
 export const UNKNOWN_VERSION: VersionedValue = {
   value: new Uint8Array(0),
   version: NO_SEQ,
-  expiresAtWallMs: asMillis(0),
+  expiresAtWallMs: NEVER_EXPIRES,
 }
 
 /**

@@ -20,6 +20,7 @@ export const WHOLE_STORE = 'whole store'
 const ROWS_PER_STEP = 512
 const STEPS_PER_TICK = 8
 
+/** Begins the recount of this name anew. The rows that pass `includes` also get a count of their own. */
 export function beginRecount(replica: Replica, name: string, includes?: (key: Key) => boolean): void {
   const part = includes === undefined ? null : { includes, rows: 0 }
   replica.recounts.set(name, { after: null, rows: 0, isComplete: false, part })
@@ -58,7 +59,7 @@ export function addScannedRows(
   if (recount.isComplete || (after !== null && !hasPassed(recount, after))) return
   for (const { key } of found) {
     if (hasPassed(recount, key)) continue
-    add(recount, key, 1)
+    addRows(recount, key, 1)
     recount.after = key
   }
   if (found.length > 0) return
@@ -77,15 +78,17 @@ export function applyDuringRecounts({ store, recounts }: Replica, entry: Entry):
       .map(({ key }) => ({ recount, key, before: rowsOfKey(store.unguarded, key) })),
   )
   store.apply(entry)
-  for (const { recount, key, before } of counted) add(recount, key, rowsOfKey(store.unguarded, key) - before)
+  for (const { recount, key, before } of counted)
+    addRows(recount, key, rowsOfKey(store.unguarded, key) - before)
 }
 
 const hasPassed = ({ after }: RowRecount, key: Key): boolean => after !== null && key <= after
 
+/** Returns 1 if the key has a row, and 0 if not. A damaged row is still a row. */
 const rowsOfKey = (store: CleanStore, key: Key): number =>
   orIfDamaged(() => Number(store.get(key) !== null), 1)
 
-function add(recount: RowRecount, key: Key, rows: number): void {
+function addRows(recount: RowRecount, key: Key, rows: number): void {
   recount.rows += rows
   if (recount.part?.includes(key)) recount.part.rows += rows
 }

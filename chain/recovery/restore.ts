@@ -5,11 +5,11 @@ import { type Entry, emptyEntry } from '../../protocol/entry.ts'
 import {
   asMillis,
   asSeq,
+  EMPTY_LOG_POSITION,
   type Epoch,
   isSameLogPosition,
   type LogPosition,
   NO_EPOCH,
-  NO_SEQ,
   type Seq,
 } from '../../protocol/ids.ts'
 import { unreachable } from '../../protocol/invariants.ts'
@@ -19,8 +19,7 @@ import { mayHoldOnlyGoodCopy } from './differing-keys.ts'
 import { persistRewrite } from './rewrite.ts'
 import { interruptedSnapshot } from './snapshot-incoming.ts'
 
-const EMPTY: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
-
+/** The state that the records of the write-ahead log describe. */
 interface Replayed {
   /** Position before the first entry, if it is known. */
   base: LogPosition | null
@@ -53,8 +52,10 @@ export function restoreReplica(
   const { store, log } = replica
   const { applied, receivingSnapshot, snapshotProgress } = store.meta
   const { decodeFailure } = replayed
+  // The store of an interrupted snapshot has a position only if a page was stored and the log is readable.
   const hasPosition = !receivingSnapshot || (Boolean(snapshotProgress) && decodeFailure === null)
   const logMatchesStore = hasPosition && appendReplayed(replica, replayed, applied, out)
+  // An entry that cannot be decoded explains a mismatch. The store then keeps its position.
   if (!logMatchesStore && (decodeFailure === null || receivingSnapshot)) {
     out.note(`log and store do not fit together (applied ${applied.seq}): comes back without a position`)
     setAsideIfStoreLostEntries(replica, replayed, out)
@@ -120,20 +121,21 @@ export function becomeEmpty(replica: Replica, out: ReplicaOutbox): void {
   emptyLog(replica, out)
 }
 
+/** Makes the store count as an interrupted snapshot, so that its rows are compared and not trusted. */
 function forgetPosition(replica: Replica, out: ReplicaOutbox): void {
   replica.store.setMeta({
     receivingSnapshot: true,
     snapshotProgress: null,
     memberEpoch: NO_EPOCH,
-    applied: EMPTY,
+    applied: EMPTY_LOG_POSITION,
   })
   replica.incoming = interruptedSnapshot(replica)
   emptyLog(replica, out)
 }
 
 function emptyLog(replica: Replica, out: ReplicaOutbox): void {
-  replica.log.reset(EMPTY)
-  persistRewrite(replica, { type: 'reset', to: EMPTY }, out)
+  replica.log.reset(EMPTY_LOG_POSITION)
+  persistRewrite(replica, { type: 'reset', to: EMPTY_LOG_POSITION }, out)
 }
 
 /**
@@ -149,7 +151,7 @@ function replay(records: Iterable<WriteAheadLogRecord>): Replayed {
   const state: Replayed = {
     base: null,
     batches: [],
-    commit: EMPTY,
+    commit: EMPTY_LOG_POSITION,
     memberEpoch: NO_EPOCH,
     decodeFailure: null,
   }
@@ -245,5 +247,5 @@ function appendReplayed(
 /** Returns the position before the first recovered entry, or null if it is not known. */
 function positionBefore(first: LogPosition, base: LogPosition | null): LogPosition | null {
   if (base !== null && base.seq === first.seq - 1) return base
-  return first.seq === 1 ? EMPTY : null
+  return first.seq === 1 ? EMPTY_LOG_POSITION : null
 }

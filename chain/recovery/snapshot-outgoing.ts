@@ -28,7 +28,7 @@ const ROWS_PER_BUSY_PAGE = 512
 const EMPTY_RANGE = { until: null, fingerprints: new Uint8Array(0) }
 
 export const beginOutgoingSnapshot = (replica: Replica, { keptRows }: LinkAccept): OutgoingSnapshot => ({
-  sent: { key: keptRows?.rightUpTo ?? null, keysDone: false, session: asSessionId(0), result: null },
+  sent: { key: keptRows?.rightUpTo ?? null, keysDone: false, session: asSessionId(0), partlySentUpTo: null },
   sentLast: false,
   nextPage: 0,
   ranges: keptRows === undefined ? null : [],

@@ -60,6 +60,10 @@ export const handledRequestCount = ({ counters, log }: Replica): number =>
 const PAUSE_MS_MAX = 500
 /** Each client request adds this much pause. So 2,000 requests per second count as a full load. */
 const PAUSE_MS_PER_REQUEST = 0.5
+/** The least cost of a page. A smaller measurement is an error in the distance. */
+const WORK_MS_MIN = 0.5
+/** The weight of the newest measurement in the moving average of a page's cost. */
+const SAMPLE_WEIGHT = 0.25
 
 /**
  * Computes the pause after some pages were confirmed, which leaves time for clients. Each client request
@@ -83,21 +87,13 @@ export function pauseAfter(
   const distanceMs = Math.min(snapshot.distanceMs ?? 0, flightMs)
   const newPauseMs = (handledRequestCount(replica) - snapshot.requestsAtConfirmation) * PAUSE_MS_PER_REQUEST
   const owedMs = (snapshot.owedPauseMs + newPauseMs) / pages.length
-  const periodFor = (workMs: number) => Math.min(workMs / limits.copyShare, workMs + owedMs)
 
-  let workMs = flightMs
-  snapshot.busyPagesMax = 1
-  if (distanceMs >= FAR_MS) {
-    // The time that these pages have waited behind the previous one is the previous page's work.
-    const begunAt = Math.max((pages[0] ?? page).sentAt + distanceMs, snapshot.confirmedAt)
-    const latestMs = Math.max(WORK_MS_MIN, (nowMs - begunAt) / pages.length)
-    workMs =
-      snapshot.workMs === 0 ? latestMs : snapshot.workMs * (1 - SAMPLE_WEIGHT) + latestMs * SAMPLE_WEIGHT
-    snapshot.workMs = workMs
-    snapshot.busyPagesMax = Math.ceil(distanceMs / periodFor(workMs))
-  }
-
-  const periodMs = periodFor(workMs)
+  const isFar = distanceMs >= FAR_MS
+  if (isFar) updateAverageWorkMs(snapshot, pages, { nowMs, distanceMs })
+  const workMs = isFar ? snapshot.workMs : flightMs
+  // The period is the time from one page to the next: its work, and the pause after it.
+  const periodMs = Math.min(workMs / limits.copyShare, workMs + owedMs)
+  snapshot.busyPagesMax = isFar ? Math.ceil(distanceMs / periodMs) : 1
   snapshot.owedPauseMs = Math.min(PAUSE_MS_MAX, (workMs + owedMs - periodMs) * pages.length)
   // Ignore a single request, because its pause is shorter than any timer.
   snapshot.isBusy = owedMs > PAUSE_MS_PER_REQUEST
@@ -107,10 +103,20 @@ export function pauseAfter(
   snapshot.pausedUntil = asMillis(Math.min(nextAt, nowMs + PAUSE_MS_MAX))
 }
 
-/** The least cost of a page. A smaller measurement is an error in the distance. */
-const WORK_MS_MIN = 0.5
-/** The weight of the newest measurement in the moving average of a page's cost. */
-const SAMPLE_WEIGHT = 0.25
+/** Adds the cost of these confirmed pages to the moving average for a distant joiner. */
+function updateAverageWorkMs(
+  snapshot: OutgoingSnapshot,
+  pages: readonly SentSnapshotPage[],
+  { nowMs, distanceMs }: { readonly nowMs: Millis; readonly distanceMs: number },
+): void {
+  // The time that these pages have waited behind the previous one is the previous page's work.
+  const begunAt = Math.max((pages[0]?.sentAt ?? nowMs) + distanceMs, snapshot.confirmedAt)
+  const sampleMs = Math.max(WORK_MS_MIN, (nowMs - begunAt) / pages.length)
+  const isFirstSample = snapshot.workMs === 0
+  snapshot.workMs = isFirstSample
+    ? sampleMs
+    : snapshot.workMs * (1 - SAMPLE_WEIGHT) + sampleMs * SAMPLE_WEIGHT
+}
 
 const pagesBytes = (pages: OutgoingSnapshot['unconfirmed']): number =>
   pages.reduce((sum, { bytes }) => sum + bytes, 0)

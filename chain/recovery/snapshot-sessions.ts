@@ -8,6 +8,9 @@ import { entryOriginBytes } from '../../protocol/message-bytes.ts'
 import type { CleanStore, ClientSessionRecord } from '../store/clean-store.ts'
 import type { SnapshotCursor } from './snapshot-state.ts'
 
+/** The approximate size of a session in a page, without its origins. */
+const SESSION_BYTES = 32
+
 /**
  * Fills a snapshot page with client sessions and their origins. An origin's result can contain values, so
  * one session may be larger than a page, or even than the largest network message. So the page ends once it
@@ -15,8 +18,7 @@ import type { SnapshotCursor } from './snapshot-state.ts'
  */
 export function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: number) {
   const sessions: SnapshotClientSession[] = []
-  // `partlySentUpTo` is the seq of the last origin sent, or null if `session` was sent completely.
-  let { session, result: partlySentUpTo } = from
+  let { session, partlySentUpTo } = from
   let bytes = 0
   while (bytes < bytesMax) {
     // A partly sent session may have expired meanwhile. Then the page continues with the next session.
@@ -31,7 +33,7 @@ export function sessionsPage(store: CleanStore, from: SnapshotCursor, bytesMax: 
     partlySentUpTo = part.next
   }
   const isLast = partlySentUpTo === null && store.sessionsAfter(session, 1).length === 0
-  return { sessions, sent: { ...from, session, result: partlySentUpTo }, isLast }
+  return { sessions, sent: { ...from, session, partlySentUpTo }, isLast }
 }
 
 /**
@@ -54,9 +56,6 @@ function partOf(record: ClientSessionRecord, after: Seq, bytesMax: number) {
   // value would lose origins, because for this session the receiver skips all entries up to `lastSeq`.
   return { session: { session, owner, lastSeq: next ?? lastSeq, origins }, bytes, next }
 }
-
-/** The approximate size of a session in a page, without its origins. */
-const SESSION_BYTES = 32
 
 /**
  * Merges a part of a client session, received in a snapshot page, into what the receiver already has. It

@@ -4,8 +4,11 @@ import type { Key, Millis, Seq, ServerId, SessionId } from '../../protocol/ids.t
 export type SnapshotPage = Extract<ChainMessage, { type: 'snapshot-page' }>
 export type SnapshotRange = Extract<ChainMessage, { type: 'snapshot-range' }>
 
-/** Values of `transfer` in a `link-request`. */
+/** The `transfer` of a `link-request` or `link-accept` if entries are enough to catch up. */
+export const NO_SNAPSHOT = 0
+/** The `transfer` of a `link-request` from a replica whose data is damaged or incomplete. */
 export const NEEDS_SNAPSHOT = -1
+/** The `transfer` of a `link-request` after a snapshot with a wrong row count. The sender recounts first. */
 export const NEEDS_SNAPSHOT_AFTER_RECOUNT = -2
 
 /**
@@ -19,7 +22,7 @@ export interface SnapshotCursor {
   /** The last client session that was sent. */
   readonly session: SessionId
   /** If that session was sent only in part, the seq of its last result that was sent. Otherwise null. */
-  readonly result: Seq | null
+  readonly partlySentUpTo: Seq | null
 }
 
 /** A snapshot that is being sent over one link. After a break, the receiver says where to go on. */

@@ -1,21 +1,16 @@
-// A clean store that keeps everything in memory, for the simulator, the teaching page and clusters without a
-// disk. The LMDB store reuses its helper classes (ordered keys, expiry index, session table) for the changes
-// that it has not written to the disk yet.
+/** A clean store for the simulator, the teaching page and clusters without a disk. */
 
-import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../protocol/collections.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
-import { type Entry, type EntryHeader, versionOfWrite } from '../../protocol/entry.ts'
+import { type Entry, versionOfWrite } from '../../protocol/entry.ts'
 import {
   asKey,
-  asMillis,
-  asSessionId,
+  EMPTY_LOG_POSITION,
   type Key,
-  type LogPosition,
   type Millis,
+  NEVER_EXPIRES,
   NO_EPOCH,
-  NO_SEQ,
   type SessionId,
 } from '../../protocol/ids.ts'
 import type {
@@ -30,12 +25,11 @@ import type {
   StoreMeta,
 } from './clean-store.ts'
 import { withRowCounted } from './clean-store.ts'
+import { EXPIRY_INDEX_START, ExpiryIndex } from './expiry-index.ts'
+import { OrderedKeys } from './ordered-keys.ts'
 import { RowDigest } from './row-digest.ts'
-import { SessionResultBuffer } from './session-result-buffer.ts'
-import { SortedList } from './sorted-list.ts'
-
-/** The position before the first entry. */
-export const EMPTY_LOG_POSITION: LogPosition = { epoch: NO_EPOCH, seq: NO_SEQ }
+import { SessionTable } from './session-table.ts'
+import { takeFirstMatching } from './sorted-list.ts'
 
 /** The metadata of a new store. */
 export const EMPTY_STORE_META: StoreMeta = {
@@ -43,11 +37,6 @@ export const EMPTY_STORE_META: StoreMeta = {
   memberEpoch: NO_EPOCH,
   receivingSnapshot: false,
 }
-
-const NEVER = asMillis(0)
-
-/** A position before all keys in the expiry index. */
-export const EXPIRY_INDEX_START: ExpiryIndexEntry = { key: asKey(''), at: NEVER }
 
 /** A scan with `keysOnly` has this in place of each value. */
 export const KEYS_ONLY_EMPTY_VALUE = new Uint8Array(0)
@@ -201,7 +190,7 @@ export class MemoryStore implements CleanStore {
     this.#meta = withRowCounted(this.#meta, key, -1)
     if (isReservedKey(key)) this.#partCount--
     this.#keys.delete(key)
-    this.#expiries.set(key, NEVER)
+    this.#expiries.set(key, NEVER_EXPIRES)
   }
 }
 
@@ -215,205 +204,4 @@ const ownCopyOf = (value: Uint8Array): Uint8Array =>
 /** Returns the least key at which a scan may find something. The scan must still skip `after` itself. */
 export function scanStartKey(options: { prefix: Key; after: Key | null }): Key {
   return options.after !== null && options.after > options.prefix ? options.after : options.prefix
-}
-
-/** Keys in byte order. New keys are sorted only at the next scan or deletion, so that a write is cheap. */
-export class OrderedKeys {
-  readonly #sorted = new SortedList<Key>((a, b) => a < b)
-  #added: Key[] = []
-
-  /** Adds a key, which must not be in the set yet. */
-  add(key: Key): void {
-    this.#added.push(key)
-  }
-
-  delete(key: Key): void {
-    this.#sortAddedKeys().delete(key)
-  }
-
-  clear(): void {
-    this.#sorted.clear()
-    this.#added = []
-  }
-
-  /** Yields the keys that are `start` or greater, ascending. No key may be added or deleted meanwhile. */
-  from(start: Key): Generator<Key, void> {
-    return this.#sortAddedKeys().from(start)
-  }
-
-  #sortAddedKeys(): SortedList<Key> {
-    for (const key of this.#added.splice(0)) this.#sorted.add(key)
-    return this.#sorted
-  }
-}
-
-/** Keys by time of expiry. */
-export class ExpiryIndex {
-  readonly #current = new Map<Key, ExpiryIndexEntry>()
-  readonly #sorted = new SortedList(expiresBefore)
-
-  /** Sets when `key` expires; 0: never. */
-  set(key: Key, at: Millis): void {
-    const old = this.#current.get(key)
-    if (at === (old?.at ?? NEVER)) return
-    if (old !== undefined) this.#sorted.delete(old)
-    if (at === NEVER) {
-      this.#current.delete(key)
-      return
-    }
-    const due = { key, at }
-    this.#current.set(key, due)
-    this.#sorted.add(due)
-  }
-
-  clear(): void {
-    this.#current.clear()
-    this.#sorted.clear()
-  }
-
-  /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
-  *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
-    for (const due of this.#sorted.from(from)) {
-      if (due.at > wallMs) return
-      yield due
-    }
-  }
-}
-
-/** Returns the first items that pass `isWanted`, at most `limit`. */
-export function takeFirstMatching<Item>(
-  items: Iterable<Item>,
-  limit: number,
-  isWanted = (_: Item) => true,
-): Item[] {
-  const found: Item[] = []
-  if (limit <= 0) return found
-  for (const item of items) {
-    if (!isWanted(item)) continue
-    found.push(item)
-    if (found.length >= limit) break
-  }
-  return found
-}
-
-export const expiresBefore = (a: ExpiryIndexEntry, b: ExpiryIndexEntry) =>
-  a.at < b.at || (a.at === b.at && a.key < b.key)
-
-const NO_USAGE: SessionQuotaUsage = { count: 0, bytes: 0 }
-
-/** The client sessions of one chain, with the write results that answer retries. */
-export class SessionTable {
-  readonly #sessions = new Map<SessionId, SessionResultBuffer>()
-  readonly #usageByOwner = new Map<string, { count: number; bytes: number }>()
-  #bytes = 0
-  readonly #ids = new SortedList<SessionId>((a, b) => a < b)
-
-  get count(): number {
-    return this.#sessions.size
-  }
-
-  /** Counts the sessions of one owner or, without an owner, all of them. */
-  use(owner?: string): SessionQuotaUsage {
-    return owner === undefined
-      ? { count: this.count, bytes: this.#bytes }
-      : (this.#usageByOwner.get(owner) ?? NO_USAGE)
-  }
-
-  /** Returns a session's stored write results. They are not copied, so later entries change them. */
-  results(session: SessionId): SessionWriteResults | null {
-    return this.#sessions.get(session) ?? null
-  }
-
-  /** Returns a copy of a session's record. Later entries do not change the copy. */
-  copy(session: SessionId): ClientSessionRecord | null {
-    return this.#sessions.get(session)?.record ?? null
-  }
-
-  after(after: SessionId, limit: number): ClientSessionRecord[] {
-    return takeFirstMatching(this.#ids.from(asSessionId(after + 1)), limit).flatMap(
-      (id) => this.copy(id) ?? [],
-    )
-  }
-
-  /** Stores the record unless the stored one is newer. */
-  put(record: ClientSessionRecord): void {
-    const buffer = this.#sessions.get(record.session)
-    if (buffer !== undefined && buffer.lastSeq > record.lastSeq) return
-    this.#set(SessionResultBuffer.of(record))
-  }
-
-  /**
-   * Applies the changes to client sessions of a run of `count` entries (see `BatchVisitor`), and calls
-   * `onTouched` for each changed session. A session that came from a snapshot may already include some of the
-   * entries, which are then skipped.
-   */
-  apply(
-    { seq, origin, sessions }: EntryHeader,
-    count: number,
-    onTouched?: (session: SessionId) => void,
-  ): void {
-    const opened = sessions?.opens === true ? asSessionId(seq) : null
-    const created =
-      opened !== null && !this.#sessions.has(opened) ? this.#open(opened, sessions?.owner) : null
-    if (opened !== null) onTouched?.(opened)
-    if (origin !== null) {
-      const buffer = this.#sessions.get(origin.session) ?? this.#open(origin.session)
-      const before = buffer.memoryBytes
-      buffer.apply(seq, origin, count)
-      this.#addUsage(buffer.owner, 0, buffer.memoryBytes - before)
-      onTouched?.(origin.session)
-    }
-    if (created !== null) created.lastSeq = seq
-    if (sessions?.expired === undefined) return
-    for (const expired of sessions.expired) {
-      this.#delete(expired)
-      onTouched?.(expired)
-    }
-  }
-
-  get ids(): Iterable<SessionId> {
-    return this.#sessions.keys()
-  }
-
-  clear(): void {
-    this.#sessions.clear()
-    this.#usageByOwner.clear()
-    this.#bytes = 0
-    this.#ids.clear()
-  }
-
-  /** Opens a session. While a snapshot is received, the owner may be unknown until a later page names it. */
-  #open(session: SessionId, owner = NON_USER_SESSION_OWNER): SessionResultBuffer {
-    const buffer = new SessionResultBuffer(session, owner)
-    this.#set(buffer)
-    return buffer
-  }
-
-  #set(buffer: SessionResultBuffer): void {
-    const old = this.#sessions.get(buffer.session)
-    if (old === undefined) this.#ids.add(buffer.session)
-    else this.#addUsage(old.owner, -1, -old.memoryBytes)
-    this.#sessions.set(buffer.session, buffer)
-    this.#addUsage(buffer.owner, 1, buffer.memoryBytes)
-  }
-
-  #delete(session: SessionId): void {
-    const buffer = this.#sessions.get(session)
-    if (buffer === undefined) return
-    this.#sessions.delete(session)
-    this.#addUsage(buffer.owner, -1, -buffer.memoryBytes)
-    this.#ids.delete(session)
-  }
-
-  #addUsage(owner: string, sessions: number, bytes: number): void {
-    let used = this.#usageByOwner.get(owner)
-    if (used === undefined) {
-      used = { ...NO_USAGE }
-      this.#usageByOwner.set(owner, used)
-    }
-    used.count += sessions
-    used.bytes += bytes
-    this.#bytes += bytes
-    if (used.count === 0) this.#usageByOwner.delete(owner)
-  }
 }

@@ -69,3 +69,19 @@ function countWhile(count: number, holds: (index: number) => boolean): number {
   }
   return low
 }
+
+/** Returns the first items that pass `isWanted`, at most `limit`. */
+export function takeFirstMatching<Item>(
+  items: Iterable<Item>,
+  limit: number,
+  isWanted = (_: Item) => true,
+): Item[] {
+  const found: Item[] = []
+  if (limit <= 0) return found
+  for (const item of items) {
+    if (!isWanted(item)) continue
+    found.push(item)
+    if (found.length >= limit) break
+  }
+  return found
+}

@@ -20,15 +20,10 @@ import {
   type StoreMeta,
   withRowCounted,
 } from '../../chain/store/clean-store.ts'
-import {
-  EMPTY_LOG_POSITION,
-  EMPTY_STORE_META,
-  EXPIRY_INDEX_START,
-  expiresBefore,
-  SessionTable,
-  scanStartKey,
-  takeFirstMatching,
-} from '../../chain/store/memory-store.ts'
+import { EXPIRY_INDEX_START, expiresBefore } from '../../chain/store/expiry-index.ts'
+import { EMPTY_STORE_META, scanStartKey } from '../../chain/store/memory-store.ts'
+import { SessionTable } from '../../chain/store/session-table.ts'
+import { takeFirstMatching } from '../../chain/store/sorted-list.ts'
 import {
   type BatchVisitor,
   type EntryBatch,
@@ -42,6 +37,7 @@ import {
   asKey,
   asMillis,
   asSeq,
+  EMPTY_LOG_POSITION,
   type Epoch,
   type Key,
   type LogPosition,

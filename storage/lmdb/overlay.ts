@@ -1,5 +1,6 @@
 import type { ClientSessionRecord, ExpiryIndexEntry, StoreMeta } from '../../chain/store/clean-store.ts'
-import { ExpiryIndex, OrderedKeys } from '../../chain/store/memory-store.ts'
+import { ExpiryIndex } from '../../chain/store/expiry-index.ts'
+import { OrderedKeys } from '../../chain/store/ordered-keys.ts'
 import type { WriteInPlace } from '../../protocol/codec/entry-batch.ts'
 import { asMillis, type Key, type Millis, NO_SEQ, type Seq, type SessionId } from '../../protocol/ids.ts'
 

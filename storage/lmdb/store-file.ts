@@ -1,6 +1,6 @@
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
-import { EXPIRY_INDEX_START } from '../../chain/store/memory-store.ts'
+import { EXPIRY_INDEX_START } from '../../chain/store/expiry-index.ts'
 import { asMillis, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
-import { OrderedKeys, takeFirstMatching } from '../../chain/store/memory-store.ts'
-import { SortedList } from '../../chain/store/sorted-list.ts'
+import { OrderedKeys } from '../../chain/store/ordered-keys.ts'
+import { SortedList, takeFirstMatching } from '../../chain/store/sorted-list.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
 

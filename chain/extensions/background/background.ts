@@ -10,9 +10,8 @@
 
 import type { ReplicaOutbox } from '../../events.ts'
 import { isStoreDistrusted, orIfDamaged } from '../../recovery/damage.ts'
-import type { Replica } from '../../state.ts'
-import { isServingHead } from '../../state.ts'
-import { EXPIRY_INDEX_START } from '../../store/memory-store.ts'
+import { isServingHead, type Replica } from '../../state.ts'
+import { EXPIRY_INDEX_START } from '../../store/expiry-index.ts'
 import { purgeDeletedCollections } from '../collections/collections.ts'
 import { deleteTrimmedCollectionParts } from '../collections/trims.ts'
 import { deleteExpiredKeysStep } from '../expiry/expiry.ts'

@@ -16,15 +16,12 @@ import {
   STRONG_READ_OPTIONS,
 } from '../../../protocol/commands.ts'
 import { entryVersion } from '../../../protocol/entry.ts'
-import { stampOfEpoch } from '../../../protocol/history.ts'
 import {
   asKey,
-  asMillis,
   asSeq,
-  type Epoch,
   type Key,
   type LogPosition,
-  NO_EPOCH,
+  NEVER_EXPIRES,
   NO_SEQ,
   type RequestId,
   type Seq,
@@ -44,7 +41,14 @@ import {
 } from '../client-caches/mirrors.ts'
 import { wrongChainFailure } from '../slots/parked-reads.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
-import { clientPositionToLogPosition, logPositionToClientPosition } from '../slots/version-shift.ts'
+import { clientPositionToLogPosition } from '../slots/version-shift.ts'
+import {
+  hasOtherStamp,
+  isOfOtherLog,
+  isOvertakenByLog,
+  positionForClient,
+  positionLostFailure,
+} from './client-positions.ts'
 import { isTrimStep, writesForChangefeed, writesForMirror } from './visible-writes.ts'
 import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './waiting-requests.ts'
 import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
@@ -120,9 +124,9 @@ const AGING_WAIT_MS = 2_000
 const TIMEOUT_CHECK = { requestsPerMs: 5, pauseMsMax: 500 } as const
 /** A client names one position for each epoch in which it has read a page of its snapshot. */
 const SEEN_POSITIONS_MAX = 1024
-const NEVER = asMillis(0)
 const ALL_KEYS = asKey('')
 
+/** Begins a watch, or answers its next request at once or when there are changes. */
 export function onChangefeedRequest(
   replica: Replica,
   { request, command, sender }: Extract<ReplicaEvent, { type: 'changes' }>,
@@ -147,6 +151,7 @@ export function onChangefeedRequest(
   changefeed.waiting.isDue = true
 }
 
+/** Answers a request, or keeps it: as idle if it has seen everything that has committed, and else as active. */
 function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
   if (tryAnswer(replica, waiting, out)) return
   const { commit } = replica.log
@@ -196,26 +201,6 @@ export function answerStartOfWatch(
   if (missing !== undefined) return out.reply(request, positionLostFailure(replica, missing))
   out.reply(request, { type: 'changes', changes: [], next: positionForClient(replica, log.commit) })
 }
-
-/**
- * Returns the position from which a client continues. It has a version in place of the seq, because the two
- * can differ after keys have moved here from another chain. It has a stamp in place of the epoch. A position
- * that has not committed here is the client's own, and keeps its stamp.
- */
-function positionForClient(replica: Replica, position: LogPosition): LogPosition {
-  const { seq } = position
-  const stamp = seq <= replica.log.commit.seq ? stampAt(replica, seq) : null
-  return logPositionToClientPosition(replica, { epoch: stamp ?? position.epoch, seq })
-}
-
-function stampAt({ config, log }: Replica, seq: Seq): Epoch | null {
-  const entry = log.positionAt(seq)
-  return entry === null ? null : stampOfEpoch(config, entry.epoch)
-}
-
-/** Whether the log has an entry at a client's position, but not the one that the client has seen. */
-const hasOtherStamp = (replica: Replica, { epoch: stamp, seq }: LogPosition): boolean =>
-  stamp !== NO_EPOCH && (stampAt(replica, seq) ?? stamp) !== stamp
 
 function replyWithPage(
   replica: Replica,
@@ -289,41 +274,6 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
 }
 
 /**
- * Whether the client's position belongs to another log, because the chain was set back or reset since. A
- * client sees only committed entries, and every serving member has all of those. So there are two signs of
- * another log:
- * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
- *   without one may have been removed from the chain and may just be behind. An idle server has none, so the
- *   request waits for it. The log may grow past the position meanwhile, which must not hide the sign.
- * - The committed entry at that seq has another stamp (`protocol/history.ts`).
- */
-const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean => {
-  const { log } = replica
-  if (isBeyondLog && isLeaseValid(replica)) return true
-  return seen.some((position) => position.seq <= log.commit.seq && hasOtherStamp(replica, position))
-}
-
-/**
- * Whether the log has grown past a position that lay beyond it. If no lease comes in time, the watch must end
- * all the same: a repeated request would find its position in the log, and silently skip changes. That is not
- * so if the entry there has another stamp, as at a removed head that still takes writes.
- */
-const isOvertakenByLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean =>
-  isBeyondLog &&
-  seen.every((position) => position.seq <= replica.log.last && !hasOtherStamp(replica, position))
-
-const positionLostFailure = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
-  const isDiscarded = !log.reaches(seq)
-  const why = isDiscarded
-    ? `${self} keeps the changes of ${chain} from seq ${log.start.seq + 1} on, and no longer from ${seq + 1} on`
-    : `the log of ${chain} was rolled back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
-  return newFailure(
-    isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',
-    `watch: ${why}; discard your copy, and watch again with snapshot: true`,
-  )
-}
-
-/**
  * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
  * never split. It ends early at an entry that moves slots to or from another chain.
  */
@@ -352,11 +302,11 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
     if (move !== null) break
     if (entry.copied !== undefined) continue
     const seq = entryVersion(entry)
-    if (command.withEvents && command.prefix === '') {
+    if (command.withEvents && command.prefix === ALL_KEYS) {
       if (isTrimStep(entry.writes)) continue
       const { events: value } = entry
       if (value !== undefined)
-        changes.push({ key: KEY_EVENTS_CHANGE_KEY, seq, epoch, value, expiresAtWallMs: NEVER })
+        changes.push({ key: KEY_EVENTS_CHANGE_KEY, seq, epoch, value, expiresAtWallMs: NEVER_EXPIRES })
       bytes += value?.length ?? 0
     }
     for (const { key, value, expiresAtWallMs } of visibleWrites(entry.writes)) {
@@ -448,10 +398,11 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
   if (nowMs - changefeed.timeoutsCheckedAtMs < pauseMs) return
   changefeed.timeoutsCheckedAtMs = nowMs
   // A client that waits for long could not resume at another replica once its position is trimmed.
-  const agingSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
+  const middleSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
   const isLate = (waiting: WaitingChangefeedRequest) => {
     const { since, command, isBeyondLog, knownSeq } = waiting
-    if (knownSeq < agingSeq && !isBeyondLog && nowMs - since >= AGING_WAIT_MS) return true
+    if (knownSeq < middleSeq && !isBeyondLog && nowMs - since >= AGING_WAIT_MS) return true
+    // Only a lease can show that a position beyond the log is lost, so such a request waits for one.
     if (isBeyondLog && isLeaseValid(replica)) return true
     const waitMs = isBeyondLog && !isOvertakenByLog(replica, waiting) ? Infinity : command.waitMs
     return nowMs - since >= Math.min(waitMs, limits.changesWaitMsMax)

@@ -11,7 +11,7 @@ import {
   targetKeyOfChangefeedHint,
 } from '../../../protocol/collections.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 
 /**
  * Returns the writes of one entry as changefeed clients see them. A collection, such as a hash, is stored as
@@ -56,7 +56,7 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
     if (deletedPrefix !== undefined) visible.push(...(parts.get(deletedPrefix) ?? []))
     const root = value === null ? null : decodeCollectionRoot(value)
     if (root !== null && deletedPrefix !== undefined)
-      visible.push({ key, value: null, expiresAtWallMs: asMillis(0) })
+      visible.push({ key, value: null, expiresAtWallMs: NEVER_EXPIRES })
     const changed = root === null ? [] : (parts.get(collectionPartKeyPrefix(key, root.born)) ?? [])
     if (changed.length === 0) visible.push(write)
     for (const part of changed) visible.push({ ...part, expiresAtWallMs })

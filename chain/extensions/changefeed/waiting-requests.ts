@@ -54,7 +54,7 @@ export class WaitingChangefeedRequests {
   }
 
   /** Returns the requests of exactly this prefix. */
-  of(prefix: Key): WaitingChangefeedRequest[] {
+  withPrefix(prefix: Key): WaitingChangefeedRequest[] {
     return [
       ...(this.#idle.get(prefix) ?? []),
       ...this.active.filter((waiting) => waiting.command.prefix === prefix),

@@ -7,9 +7,13 @@ import type { CacheDelegationHolder } from '../../events.ts'
 import { MirrorTable } from './mirror-table.ts'
 import { RecallLog } from './recall-log.ts'
 
+/** `committableUpTo` has this value while no entry waits for a client. */
+const NO_BOUND = asSeq(Number.MAX_SAFE_INTEGER)
+
 interface Delegation {
   readonly key: Key
   readonly client: string
+  /** The client's call whose reply granted this delegation. */
   readonly call: number
   /**
    * The seq of the first write that cannot commit until this delegation has ended. `NO_SEQ` if no write
@@ -88,6 +92,7 @@ export class DelegationTable {
     // Mutant: commit-passes-mirror
     const forMirrors =
       this.mirrors.count === 0 ? NO_BOUND : Math.min(NO_BOUND, this.mirrors.firstWaitingSeq - 1)
+    // `#awaited` is ordered by seq, so only its first element counts.
     // Mutant: write-does-not-wait
     if (this.#awaited.size > 0)
       for (const { awaitedBy } of this.#awaited) return asSeq(Math.min(awaitedBy - 1, forMirrors))
@@ -206,5 +211,3 @@ export class DelegationTable {
       this.recalls.end({ client, waitedMs: nowMs - recalledAtMs, isAnswered }, nowMs)
   }
 }
-
-const NO_BOUND = asSeq(Number.MAX_SAFE_INTEGER)

@@ -12,10 +12,11 @@
  * meanwhile.
  */
 
+import type { SlotMove } from '../../../protocol/chain-config.ts'
 import { decodeCollectionRoot, isCollectionRoot, isReservedKey } from '../../../protocol/collections.ts'
 import type { ReadCommand } from '../../../protocol/commands.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
-import { asMillis, type Key, type Seq } from '../../../protocol/ids.ts'
+import { asMillis, type Key, NEVER_EXPIRES, type Seq } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 import type { CacheDelegationHolder, ReplicaOutbox } from '../../events.ts'
 import type { ValuesReadResult } from '../../hooks.ts'
@@ -80,20 +81,26 @@ export function withCacheDelegation(
   const move = moveBeforeHandover(replica)
   if ((move !== null && isInSlots(move.slots)(key)) || usesHandedOverSlots(replica, command)) return answer
   const found = command.type === 'get' ? (answer.values[0] ?? null) : replica.store.get(key)
-  // A hash is the only collection that is cached. Each change of a field writes the root, so a delegation of
-  // the root covers all fields. The roots of other types may be written by the head's background work, which
-  // cannot wait for a client.
-  const type = found === null ? undefined : decodeCollectionRoot(found.value)?.type
-  if (type !== undefined && (type !== 'hash' || command.type === 'get')) return answer
-  const expires = found !== null && found.expiresAtWallMs !== 0
+  if (found !== null && !isCacheable(found.value, command)) return answer
+  const expires = found !== null && found.expiresAtWallMs !== NEVER_EXPIRES
   const keyMs = expires ? Math.floor(found.expiresAtWallMs - replica.wallMs) - WALL_CLOCK_STEP_MS : Infinity
   if (keyMs < DELEGATION_MS_MIN) return answer
   const recalls = delegations.add(key, holder, nowMs, asMillis(nowMs + ms), asMillis(nowMs + keyMs))
   return { delegation: expires ? { ms, recalls, keyMs } : { ms, recalls }, ...answer }
 }
 
+/**
+ * Whether a client may cache this value. A hash that a program has read is the only collection that is cached.
+ * Each change of a field writes the root, so a delegation of the root covers all fields. The roots of other
+ * types may be written by the head's background work, which cannot wait for a client.
+ */
+function isCacheable(value: Uint8Array, command: ReadCommand): boolean {
+  const root = decodeCollectionRoot(value)
+  return root === null || (root.type === 'hash' && command.type !== 'get')
+}
+
 /** Returns the move of slots from this chain if their copy has caught up, so that the handover is near. */
-export function moveBeforeHandover({ config, chain, slots }: Replica) {
+export function moveBeforeHandover({ config, chain, slots }: Replica): SlotMove | null {
   const move = config?.moving
   const isNear = move?.from === chain && (move.handover === true || slots.caughtUp?.move === move.number)
   return isNear ? move : null

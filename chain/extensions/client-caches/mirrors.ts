@@ -25,7 +25,7 @@ import { releaseWritesOfKey } from './cached-key-writes.ts'
 import { delegationLengthMs, moveBeforeHandover } from './delegations.ts'
 import type { MirrorRound } from './mirror-table.ts'
 
-type MirrorRequest = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
+type RequestWithSender = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
 
 /** A delegation is replaced after this share of its time. The rest covers a tick and two round trips. */
 const RENEW_SHARE = 1 / 4
@@ -40,7 +40,11 @@ const EXPIRY_MARGIN_MS = 10
  */
 const DIRTY_KEYS = { bytesMax: 256 * 1024, bytesEach: 64 } as const
 
-function roundOf({ command, sender }: MirrorRequest): MirrorRound | null {
+/** A mirror sends this as its round if it wants no delegation. */
+const ROUND_WITHOUT_DELEGATION = 0
+
+/** Returns the *round* of a mirror's request, which identifies that request. Returns null for a plain watch. */
+function roundOf({ command, sender }: RequestWithSender): MirrorRound | null {
   if (command.mirror === undefined || sender === undefined) return null
   const { id, round, returnsBelow } = command.mirror
   return { client: sender.client, prefix: command.prefix, id, round, returnsBelow }
@@ -56,7 +60,7 @@ export function isMirrorOfOtherSlots(
 }
 
 /** Ends the delegations that a mirror's request returns, and lets the writes go on that waited for them. */
-export function onMirrorRequest(replica: Replica, request: MirrorRequest, out: ReplicaOutbox): void {
+export function onMirrorRequest(replica: Replica, request: RequestWithSender, out: ReplicaOutbox): void {
   const round = roundOf(request)
   if (round !== null) onConfirmed(replica, replica.delegations.mirrors.confirm(round, replica.nowMs), out)
 }
@@ -72,7 +76,7 @@ export function onDelegationReturned(
   out: ReplicaOutbox,
 ): void {
   const { changefeed, delegations, nowMs } = replica
-  for (const waiting of changefeed.waiting.of(key))
+  for (const waiting of changefeed.waiting.withPrefix(key))
     if (waiting.command.mirror?.round === holder.call && waiting.sender?.client === holder.client)
       waiting.sender = undefined
   delegations.giveBack(key, holder, nowMs)
@@ -95,7 +99,7 @@ export function endFinishedNotices({ delegations, waitingWrites, log }: Replica)
 }
 
 /** Whether a request must be answered although it has no changes, to replace or to end a delegation. */
-export function hasNewsForMirror(replica: Replica, request: MirrorRequest): boolean {
+export function hasNewsForMirror(replica: Replica, request: RequestWithSender): boolean {
   const round = roundOf(request)
   if (round === null) return false
   const state = replica.delegations.mirrors.stateOf(round, replica.nowMs)
@@ -124,10 +128,10 @@ export function pageForMirror(
 }
 
 /** Returns the delegation that a request may get now, or null. */
-function possibleDelegation(replica: Replica, request: MirrorRequest) {
+function possibleDelegation(replica: Replica, request: RequestWithSender) {
   const { command, sender } = request
   const round = roundOf(request)
-  if (round === null || round.round === 0 || sender?.mayDelegate !== true) return null
+  if (round === null || round.round === ROUND_WITHOUT_DELEGATION || sender?.mayDelegate !== true) return null
   const ms = delegationLengthMs(replica)
   if (ms === 0 || !replica.delegations.mirrors.hasRoomFor(round)) return null
   if (replica.waitingWrites.blocksPrefix(command.prefix) || isMirrorOfOtherSlots(replica, command))

@@ -6,7 +6,7 @@
 
 import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import type { ProposedEntry } from '../../hooks.ts'
 import { UNKNOWN_VERSION } from '../../recovery/damage.ts'
@@ -93,7 +93,7 @@ export function purgeDeletedCollections(replica: Replica, out: ReplicaOutbox): b
   collections.purgeCursor = next
   const writes = keys
     .filter((key) => !log.isDirty(key)) // a previous head's deletion is already in the log
-    .map((key) => ({ key, value: null, expiresAtWallMs: asMillis(0) }))
+    .map((key) => ({ key, value: null, expiresAtWallMs: NEVER_EXPIRES }))
   if (writes.length > 0) appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   return next !== null
 }

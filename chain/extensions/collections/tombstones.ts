@@ -17,19 +17,23 @@ import {
 } from '../../../protocol/collections.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
-import { asKey, asMillis, type Key } from '../../../protocol/ids.ts'
+import { asKey, type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import { type CleanStore, DamagedRowError } from '../../store/clean-store.ts'
 import type { BackgroundStepBudget } from '../background/budget.ts'
 
-const NEVER = asMillis(0)
 const EMPTY = new Uint8Array(0)
+/**
+ * The budget cost of one tombstone, in items. Handling it takes two scans of the store, which cost about as
+ * much as deleting two keys.
+ */
+const TOMBSTONE_ITEMS = 2
 
 /**
  * Returns a tombstone for each collection, such as a hash, that these writes delete or replace.
  *
- * A packed collection has no parts to delete, so it needs no tombstone. If the entry also writes reserved keys,
- * the changefeed shows changes of members, and needs a hint to show the end of the collection among them.
- * Otherwise a packed collection gets nothing.
+ * A *packed* collection keeps its members in its root, so it has no parts and needs no tombstone. But if the
+ * entry also writes reserved keys, the changefeed shows changes of members. It then gets a hint in place of the
+ * tombstone, to show the end of the collection among them.
  */
 export function tombstonesForDeletedCollections(
   writes: readonly KeyWrite[],
@@ -43,7 +47,10 @@ export function tombstonesForDeletedCollections(
     if (isReservedKey(key)) continue
     const before = newest(key)
     const root = before === null ? null : decodeCollectionRoot(before.value)
-    if (root === null || (value !== null && decodeCollectionRoot(value)?.born === root.born)) continue
+    if (root === null) continue
+    // `born` tells a collection from a later one with the same key.
+    const isSameCollection = value !== null && decodeCollectionRoot(value)?.born === root.born
+    if (isSameCollection) continue
     const tombstone = tombstoneKey(key, root.born)
     writesReservedKey ??= writes.some(({ key }) => isReservedKey(key))
     writtenPrefixes ??= new Set(
@@ -57,7 +64,7 @@ export function tombstonesForDeletedCollections(
       tombstones.push({
         key: hasParts ? tombstone : changefeedHintKey(tombstone),
         value: EMPTY,
-        expiresAtWallMs: NEVER,
+        expiresAtWallMs: NEVER_EXPIRES,
       })
   }
   return tombstones
@@ -83,7 +90,7 @@ export function tombstonesForStoredParts(store: CleanStore, key: Key): KeyWrite[
   // In the key of a part, a letter follows the prefix that it shares with its siblings. So a search after
   // that prefix plus 0xff finds the first part of the next collection.
   for (let part = partAfter(null); part !== null; part = partAfter(asKey(`${part.siblings}\xff`)))
-    tombstones.push({ key: tombstoneKeyForPart(part), value: EMPTY, expiresAtWallMs: NEVER })
+    tombstones.push({ key: tombstoneKeyForPart(part), value: EMPTY, expiresAtWallMs: NEVER_EXPIRES })
   return tombstones
 }
 
@@ -114,6 +121,7 @@ export function findKeysToPurge(
   const keys: Key[] = []
   let next = from
   while (!budget.isSpent) {
+    // Finish the collection at the cursor, or go on to the next one.
     const tombstone = next?.part != null ? next.tombstone : tombstoneAfter(store, next?.tombstone ?? null)
     if (tombstone === null) return { keys, next: null }
     const after = next?.part ?? null
@@ -138,12 +146,6 @@ export function findKeysToPurge(
   }
   return { keys, next }
 }
-
-/**
- * The budget cost of one tombstone, in items. Handling it takes two scans of the store, which cost about as
- * much as deleting two keys.
- */
-const TOMBSTONE_ITEMS = 2
 
 const tombstoneAfter = (store: CleanStore, after: Key | null): Key | null =>
   store.scan({ prefix: TOMBSTONE_KEY_PREFIX, after, limit: 1 })[0]?.key ?? null

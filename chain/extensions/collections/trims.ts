@@ -12,7 +12,7 @@ import {
   TRIM_RECORD_KEY_PREFIX,
 } from '../../../protocol/collections.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
-import { asMillis, type Key } from '../../../protocol/ids.ts'
+import { asMillis, type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import { invariant } from '../../../protocol/invariants.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import type { Replica } from '../../state.ts'
@@ -28,7 +28,6 @@ import { ownedKeyFilter } from '../slots/slot-owner.ts'
  */
 export type TrimCleanupStoreView = Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'seq'>
 
-const NEVER = asMillis(0)
 const NO_PAYLOAD = new Uint8Array(0)
 /** The head looks at this many records to find one that it may work on. */
 const SCANNED_RECORDS_MAX = 64
@@ -42,11 +41,13 @@ export function nextTrimCleanupWrites(
 ): KeyWrite[] {
   const { key, born } = collectionOfTrimRecord(record)
   const found = view.newest(key)
+  // `born` tells this collection from a later one with the same key.
   // If the collection has ended, its tombstone covers all its parts.
   if (found === null || decodeCollectionRoot(found.value)?.born !== born)
-    return [{ key: record, value: null, expiresAtWallMs: NEVER }]
+    return [{ key: record, value: null, expiresAtWallMs: NEVER_EXPIRES }]
   const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
-  const { writes } = programRunner(call, { trimBudget: budget, wallMs: NEVER, ...view })
+  // At the time 0, no key counts as expired.
+  const { writes } = programRunner(call, { trimBudget: budget, wallMs: asMillis(0), ...view })
   invariant(
     'TrimUnseen',
     writes.every((write) => isReservedKey(write.key)),
@@ -55,7 +56,7 @@ export function nextTrimCleanupWrites(
   return writes.map((write) => ({
     key: write.key,
     value: write.type === 'put' ? write.value : null,
-    expiresAtWallMs: NEVER,
+    expiresAtWallMs: NEVER_EXPIRES,
   }))
 }
 

@@ -6,7 +6,7 @@
 
 import { isExpired, type WriteCommand } from '../../../protocol/commands.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
-import { asKey, asMillis, type Key, type Millis } from '../../../protocol/ids.ts'
+import { asKey, asMillis, type Key, type Millis, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import type { KeyEvent } from '../../../protocol/key-events.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import type { CommandOutcome } from '../../commands/evaluate.ts'
@@ -14,7 +14,7 @@ import type { ReplicaOutbox, WaitingRead } from '../../events.ts'
 import { orIfDamaged } from '../../recovery/damage.ts'
 import { isHead, type Replica } from '../../state.ts'
 import type { ExpiryIndexEntry } from '../../store/clean-store.ts'
-import { EXPIRY_INDEX_START } from '../../store/memory-store.ts'
+import { EXPIRY_INDEX_START } from '../../store/expiry-index.ts'
 import { appendAtHead, newestVersionOfKey, versionToOverwrite } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { ownedKeyFilter } from '../slots/slot-owner.ts'
@@ -106,7 +106,7 @@ export function deleteExpiredKeysStep(replica: Replica, out: ReplicaOutbox): boo
 export function rewindExpirySearch(expiry: ExpiryState, entry: Entry): void {
   if (entry.copied !== undefined) return // keys of a slot move: the next epoch restarts the search
   for (const { value, expiresAtWallMs: at } of entry.writes)
-    if (at !== 0 && value !== null && at <= expiry.searchCursor.at)
+    if (at !== NEVER_EXPIRES && value !== null && at <= expiry.searchCursor.at)
       expiry.searchCursor = { key: EXPIRY_INDEX_START.key, at }
 }
 
@@ -141,10 +141,10 @@ export function flagIfEntryHasExpiringKeys({ expiry }: Replica, entry: Entry): v
   if (expiry.hasExpiringKeys !== true && entry.writes.some(expires)) expiry.hasExpiringKeys = true
 }
 
-const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== 0
+const expires = ({ expiresAtWallMs }: KeyWrite): boolean => expiresAtWallMs !== NEVER_EXPIRES
 
 /**
- * Returns the events of a write: `expired` for each key that it has found or replaced after the key's end,
+ * Returns the events of a write: `expired` for each key that it has found or replaced after its expiry time,
  * and then those of its program. A write that replaces such a key would otherwise hide that it has expired.
  *
  * @param readExpiredKeys - the expired keys that the write has read.
@@ -157,22 +157,29 @@ export function eventsOfWrite(
 ): readonly KeyEvent[] {
   // A program has read each key that it writes.
   const mayReplace = command.type !== 'call' && mayHaveExpiringKeys(replica)
-  const replaced = mayReplace ? writesOverExpiredKeys(replica, writes) : NO_EVENTS
+  const replaced = mayReplace ? writesOverExpiredKeys(replica, writes) : NO_WRITES
   if (readExpiredKeys === null && replaced.length === 0)
-    return events.length === writes.length && areEventsImplied(events, writes) ? NO_EVENTS : events
+    return areEventsImplied(events, writes) ? NO_EVENTS : events
   const expired = new Set([...(readExpiredKeys ?? []), ...replaced.map(({ key }) => key)])
   return [...Array.from(expired, (key) => ({ key, name: 'expired' })), ...events]
 }
 
-const NO_EVENTS = [] as const
+const NO_EVENTS: readonly KeyEvent[] = []
+const NO_WRITES: readonly KeyWrite[] = []
 
 const writesOverExpiredKeys = (replica: Replica, writes: readonly KeyWrite[]): KeyWrite[] =>
   writes.filter(({ key }) => isExpired(versionToOverwrite(replica, key), replica.wallMs))
 
 /** Whether the writes show their events by themselves, as those of MSET do, so that the entry needs none. */
 const areEventsImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>
+  events.length === writes.length &&
   writes.every(({ key, value, expiresAtWallMs }, i) => {
-    return value !== null && expiresAtWallMs === 0 && events[i]?.name === 'set' && events[i].key === key
+    return (
+      value !== null &&
+      expiresAtWallMs === NEVER_EXPIRES &&
+      events[i]?.name === 'set' &&
+      events[i].key === key
+    )
   })
 
 /** Whether any key may have a time to live. If not, a write need not look at the value that it replaces. */
@@ -183,4 +190,4 @@ function mayHaveExpiringKeys(replica: Replica): boolean {
 
 const findsExpiringKey = ({ store, log }: Replica): boolean =>
   orIfDamaged(() => store.expired(asMillis(MILLIS_MAX), 1).length > 0, true) ||
-  [...log.dirtyKeys()].some((key) => log.newestDirtyVersion(key)?.write.expiresAtWallMs !== 0)
+  [...log.dirtyKeys()].some((key) => log.newestDirtyVersion(key)?.write.expiresAtWallMs !== NEVER_EXPIRES)

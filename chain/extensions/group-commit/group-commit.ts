@@ -7,11 +7,9 @@
  * a slower link, so no guarantee depends on this file.
  */
 
-import type { Millis } from '../../../protocol/ids.ts'
-import { asMillis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
+import { asMillis, type Millis, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
-import type { Replica } from '../../state.ts'
-import { isServingHead } from '../../state.ts'
+import { isServingHead, type Replica } from '../../state.ts'
 
 /** The newest batch, and the rate of reads that decides when the next one starts. */
 interface GroupCommitState {

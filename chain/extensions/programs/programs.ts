@@ -12,7 +12,7 @@ import {
   type ReadResult,
   type VersionedValue,
 } from '../../../protocol/commands.ts'
-import { asMillis, type Key, type Millis, type Seq } from '../../../protocol/ids.ts'
+import { type Key, type Millis, NEVER_EXPIRES, type Seq } from '../../../protocol/ids.ts'
 import type { KeyEvent } from '../../../protocol/key-events.ts'
 import { overLimitMessage } from '../../../protocol/limit-messages.ts'
 import type { AbsentSince } from '../../../protocol/programs.ts'
@@ -174,6 +174,6 @@ export function readOnlyProgramAnswer(
       'TOO_LARGE',
       overLimitMessage(`the reply has ${reply.length} bytes`, limits.readBytesMax),
     )
-  const value = { value: reply, version: at, expiresAtWallMs: asMillis(0) }
+  const value = { value: reply, version: at, expiresAtWallMs: NEVER_EXPIRES }
   return { type: 'values', values: [value], committed: true, at }
 }

@@ -11,7 +11,7 @@
  */
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import { asMillis, type Millis, type RowId, type ServerId } from '../../../protocol/ids.ts'
+import { asMillis, type Millis, type RowId, type ServerId, type SessionId } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import {
   isRowLost,
@@ -26,7 +26,8 @@ import { replaceStaleRow } from '../../recovery/differing-keys.ts'
 import { neighbourSilenceMs, timeoutWithRoundTripMs } from '../../round-trip.ts'
 import { isServingHead, type Replica } from '../../state.ts'
 import type { CleanStore } from '../../store/clean-store.ts'
-import { EXPIRY_INDEX_START, MemoryStore } from '../../store/memory-store.ts'
+import { EXPIRY_INDEX_START } from '../../store/expiry-index.ts'
+import { MemoryStore } from '../../store/memory-store.ts'
 import { appendAtHead } from '../../write-path.ts'
 import { isDrainingWrites } from '../leaving/leaving.ts'
 import { dirtySessionIndex } from '../sessions/session-state.ts'
@@ -73,13 +74,10 @@ export function onRowMessage(
 
 /** Installs the rows that have arrived, and asks for the next one. Called at each flush. */
 export function repairRows(replica: Replica, out: ReplicaOutbox): void {
-  const { damagedRows, rowRequest, store, log, limits } = replica
+  const { damagedRows, store, log } = replica
   if (damagedRows.size === 0) return
   if (isStoreDistrusted(replica)) return damagedRows.clear() // a rebuild replaces all rows
-  const silentMs =
-    rowRequest && neighbourSilenceMs(replica, { ...rowRequest, heardAt: rowRequest.requestedAt }, out)
-  if (silentMs !== null && silentMs >= timeoutWithRoundTripMs(replica, limits.retryMs))
-    replica.rowRequest = null
+  timeOutRowRequest(replica, out)
 
   for (const [row, damagedRow] of [...damagedRows]) {
     const { reply } = damagedRow
@@ -91,19 +89,26 @@ export function repairRows(replica: Replica, out: ReplicaOutbox): void {
     // The store can read the row if an entry has replaced it, or if it still has a sound copy in memory.
     const copy = takeReply(replica, row, damagedRow) ?? orIfDamaged(() => readRow(store, row), undefined)
     if (copy !== undefined) finishRepair(replica, row, copy, out)
-    else if (
-      replica.serving &&
-      replica.nowMs >= damagedRow.pausedUntil &&
-      otherServingMembers(replica).length > 0
-    )
-      askNextMember(replica, row, damagedRow, out)
+    else if (canAskForRow(replica, damagedRow)) askNextMember(replica, row, damagedRow, out)
     else waitWithoutCopy(replica, row, damagedRow, out)
   }
 }
 
-/** Reads one row. A numeric `RowId` names a client session, and a string names a key. */
+function timeOutRowRequest(replica: Replica, out: ReplicaOutbox): void {
+  if (replica.rowRequest === null) return
+  const { server, requestedAt } = replica.rowRequest
+  const silentMs = neighbourSilenceMs(replica, { server, heardAt: requestedAt }, out)
+  if (silentMs >= timeoutWithRoundTripMs(replica, replica.limits.retryMs)) replica.rowRequest = null
+}
+
+const canAskForRow = (replica: Replica, { pausedUntil }: DamagedRow): boolean =>
+  replica.serving && replica.nowMs >= pausedUntil && otherServingMembers(replica).length > 0
+
+/** Whether a row is a client session. Any other row is a key. */
+const isSessionRow = (row: RowId): row is SessionId => typeof row === 'number'
+
 const readRow = (store: CleanStore, row: RowId): RowCopy => {
-  if (typeof row === 'number') return store.session(row)
+  if (isSessionRow(row)) return store.session(row)
   const found = store.get(row)
   return found && { ...found, key: row }
 }
@@ -124,14 +129,14 @@ function takeReply(replica: Replica, row: RowId, damagedRow: DamagedRow): RowCop
   for (const entries of log.batchesAfter(reply.at, log.commit.seq))
     for (const entry of entries) if (changesRow(entry, row)) scratch.apply(entry)
   // An entry holds the whole value of a key, but only one result of a session.
-  const copy = reply.copy === null && typeof row === 'number' ? null : readRow(scratch, row)
+  const copy = reply.copy === null && isSessionRow(row) ? null : readRow(scratch, row)
   if (copy === null) damagedRow.lackedBy.add(reply.from)
   if (isRowLost(replica, row)) damagedRow.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
   return copy
 }
 
 const changesRow = ({ writes, origin, sessions }: Entry, row: RowId): boolean =>
-  typeof row === 'number'
+  isSessionRow(row)
     ? origin?.session === row || sessions?.expired?.includes(row) === true
     : writes.some(({ key }) => key === row)
 
@@ -179,7 +184,7 @@ function waitWithoutCopy(replica: Replica, row: RowId, damagedRow: DamagedRow, o
   const { nowMs, limits } = replica
   if (nowMs >= damagedRow.pausedUntil)
     damagedRow.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
-  if (typeof row !== 'number' || !isRowLost(replica, row) || !isServingHead(replica)) return
+  if (!isSessionRow(row) || !isRowLost(replica, row) || !isServingHead(replica)) return
   if (isDrainingWrites(replica) || dirtySessionIndex(replica).isExpiring(row)) return
   const expiry = { origin: null, writes: [], sessions: { expired: [row] } }
   runUnlessDamaged(replica, out, () => appendAtHead(replica, expiry, out))

@@ -15,6 +15,7 @@ import { type PageOptions, scanVisibleKeys } from './visible-keys.ts'
  * Returns a page of keys in which dirty versions replace clean ones.
  *
  * @param dirtyOf - returns the dirty version to use for a key, or null to use the clean one.
+ * @returns the page. It is `committed` if no dirty version lies in the scanned range.
  */
 export function scanPageWithDirtyVersions(
   replica: Replica,
@@ -22,14 +23,8 @@ export function scanPageWithDirtyVersions(
   dirtyOf: (key: Key) => DirtyVersion | null,
 ): ReturnType<typeof scanVisibleKeys> & { readonly committed: boolean } {
   const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
-  const versionsByKey = new Map<Key, VersionedValue | null>()
   const isOwn = ownedKeyFilter(replica)
-  for (const key of dirtyKeysNear(replica.log, prefix)) {
-    if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
-    if ((isReservedKey(key) && !isReservedKey(prefix)) || isOwn?.(key) === false) continue
-    const dirty = dirtyOf(key)
-    if (dirty !== null) versionsByKey.set(key, dirtyVersionToValue(dirty))
-  }
+  const versionsByKey = dirtyVersionsInRange(replica.log, options, isOwn, dirtyOf)
   const committed = versionsByKey.size === 0
   const bytesMax = replica.limits.pageBytesMax
   const dirtyCount = versionsByKey.size
@@ -50,8 +45,25 @@ export function scanPageWithDirtyVersions(
     if (present.length === 0 && clean.skippedTo !== undefined) return { committed, ...clean }
     from = end
   }
-  const items = present.slice(0, Math.min(limit, countWithin(present, bytesMax)))
+  const items = present.slice(0, Math.min(limit, countToReach(present, bytesMax)))
   return { items, more: more || present.length > items.length, committed }
+}
+
+/** Returns the dirty versions that a scan must show, by key. A deletion is null. */
+function dirtyVersionsInRange(
+  log: InMemoryChainLog,
+  { prefix, after }: Pick<PageOptions, 'prefix' | 'after'>,
+  isOwn: ((key: Key) => boolean) | null,
+  dirtyOf: (key: Key) => DirtyVersion | null,
+): Map<Key, VersionedValue | null> {
+  const versionsByKey = new Map<Key, VersionedValue | null>()
+  for (const key of dirtyKeysNear(log, prefix)) {
+    if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
+    if ((isReservedKey(key) && !isReservedKey(prefix)) || isOwn?.(key) === false) continue
+    const dirty = dirtyOf(key)
+    if (dirty !== null) versionsByKey.set(key, dirtyVersionToValue(dirty))
+  }
+  return versionsByKey
 }
 
 /**
@@ -71,7 +83,7 @@ function dirtyKeysNear(log: InMemoryChainLog, prefix: Key): Iterable<Key> {
 }
 
 /** Returns how many items, counted from the first, are needed to reach `bytesMax`. */
-function countWithin(items: readonly StoredItem[], bytesMax: number): number {
+function countToReach(items: readonly StoredItem[], bytesMax: number): number {
   let bytes = 0
   const last = items.findIndex(({ key, value }) => {
     bytes += key.length + value.length

@@ -1,5 +1,5 @@
 /** Reads one range of a member's own rows, checks what one member alone can check, and summarizes them. */
-import { asKey, asMillis, asSessionId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import { asKey, asMillis, asSessionId, type Key, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import {
@@ -88,9 +88,9 @@ function readRows(
         content: value,
       }))
     case 'expiries': {
-      const from = row ?? (after === null ? { number: 0, key: '' } : { ...after, key: `${after.key}\0` })
+      const from = row ?? firstRowIdAfter(after)
       return store
-        .expired(asMillis(MILLIS_MAX), limit, { at: asMillis(from.number), key: asKey(from.key) })
+        .expired(asMillis(MILLIS_MAX), limit, { at: asMillis(from.number), key: from.key })
         .map(({ at, key }) => ({ number: at, key, version: 0, expiresAtWallMs: 0, content: '' }))
     }
     case 'sessions':
@@ -99,6 +99,10 @@ function readRows(
       return unreachable(table)
   }
 }
+
+/** Returns the least id that follows `after`. No key lies between a key and that key plus a zero byte. */
+const firstRowIdAfter = (after: ScrubRowId | null): ScrubRowId =>
+  after === null ? { number: 0, key: NO_KEY } : { number: after.number, key: asKey(`${after.key}\0`) }
 
 /**
  * Scans items, but stops before a lost row, which is damaged at every member. If that row comes first, it is
@@ -113,8 +117,9 @@ function scanUpToLostRow(
     return store.scan(options)
   } catch (error) {
     if (!(error instanceof DamagedRowError && typeof error.row === 'string' && isLost(error.row))) throw error
+    // Halve the page until it ends before the lost row.
     if (options.limit > 1) return scanUpToLostRow(store, { ...options, limit: options.limit >> 1 }, isLost)
-    return [{ key: error.row, value: new Uint8Array(0), version: NO_SEQ, expiresAtWallMs: asMillis(0) }]
+    return [{ key: error.row, value: new Uint8Array(0), version: NO_SEQ, expiresAtWallMs: NEVER_EXPIRES }]
   }
 }
 

@@ -1,6 +1,7 @@
 /**
- * Lets all serving members read a range at the same position of the log, so that they can be compared
- * (docs/internals/scrub.md). The head leads, and `steps.ts` chooses the ranges.
+ * A *scrub* compares the stores of a chain's members in the background (docs/internals/scrub.md). In each step,
+ * all serving members read a range of rows at the same position of the log. Each sends the head a summary, which
+ * is its *vote*. This file has the messages, and `steps.ts` chooses the ranges.
  *
  * Departs: CockroachDB orders such a comparison with a log entry. Ours writes none, so that a scrub costs no
  * sync of the log while the members agree. The head names its newest entry instead. The request takes the way
@@ -8,7 +9,7 @@
  */
 import { successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
-import { isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
+import { type Epoch, isSameLogPosition, type Key, type ServerId } from '../../../protocol/ids.ts'
 import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import { listedKeys, type ScrubProgress } from '../../../protocol/scrub.ts'
 import type { ReplicaOutbox } from '../../events.ts'
@@ -22,13 +23,15 @@ import { resumeWorkThatNeededRow } from '../repair/row-repair.ts'
 import { hasOpenFindings, isAbout, withoutVotesOf, withVerdict } from './findings.ts'
 import { isStepDue, pauseSteps } from './pace.ts'
 import { readScrubRange } from './read-range.ts'
-import type { ScrubConditions } from './scrub-state.ts'
+import type { ScrubConditions, ScrubState } from './scrub-state.ts'
 import { endScrubStep, planScrubSteps, saveScrubProgress, takeNextScrubRange } from './steps.ts'
 import { describeDifference } from './verdict.ts'
 
 type ScrubMessage = Extract<ChainMessage, { type: `scrub-${string}` }>
 type ScrubRequest = Extract<ScrubMessage, { type: 'scrub-request' }>
 
+/** The request number in a `scrub-reply` that answers no request. Real ones count from 1. */
+const NO_REQUEST = 0
 const DEFAULT_CONDITIONS: ScrubConditions = { order: null, isBusy: false, runningCount: 1 }
 
 /** Whether this replica's store is the chain's state at its commit point, as far as the replica knows. */
@@ -71,7 +74,7 @@ function withdrawVotes(replica: Replica, out: ReplicaOutbox): void {
   if (isMemberOrJoiner(replica) && (progress === undefined || !hasOpenFindings(progress))) return
   const { epoch } = config
   const withdraws = { isOperatorDecision: out.isMarkedByOperator?.() ?? false }
-  out.send(head, { type: 'scrub-reply', epoch, request: 0, summary: null, isBusy: false, withdraws })
+  out.send(head, { type: 'scrub-reply', epoch, request: NO_REQUEST, summary: null, isBusy: false, withdraws })
 }
 
 function onVotesWithdrawn(
@@ -83,7 +86,8 @@ function onVotesWithdrawn(
   if (progress === undefined || !leadsScrub(replica)) return
   saveScrubProgress(replica, withoutVotesOf(progress, from, withdrawal))
   if (replica.store.meta.scrub === progress) return
-  Object.assign(replica.scrub, { nextStepAtMs: replica.nowMs, rechecked: [] })
+  replica.scrub.nextStepAtMs = replica.nowMs
+  replica.scrub.rechecked = []
 }
 
 /**
@@ -97,7 +101,7 @@ function sendDifferencesToNonMember(replica: Replica, to: ServerId, out: Replica
   if (joining !== null || members.some(({ server }) => server === to)) return
   const progress = store.meta.scrub
   if (progress !== undefined) out.send(to, { type: 'scrub-ended', epoch, progress })
-  else out.send(to, { type: 'scrub-reply', epoch, request: 0, summary: null, isBusy: false })
+  else out.send(to, { type: 'scrub-reply', epoch, request: NO_REQUEST, summary: null, isBusy: false })
 }
 
 /**
@@ -120,13 +124,11 @@ function reopenSettledKeys({ store, wallMs }: Replica): void {
 function forgetStepsOfOldEpoch(replica: Replica): void {
   const { scrub, config } = replica
   if (config === null || scrub.epoch === config.epoch) return
-  Object.assign(scrub, {
-    epoch: config.epoch,
-    pendingStep: null,
-    rechecked: [],
-    repairing: null,
-    order: null,
-  })
+  scrub.epoch = config.epoch
+  scrub.pendingStep = null
+  scrub.rechecked = []
+  scrub.repairing = null
+  scrub.order = null
   // A member that has come or gone may decide a listed row.
   if (replica.store.meta.scrub?.differences.length) scrub.nextStepAtMs = replica.nowMs
   pauseSteps(replica)
@@ -145,7 +147,8 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   forgetStepsOfOldEpoch(replica)
   if (config === null || !leadsScrub(replica) || out.mayWork?.() === false) return false
   const stored = store.meta.scrub
-  // When a key has just been listed, `copiesFrom` lies beyond the log. It gets the seq of a new entry here.
+  // A copy of keys from before the seq `copiesFrom` may hold a wrong row. When a key has just been listed, that
+  // seq is a placeholder beyond the log. It gets the seq of a new entry here.
   const needsEntry = (stored?.copiesFrom ?? 0) > log.last
   if (stored === undefined || (needsEntry && isDrainingWrites(replica))) return false
   const range = takeNextScrubRange(replica)
@@ -242,7 +245,7 @@ function onReply(
   out: ReplicaOutbox,
 ): void {
   forgetStepsOfOldEpoch(replica)
-  const { scrub, config, self, store } = replica
+  const { scrub, config, self } = replica
   const { pendingStep } = scrub
   const voters = [self, ...otherServingMembers(replica)]
   if (config === null || pendingStep?.request !== request || !voters.includes(from)) return
@@ -254,8 +257,17 @@ function onReply(
   }
   if (isBusy) scrub.stepsLeft = 0
   pendingStep.summaries.set(from, summary)
-  if (pendingStep.summaries.size < voters.length) return
+  if (pendingStep.summaries.size >= voters.length) finishStep(replica, pendingStep, config.epoch, out)
+}
 
+/** Compares the summaries of all members, and tells the members and the operator what follows from them. */
+function finishStep(
+  replica: Replica,
+  pendingStep: NonNullable<ScrubState['pendingStep']>,
+  epoch: Epoch,
+  out: ReplicaOutbox,
+): void {
+  const { scrub, self, store } = replica
   scrub.pendingStep = null
   const before = store.meta.scrub
   const refusedCount = store.refusalCount
@@ -266,7 +278,7 @@ function onReply(
   )
   for (const [server, reason] of membersToRebuild)
     if (server === self) out.reportDamage?.(reason)
-    else out.send(server, { type: 'scrub-verdict', epoch: config.epoch, reason })
+    else out.send(server, { type: 'scrub-verdict', epoch, reason })
   if (store.meta.scrub !== undefined) adoptScrubProgress(replica, store.meta.scrub, listedKeys(before))
   if (store.refusalCount < refusedCount) resumeWorkThatNeededRow(replica)
   const progress = store.meta.scrub

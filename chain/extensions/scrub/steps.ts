@@ -43,6 +43,8 @@ const URGENT_STEPS = 1024
 const REPAIR_STEPS_MAX = 8
 /** Only a step ends a scrub. The last one reads this range, which is empty, if no listed row is left to read. */
 const NO_ROW: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
+/** A placeholder for `copiesFrom`. `beginStep` in `scrub.ts` replaces it with the seq of the next entry. */
+const SEQ_NOT_CHOSEN = Number.MAX_SAFE_INTEGER
 const NO_ACCUSATIONS: ReadonlyMap<ServerId, string> = new Map()
 
 /**
@@ -69,8 +71,8 @@ export function planScrubSteps(
   scrub.order = order
   const isOrdered = order !== null && order !== progress?.order
   // The difference is negative if the wall clock was set back.
-  const isOld = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
-  const isDue = isOld || (progress !== undefined && canListMoreRows(progress, voters))
+  const hasIntervalPassed = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
+  const isDue = hasIntervalPassed || (progress !== undefined && canListMoreRows(progress, voters))
   const givenUpServer = isOrdered ? serverGivenUpBy(order) : null
   if (progress !== undefined && givenUpServer !== null && !voters.includes(givenUpServer))
     saveScrubProgress(member, withoutVotesOf(progress, givenUpServer, { isOperatorDecision: true }))
@@ -155,7 +157,10 @@ function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | nu
     ...(copiesFrom !== undefined && { copiesFrom }),
   }
   store.setMeta({ scrub: progress })
-  Object.assign(scrub, { narrowedLimit: null, rechecked: [], repairing: null, pendingStep: null })
+  scrub.narrowedLimit = null
+  scrub.rechecked = []
+  scrub.repairing = null
+  scrub.pendingStep = null
   return progress
 }
 
@@ -239,9 +244,9 @@ function endScrub({ wallMs, limits }: ScrubbedMember, progress: ScrubProgress): 
  * difference, it starts again and reads all rows.
  */
 function stopAfterLastGap(progress: ScrubProgress): ScrubProgress {
-  const { until, readers: _, gaps: __, ...whole } = progress
+  const { until, readers: _, gaps: __, ...withoutGaps } = progress
   if (until === undefined) return progress
-  if (hasOpenFindings(progress)) return { ...whole, cursor: SCRUB_START, rows: 0 }
+  if (hasOpenFindings(progress)) return { ...withoutGaps, cursor: SCRUB_START, rows: 0 }
   return isCursorBefore(progress.cursor, until) ? progress : { ...progress, cursor: null }
 }
 
@@ -256,21 +261,23 @@ function advanceCursor(
   const all = [...summaries.values()]
   const { row, count } = earliestEnd(all)
   const keys = { after: after?.key ?? null, upTo: row?.key ?? null }
-  const released = table === 'items' ? withoutComparedKeys(progress, keys, [...summaries.keys()]) : progress
+  const compared = table === 'items' ? withoutComparedKeys(progress, keys, [...summaries.keys()]) : progress
   if (row === null) {
     scrub.narrowedLimit = null
     const next = SCRUB_TABLES[SCRUB_TABLES.indexOf(table) + 1]
-    return { ...released, cursor: next === undefined ? null : { table: next, after: null } }
+    return { ...compared, cursor: next === undefined ? null : { table: next, after: null } }
   }
-  const advanced = { ...released, cursor: { table, after: row }, rows: progress.rows + count }
+  const advanced = { ...compared, cursor: { table, after: row }, rows: progress.rows + count }
   const differs = all.some(({ digest }) => digest !== all[0]?.digest)
   // Keys are compared one by one even if the list is full, because any member may have the only good copy of one.
   if (differs && (table === 'items' || !isListFull(progress.differences))) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
     scrub.narrowedLimit = Math.ceil(mostRows / 2)
+    if (mostRows > 1) return progress // the cursor stays, and the next step reads half of the range
     const refusedIn = table === 'items' ? findRefusedRange(progress.refusedRanges ?? [], row.key) : undefined
-    return mostRows > 1 ? progress : listRow(member, advanced, { table, row, at, refusedIn }, summaries)
+    return listRow(member, advanced, { table, row, at, refusedIn }, summaries)
   }
+  // After a narrowed range, the limit doubles in each step until it is back to normal.
   scrub.narrowedLimit = 2 * limit < limits.scrubRowsMax ? 2 * limit : null
   return differs ? withUnlisted(advanced, membersOutsideMajority(summaries)) : advanced
 }
@@ -313,14 +320,14 @@ function listRow(
   if (isRepairable && hasRoom) scrub.repairing = { row: found.row, triesLeft: REPAIR_STEPS_MAX }
   // A majority is believed only at the end, when its members have counted their rows.
   const { rightDigest, ...unproved } = verdict.difference
-  const isEarly = verdict.type === 'majority-wins' && rightDigest !== known?.rightDigest
+  const isNewMajority = verdict.type === 'majority-wins' && rightDigest !== known?.rightDigest
   const listed = hasRoom
-    ? withVerdict(progress, isEarly ? { type: 'undecided', difference: unproved } : verdict, wallMs)
+    ? withVerdict(progress, isNewMajority ? { type: 'undecided', difference: unproved } : verdict, wallMs)
     : withOverflow(progress, verdict, [...summaries.keys()])
-  if (found.table !== 'items' || known?.at !== undefined) return listed
+  const isNewlyListedKey = found.table === 'items' && known?.at === undefined
+  if (!isNewlyListedKey) return listed
   scrub.stepsLeft = Math.max(scrub.stepsLeft, 1)
-  // This seq is a placeholder. `beginStep` in `scrub.ts` replaces it with the seq of the next entry.
-  return { ...listed, copiesFrom: Number.MAX_SAFE_INTEGER }
+  return { ...listed, copiesFrom: SEQ_NOT_CHOSEN }
 }
 
 /** Notes a differing row for which the list has no room. */

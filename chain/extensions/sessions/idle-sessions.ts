@@ -70,14 +70,12 @@ export function findIdleSessions(
 }
 
 /**
- * Appends an entry that expires idle client sessions. A session that has sent this head nothing is idle too if
- * a time mark shows that it has not written for the timeout. But the head waits one search interval for it.
- * So neither a long outage nor a wrong clock ends the session of a client that is still retrying.
+ * Runs one step of background work at the head: it appends an entry that expires idle client sessions.
  *
  * @returns whether the search continues.
  */
 export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolean {
-  const { clientSessions, store, limits, nowMs, wallMs } = replica
+  const { clientSessions, store, limits, nowMs } = replica
   if (clientSessions.searchAfter === null) {
     if (nowMs - clientSessions.searchedAt < sessionSearchIntervalMs(limits)) return false
     clientSessions.searchedAt = nowMs
@@ -88,21 +86,38 @@ export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolea
   clientSessions.searchAfter = next
   clientSessions.timeMarksSession =
     others.findLast(({ owner }) => owner === TIME_MARKS_OWNER)?.session ?? clientSessions.timeMarksSession
-  const marks = readTimeMarks(replica)
-  // Mutant: sessions-outlive-heads
-  const idleUpTo = seqAtTime(marks, wallMs - limits.sessionIdleMs)
-  const dirty = dirtySessionIndex(replica)
-  for (const { session, lastSeq } of others) {
-    if (idleMs(search, session) < sessionSearchIntervalMs(limits)) continue
-    clientSessions.needsTimeMark ||= lastSeq > (marks?.lastSeq ?? NO_SEQ)
-    if (lastSeq > idleUpTo || lastRequestAt.has(session) || dirty.resultsOf(session).count > 0) continue
-    firstSeenAt.delete(session)
-    idle.push(session)
-  }
+  idle.push(...findIdleByTimeMarks(replica, search, others))
   if (idle.length > 0) appendAtHead(replica, { origin: null, writes: [], sessions: { expired: idle } }, out)
   if (next === null && clientSessions.needsTimeMark) {
     clientSessions.needsTimeMark = false
     appendTimeMark(replica, out)
   }
   return next !== null
+}
+
+/**
+ * Returns the sessions that have sent this head nothing, and that by a time mark (`time-marks.ts`) have not
+ * written for the timeout. The head first waits one search interval for each. So neither a long outage nor a
+ * wrong clock ends the session of a client that is still retrying. It also notes whether a new mark is needed.
+ */
+function findIdleByTimeMarks(
+  replica: Replica,
+  search: SessionSearch,
+  records: readonly ClientSessionRecord[],
+): SessionId[] {
+  const { clientSessions, limits, wallMs } = replica
+  const { lastRequestAt, firstSeenAt } = search
+  const idle: SessionId[] = []
+  const marks = readTimeMarks(replica)
+  // Mutant: sessions-outlive-heads
+  const idleUpTo = seqAtTime(marks, wallMs - limits.sessionIdleMs)
+  const dirty = dirtySessionIndex(replica)
+  for (const { session, lastSeq } of records) {
+    if (idleMs(search, session) < sessionSearchIntervalMs(limits)) continue
+    clientSessions.needsTimeMark ||= lastSeq > (marks?.lastSeq ?? NO_SEQ)
+    if (lastSeq > idleUpTo || lastRequestAt.has(session) || dirty.resultsOf(session).count > 0) continue
+    firstSeenAt.delete(session)
+    idle.push(session)
+  }
+  return idle
 }

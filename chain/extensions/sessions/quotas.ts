@@ -19,9 +19,11 @@ import { dirtySessionIndex } from './session-state.ts'
  * remains for a new user.
  */
 const USER_QUOTA_DIVISOR = 10
+/** This shortens the default idle timeout from an hour to a minute (see `sessionIdleTimeoutMs`). */
+const SHORT_TIMEOUT_DIVISOR = 60
 
 /**
- * Returns an owner's quota.
+ * Returns an owner's quota, in sessions or in bytes. Sessions that belong to no user may take all that is left.
  *
  * @param own - the owner's usage.
  * @param all - the usage of all owners.
@@ -46,8 +48,6 @@ export function sessionIdleTimeoutMs(owner: string, store: CleanStore, limits: C
     own.bytes * 2 > sessionOwnerQuota(owner, own.bytes, all.bytes, limits.resultBytesMax)
   return isOverHalfOfQuota ? limits.sessionIdleMs / SHORT_TIMEOUT_DIVISOR : limits.sessionIdleMs
 }
-
-const SHORT_TIMEOUT_DIVISOR = 60
 
 /** Refuses to open a session if the owner's quota is used up. */
 export function validateSessionQuota(replica: Replica, command: WriteCommand, owner: string): Failure | null {

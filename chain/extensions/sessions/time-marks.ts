@@ -4,7 +4,7 @@
  * sessions expire even if no head lasts for a whole timeout.
  *
  * The marks are the results of a session that no client owns. So they are replicated and stored like any
- * result, and expire when no session needs them.
+ * result, and expire when no session needs them. A mark is a `written` result whose `number` is the time.
  */
 import { asSeq, asSessionId, asSessionRequestNumber, NO_SEQ, type Seq } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
@@ -38,12 +38,14 @@ export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
   const marks = readTimeMarks(replica)
   const isOpen = marks !== null && !dirtySessionIndex(replica).isExpiring(marks.session)
   const session = isOpen ? marks.session : asSessionId(seq)
-  const oldestKept = isOpen ? (marks.origins.at(-SEARCHES_PER_TIMEOUT) ?? marks.origins[0])?.seq : seq
+  const oldMarks = isOpen ? marks.origins : []
+  const oldestKept = oldMarks.at(-SEARCHES_PER_TIMEOUT) ?? oldMarks[0]
   replica.clientSessions.lastRequestAt.set(session, replica.nowMs)
   const origin = {
     session,
     requestNumber: asSessionRequestNumber(seq),
-    answeredBelow: asSessionRequestNumber(oldestKept ?? seq),
+    // A store drops the results below this number.
+    answeredBelow: asSessionRequestNumber(oldestKept?.seq ?? seq),
     result: { type: 'written', version: seq, number: Math.ceil(replica.wallMs) },
   } as const
   const sessions = isOpen ? null : newSessionOpeningChange(TIME_MARKS_OWNER)

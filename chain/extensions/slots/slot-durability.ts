@@ -12,6 +12,9 @@ import type { Replica } from '../../state.ts'
 import { committedSlotHandover, newestSlotHandover } from './slot-owner.ts'
 import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
 
+/** Names a slot move for which a replica has all of its data. */
+type CompleteMove = NonNullable<ReplicaReport['took']>
+
 /**
  * Makes this replica's data for a slot move durable, once all of that data is here. At the chain that
  * receives the slots, the data is the copied keys. At the old owner, it is the log up to the entry that stops
@@ -22,8 +25,8 @@ export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
   // Mutant: deleted-before-durable
   const isOnDisk = out.isSynced?.() === true
   const completeMove = findCompleteMove(replica, isOnDisk)
-  if (completeMove?.move === slots.completeMove?.move && completeMove?.epoch === slots.completeMove?.epoch)
-    return
+  const known = slots.completeMove
+  if (completeMove?.move === known?.move && completeMove?.epoch === known?.epoch) return
   slots.completeMove = completeMove === undefined ? null : { ...completeMove, isOnDisk }
   if (completeMove === undefined || isOnDisk) return
   replica.flushesPending++
@@ -31,7 +34,7 @@ export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
 }
 
 /** Returns the current slot move if this replica has all of its data for it, and otherwise undefined. */
-function findCompleteMove(replica: Replica, isSynced: boolean): ReplicaReport['took'] {
+function findCompleteMove(replica: Replica, isSynced: boolean): CompleteMove | undefined {
   const { config, store, log, slots } = replica
   if (config?.moving === undefined || !replica.serving) return undefined
   const { number: move, from } = config.moving
@@ -43,6 +46,7 @@ function findCompleteMove(replica: Replica, isSynced: boolean): ReplicaReport['t
     const isHere = handover !== null && handover.at.seq <= Math.max(replica.walDurable, log.commit.seq)
     return isHere ? { move, epoch: config.epoch } : undefined
   }
+  // This is the target chain. While its record of the copy is changing, the last result stands.
   if (log.isDirty(SLOT_MOVE_STATE_KEY)) return slots.completeMove ?? undefined
   const { copy } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
   if (copy?.move !== move || copy.wholeIn === null) return undefined
@@ -53,11 +57,11 @@ function findCompleteMove(replica: Replica, isSynced: boolean): ReplicaReport['t
  * Returns the slot move that this replica reports to the manager as ready. Returns undefined while the
  * replica's data for that move is not on the disk yet.
  */
-export function durableSlotMoveReport({ slots: { completeMove } }: Replica): ReplicaReport['took'] {
+export function durableSlotMoveReport({ slots: { completeMove } }: Replica): CompleteMove | undefined {
   if (completeMove === null) return undefined
-  const { isOnDisk, ...took } = completeMove
+  const { isOnDisk, ...move } = completeMove
   // Mutant: results-not-durable
-  return isOnDisk ? took : undefined
+  return isOnDisk ? move : undefined
 }
 
 /**

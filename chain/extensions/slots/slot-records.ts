@@ -64,7 +64,9 @@ export interface SlotCopyProgress {
    * `after`) include all writes up to this position.
    */
   readonly upTo: LogPosition
+  /** The last key that the source has scanned for this copy, or null before the first page. */
   readonly after: Key | null
+  /** Whether the source has scanned all its keys, so that only their later changes remain to be copied. */
   readonly hasAll: boolean
   /** How many keys have been copied, not counting internal keys such as the fields of a hash. */
   readonly keys: number

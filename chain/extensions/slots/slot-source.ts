@@ -5,10 +5,17 @@
  * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
  */
 
-import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
+import { lastSlotMoveNumber, type SlotMove } from '../../../protocol/chain-config.ts'
 import type { ChainMessage, SlotMoveKeyValue } from '../../../protocol/chain-messages.ts'
 import { versionOfWrite } from '../../../protocol/entry.ts'
-import { asKey, asMillis, asSeq, type Key, type LogPosition, type ServerId } from '../../../protocol/ids.ts'
+import {
+  asKey,
+  asSeq,
+  type Key,
+  type LogPosition,
+  NEVER_EXPIRES,
+  type ServerId,
+} from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { mayCopyHoldWrongRow } from '../../recovery/differing-keys.ts'
@@ -18,7 +25,7 @@ import { appendAtHead } from '../../write-path.ts'
 import { BackgroundStepBudget } from '../background/budget.ts'
 import { recallSlots } from '../client-caches/delegations.ts'
 import { newestSlotHandover, slotHandoverVersion } from './slot-owner.ts'
-import { encodeSlotRecord, SLOT_HANDOVER_KEY, slotOfStoredKey } from './slot-records.ts'
+import { encodeSlotRecord, SLOT_HANDOVER_KEY, type SlotHandover, slotOfStoredKey } from './slot-records.ts'
 import { versionAtCommitPoint } from './version-shift.ts'
 
 type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
@@ -30,6 +37,7 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
  */
 const SCANNED_KEYS_MAX = 512
 
+/** Answers the target's request for a page, or holds it until this head can answer. */
 export function onSlotsPageRequest(
   replica: Replica,
   from: ServerId,
@@ -63,7 +71,18 @@ export function onSlotsPageRequest(
   // The target already has everything up to the handover, and only asks whether that is still all.
   if (handover !== null && isChecked && upTo !== null && isAtOrAfter(upTo, handover.at))
     return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, upTo))
-  if (replica.lacksRows) return
+  if (!replica.lacksRows) sendNextPageOrHold(replica, from, message, move, handover, out)
+}
+
+/** Sends the next page, unless the copy is so far along that the request must wait for this head. */
+function sendNextPageOrHold(
+  replica: Replica,
+  from: ServerId,
+  message: SlotsRequest,
+  move: SlotMove,
+  handover: SlotHandover | null,
+  out: ReplicaOutbox,
+): void {
   const page = pageFor(replica, message, move.slots, out)
   const { commit } = replica.log
   if (message.hasAll && !message.isChecked && page.rowCount === null && message.upTo?.seq === commit.seq) {
@@ -152,7 +171,7 @@ export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): vo
   replica.slots.caughtUp = null
   const at = { epoch: replica.config?.epoch ?? replica.log.commit.epoch, seq: asSeq(replica.log.last + 1) }
   const value = encodeSlotRecord({ move: move.number, to: move.to, slots: move.slots, at })
-  const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: asMillis(0) }]
+  const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NEVER_EXPIRES }]
   appendAtHead(replica, { origin: null, writes, sessions: null }, out)
   out.note(`gives up the slots of move ${move.number}, for ${move.to}`)
 }
@@ -170,10 +189,11 @@ export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): vo
  */
 function pageFor(
   replica: Replica,
-  { epoch, upTo, after, hasAll, isChecked, request, move }: SlotsRequest,
+  message: SlotsRequest,
   slots: readonly SlotRange[],
   out: ReplicaOutbox,
 ): SlotsPage {
+  const { epoch, upTo, after, hasAll, request } = message
   const { log, config } = replica
   const items = new Map<Key, SlotMoveKeyValue>()
   const isMoving = (key: Key): boolean => {
@@ -189,10 +209,7 @@ function pageFor(
     version: versionAtCommitPoint(replica),
     rowCount: null,
   } as const
-  const name = recountName(move)
-  if (isChecked) replica.recounts.delete(name)
-  else if (upTo === null || !replica.recounts.has(name)) beginRecount(replica, name, isMoving)
-  const recount = replica.recounts.get(name)
+  const recount = recountForCopy(replica, message, isMoving)
   const movingRows = () => (recount?.isComplete ? (recount.part?.rows ?? null) : null)
   const from = upTo ?? log.commit
   // After the handover, the slots take no writes, and cannot wait for a whole new copy.
@@ -221,13 +238,26 @@ function pageFor(
   return { ...base, items: [...items.values()], ...progress, rowCount: last === null ? movingRows() : null }
 }
 
+/** Returns the recount of the moving rows, and begins it for a new copy. A checked copy needs none. */
+function recountForCopy(
+  replica: Replica,
+  { move, upTo, isChecked }: SlotsRequest,
+  isMoving: (key: Key) => boolean,
+) {
+  const name = recountName(move)
+  if (isChecked) replica.recounts.delete(name)
+  else if (upTo === null || !replica.recounts.has(name)) beginRecount(replica, name, isMoving)
+  return replica.recounts.get(name)
+}
+
 const recountName = (move: number): string => `move ${move}`
 
 /** Stops counting the rows of moves that have ended, or whose source this replica no longer leads. */
 export function endRecountsOfOtherMoves(replica: Replica): void {
   const move = isHead(replica) ? replica.config?.moving : undefined
+  const current = move === undefined ? null : recountName(move.number)
   for (const name of replica.recounts.keys())
-    if (name !== WHOLE_STORE && name !== (move && recountName(move.number))) replica.recounts.delete(name)
+    if (name !== WHOLE_STORE && name !== current) replica.recounts.delete(name)
 }
 
 /**

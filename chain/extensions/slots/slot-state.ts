@@ -4,7 +4,7 @@ import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import type { ChainId, Key, Millis, Seq, ServerId } from '../../../protocol/ids.ts'
 import type { Replica } from '../../state.ts'
 
-/** A replica's state for slot moves (see `slot-target.ts` and `slot-source.ts`). */
+/** A replica's state for slot moves (see `slot-target.ts`, `slot-source.ts` and `slot-sweep.ts`). */
 interface SlotMoveState {
   /**
    * A request for a page of keys, from the chain that takes over slots from this one. It waits for the

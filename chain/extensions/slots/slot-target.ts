@@ -5,29 +5,22 @@
  * Clients see none of these keys until the configuration gives the slots to this chain.
  */
 
-import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
+import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { ChainMessage, SlotMoveKeyValue } from '../../../protocol/chain-messages.ts'
 import { isChangefeedHintKey, isReservedKey } from '../../../protocol/collections.ts'
-import { asKey, asMillis, asSeq, type Key } from '../../../protocol/ids.ts'
-import { rangesContainRanges, rangesContainSlot } from '../../../protocol/slots.ts'
+import { asSeq, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import { beginRecount, WHOLE_STORE } from '../../recovery/recount.ts'
-import type { Replica } from '../../state.ts'
-import { isServingHead } from '../../state.ts'
-import type { StoredItem } from '../../store/clean-store.ts'
+import { isServingHead, type Replica } from '../../state.ts'
 import { appendAtHead, newestVersionOfKey } from '../../write-path.ts'
-import { BackgroundStepBudget } from '../background/budget.ts'
-import { isDrainingWrites } from '../leaving/leaving.ts'
 import { isSpaceWindowFull, memberShortOfSpace } from '../space/space-limits.ts'
 import { recordSlotCopyStep } from './slot-progress.ts'
 import {
   decodeStoredSlotMoveState,
   encodeSlotRecord,
-  SLOT_HANDOVER_KEY,
   SLOT_MOVE_STATE_KEY,
   type SlotCopyProgress,
   type StoredSlotMoveState,
-  slotOfStoredKey,
 } from './slot-records.ts'
 import { newestShift } from './version-shift.ts'
 
@@ -38,15 +31,11 @@ type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
  * uncommitted. That leaves room for clients' writes.
  */
 const DIRTY_BYTES_MAX = 4 * 1024 * 1024
-/**
- * One step deletes at most this many keys of other chains, because clients' writes wait behind the deletions.
- */
-const SWEEP_STEP_KEYS_MAX = 512
 
-/** No move has this number. So with it as `swept`, the keys that were copied so far are deleted. */
+/** No move has this number. So with it as `swept`, `slot-sweep.ts` deletes the keys copied so far. */
 const NEEDS_SWEEP = -1
 
-const newestState = (replica: Replica): StoredSlotMoveState =>
+export const newestSlotMoveState = (replica: Replica): StoredSlotMoveState =>
   decodeStoredSlotMoveState(newestVersionOfKey(replica, SLOT_MOVE_STATE_KEY))
 
 /**
@@ -65,7 +54,8 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   // the servers busy. Do not wait after a page that only updates keys which were already copied, or the copy
   // might never catch up with the other chain's writes.
   if (slots.pageRequest?.broughtKeys === true && log.isDirty(SLOT_MOVE_STATE_KEY)) return
-  const { swept, copy } = newestState(replica)
+  const { swept, copy } = newestSlotMoveState(replica)
+  // A copy begins only when the leftovers of the previous move have been deleted.
   if (swept !== lastSlotMoveNumber(config)) return
   // All keys have been copied, so ask the old owner of the slots only once per `retryMs`. Its replies are
   // still needed, because they show whether it has changed its epoch since the copy was completed.
@@ -105,17 +95,18 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
     return
   // Read the store while the request is still open. If a row is damaged, the request is then repeated after
   // `retryMs`. Otherwise the two heads would exchange this page without a pause until the row is repaired.
-  const state = newestState(replica)
+  const state = newestSlotMoveState(replica)
   const growth = growthBy(replica, page)
   const broughtKeys = page.after !== (state.copy?.after ?? null)
   slots.pageRequest = { ...slots.pageRequest, isOpen: false, broughtKeys }
   if (!isServingHead(replica)) return
   if (page.upTo === null) {
     out.note(`${move.from} no longer has the changes that move ${move.number} lacks: it begins again`)
-    return writeState(replica, { ...state, swept: NEEDS_SWEEP, copy: null }, [], out)
+    return appendSlotMoveState(replica, { ...state, swept: NEEDS_SWEEP, copy: null }, [], out)
   }
   const wholeIn = page.isLast ? page.epoch : null
-  if (state.copy !== null && state.copy.wholeIn === wholeIn && wholeIn !== null) return
+  const isRepeatedLastPage = wholeIn !== null && state.copy?.wholeIn === wholeIn
+  if (isRepeatedLastPage) return
   const rows = (state.copy?.rows ?? 0) + growth.rows
   if (page.rowCount !== null && page.rowCount !== rows) {
     // The source's head has just recounted its rows. So either an earlier head of the source has skipped
@@ -124,7 +115,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
       `has ${rows} rows of move ${move.number}, but ${move.from} has ${page.rowCount}: it begins again`,
     )
     beginRecount(replica, WHOLE_STORE)
-    return writeState(replica, { ...state, swept: NEEDS_SWEEP, copy: null }, [], out)
+    return appendSlotMoveState(replica, { ...state, swept: NEEDS_SWEEP, copy: null }, [], out)
   }
   if (broughtKeys) recordSlotCopyStep(replica)
   const copy: SlotCopyProgress = {
@@ -145,7 +136,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   // had in their old chain.
   // Mutant: versions-go-back
   const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
-  writeState(replica, { ...state, shift, copy }, page.items, out)
+  appendSlotMoveState(replica, { ...state, shift, copy }, page.items, out)
   if (page.isLast) out.note(`holds all of move ${move.number} from ${move.from}: ${copy.keys} keys`)
 }
 
@@ -171,7 +162,7 @@ function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; rows:
  * Appends one entry with the copied keys, which keep their versions, and with the record of the copy's
  * progress.
  */
-function writeState(
+export function appendSlotMoveState(
   replica: Replica,
   state: StoredSlotMoveState,
   items: readonly SlotMoveKeyValue[],
@@ -182,12 +173,13 @@ function writeState(
     key: SLOT_MOVE_STATE_KEY,
     value: encodeSlotRecord(state),
     version,
-    expiresAtWallMs: asMillis(0),
+    expiresAtWallMs: NEVER_EXPIRES,
   }
   appendCopies(replica, [...items, record], state.shift, out)
 }
 
-function appendCopies(
+/** Appends one entry whose writes keep the versions that `items` give them. */
+export function appendCopies(
   replica: Replica,
   items: readonly SlotMoveKeyValue[],
   shift: number,
@@ -196,103 +188,4 @@ function appendCopies(
   const writes = items.map(({ key, value, expiresAtWallMs }) => ({ key, value, expiresAtWallMs }))
   const copied = items.map(({ version }) => version)
   appendAtHead(replica, { origin: null, writes, sessions: null, shift, copied }, out)
-}
-
-/**
- * At the head, sweeps the store after a move, a few keys in each step. It deletes the keys that now belong to
- * another chain, or that an aborted move has copied. A chain that has received slots has nothing to delete.
- */
-export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
-  const { config, slots, log } = replica
-  if (config === null || !hasPastOrCurrentSlotMove(config) || !isServingHead(replica)) {
-    slots.sweep = null
-    return
-  }
-  if (isDrainingWrites(replica)) return
-  // The sweep scans only committed keys. So wait until the uncommitted entries of the move have committed:
-  // the pages of copied keys, or the entry that stopped writes to the slots and all writes before it.
-  if (log.isDirty(SLOT_MOVE_STATE_KEY) || log.isDirty(SLOT_HANDOVER_KEY)) return
-  const state = newestState(replica)
-  const lastMove = lastSlotMoveNumber(config)
-  if (state.swept === lastMove) return
-  const sweep = slots.sweep?.lastMove === lastMove ? slots.sweep : { upTo: null, isOver: false, last: null }
-  const { copy } = state
-  const ownsCopiedSlots = copy?.move === lastMove && rangesContainRanges(config.slots, copy.slots)
-  if (ownsCopiedSlots || sweep.isOver) {
-    slots.sweep = null
-    return writeState(replica, { ...state, swept: lastMove, copy: null }, [], out)
-  }
-  // Delete only keys whose slots the configuration does not list for this chain. It is not enough that the
-  // chain has stopped writing a slot: until a configuration names a new owner, the keys here are the only
-  // valid copy.
-  // Mutant: deleted-before-moved
-  const owned = config.slots
-  const isForeign = ({ key }: StoredItem) => {
-    const slot = slotOfStoredKey(key)
-    return slot !== null && !rangesContainSlot(owned, slot)
-  }
-  const { foreign, upTo } = findForeignItems(replica, sweep.upTo, log.last === sweep.last, isForeign)
-  recordSlotCopyStep(replica) // the next copy to this chain waits for the sweep, which may take long
-  const nextVersion = log.last + 1 + newestShift(replica)
-  const deletes = foreign.map(({ key, version }) => ({
-    key,
-    value: null,
-    version: asSeq(Math.max(version, nextVersion)),
-    expiresAtWallMs: asMillis(0),
-  }))
-  if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
-  slots.sweep = { lastMove, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
-}
-
-/**
- * Scans the store for keys that belong to other chains. Returns those keys, and the last key scanned, which
- * is null at the end of the store. It scans one page. If that page has no such key and no client is writing,
- * it scans further pages until its budget is spent.
- */
-function findForeignItems(
-  replica: Replica,
-  after: Key | null,
-  isIdle: boolean,
-  isForeign: (item: StoredItem) => boolean,
-) {
-  const budget = new BackgroundStepBudget(replica.limits)
-  for (let upTo = after; ; ) {
-    const { limit, bytesMax } = budget.scanBounds
-    const bounds = { limit: Math.min(limit, SWEEP_STEP_KEYS_MAX), bytesMax, keysOnly: true }
-    // Include the keys that a scrub has found to differ. A key of another chain is deleted whatever its value
-    // is, and no client could repair it here by overwriting it.
-    const found = replica.store.unguarded.scan({ prefix: asKey(''), after: upTo, ...bounds })
-    for (const { key } of found) budget.skip(key.length)
-    const foreign = found.filter(isForeign)
-    upTo = found.at(-1)?.key ?? null
-    if (foreign.length > 0 || upTo === null || !isIdle || budget.isSpent) return { foreign, upTo }
-  }
-}
-
-/**
- * Speeds up the deletion of other chains' keys while this chain is idle. It runs the next step without
- * waiting for the timer, if the last step has committed and no client has written since. Larger steps would
- * be faster too, but they would delay the server's other chains.
- */
-export function continueSweepIfIdle(replica: Replica, out: ReplicaOutbox): void {
-  const { slots, log } = replica
-  if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
-    sweepAfterSlotMove(replica, out)
-}
-
-/**
- * Describes the stored keys of other chains' slots: how many a move has copied here, and whether there are
- * any at all, including leftovers of an earlier move.
- */
-export function summarizeKeysOfOtherChains({ config, store }: Replica): {
-  readonly copied: number
-  readonly any: boolean
-} {
-  if (config === null || !hasPastOrCurrentSlotMove(config)) return { copied: 0, any: false }
-  const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
-  const ownsCopiedSlots = copy !== null && rangesContainRanges(config.slots, copy.slots)
-  return {
-    copied: ownsCopiedSlots ? 0 : (copy?.keys ?? 0),
-    any: copy !== null || swept !== lastSlotMoveNumber(config),
-  }
 }

@@ -1,8 +1,13 @@
+/**
+ * A key's version is the seq of the entry that wrote it, plus the chain's *shift*. The shift is 0 until slots
+ * move here. It is then raised, so that new writes get higher versions than the keys had in their old chain.
+ * Clients see only versions, and the log knows only seqs. This file converts between the two.
+ */
 import { asSeq, type LogPosition, type Seq } from '../../../protocol/ids.ts'
 import type { Replica } from '../../state.ts'
 import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.ts'
 
-/** Returns the *shift* at the commit point: the offset that is added to an entry's seq to get its version. */
+/** Returns the shift at the commit point. */
 function cleanShift({ slots, store }: Replica): number {
   if (slots.cleanShift !== null) return slots.cleanShift
   slots.cleanShift = decodeStoredSlotMoveState(store.hasParts ? store.get(SLOT_MOVE_STATE_KEY) : null).shift
@@ -52,8 +57,9 @@ export function clientPositionToLogPosition(
     if (versionAt(replica, middle) <= version) low = middle
     else high = middle - 1
   }
-  const isKept = low > log.start.seq || low === 0 || versionAt(replica, low + 1) === version + 1
-  return { epoch, seq: asSeq(isKept ? low : low - 1) }
+  // If the search has ended at the start of the log, entries that the client lacks may have been dropped.
+  const hasAllLaterEntries = low > log.start.seq || low === 0 || versionAt(replica, low + 1) === version + 1
+  return { epoch, seq: asSeq(hasAllLaterEntries ? low : low - 1) }
 }
 
 /** Converts a log position to the version that clients see. */

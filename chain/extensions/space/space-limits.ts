@@ -143,12 +143,14 @@ export function outcomeWithinSpace(replica: Replica, outcome: CommandOutcome): C
   return { writes: [], result: { type: 'refused', code: 'DISK_FULL', message } }
 }
 
+/** Whether an outcome may be stored. A `full` disk allows no growth, and an `exhausted` one only shrinking. */
 function fits(replica: Replica, { writes, result }: CommandOutcome, level: SpaceLevel): boolean {
   const growth = storeGrowthBytes(writes, (key) => versionToOverwrite(replica, key))
   if (level === 'full') return growth <= 0
   // Overwrites and recorded results need room, too, for example while a backup keeps the old pages in use.
   const resultBytes = Math.max(0, bytesOfWriteResult(result) - SMALL_RESULT_BYTES)
-  return growth + resultBytes < 0 || (resultBytes === 0 && writes.every(({ value }) => value === null))
+  if (growth + resultBytes < 0) return true
+  return resultBytes === 0 && writes.every(({ value }) => value === null)
 }
 
 /** Whether the manager is about to remove the full members, because enough others have ample room. */

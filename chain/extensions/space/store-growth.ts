@@ -7,15 +7,20 @@ import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
 import type { Key } from '../../../protocol/ids.ts'
 
+/** Every row counts for this much besides its key and its value. */
+const ROW_OVERHEAD_BYTES = 1
+/** The growth of writes that only delete. Callers need only its sign, so the old values are not read. */
+const GROWTH_OF_DELETES = -1
+
 /**
  * Returns by how many bytes of keys and values these writes grow the store. The result is negative if they
- * shrink it. Writes that only delete count as -1, without a look at the old values.
+ * shrink it.
  */
 export function storeGrowthBytes(
   writes: readonly KeyWrite[],
   newest: (key: Key) => VersionedValue | null,
 ): number {
-  if (writes.every(({ value }) => value === null)) return writes.length === 0 ? 0 : -1
+  if (writes.every(({ value }) => value === null)) return writes.length === 0 ? 0 : GROWTH_OF_DELETES
   let bytes = 0
   for (const { key, value } of writes) {
     if (isChangefeedHintKey(key)) continue // no store keeps it
@@ -29,7 +34,8 @@ export function storeGrowthBytes(
 }
 
 const rowBytes = (key: Key, value: Uint8Array | null): number =>
-  value === null ? 0 : 1 + key.length + value.length
+  value === null ? 0 : ROW_OVERHEAD_BYTES + key.length + value.length
 
+/** Returns the number of members if the value is the root of a collection, and otherwise 0. */
 const memberCount = (value: Uint8Array | null): number =>
   value === null ? 0 : (decodeCollectionRoot(value)?.counts[0] ?? 0)

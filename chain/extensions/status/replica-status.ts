@@ -7,7 +7,7 @@ import { describeDecodeFailure } from '../../recovery/decode-failures.ts'
 import { isLeaseValid, type Replica } from '../../state.ts'
 import { hasBackgroundWork } from '../background/background.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
-import { summarizeKeysOfOtherChains } from '../slots/slot-target.ts'
+import { summarizeKeysOfOtherChains } from '../slots/slot-sweep.ts'
 import { waitingRequestCount } from '../waiting-requests.ts'
 
 /** Describes one replica for status pages. */

@@ -1,7 +1,7 @@
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
-import { SessionTable } from '../../../chain/store/memory-store.ts'
+import { SessionTable } from '../../../chain/store/session-table.ts'
 import { EntryBatch, EntryPacker } from '../../../protocol/codec/entry-batch.ts'
 import { writeEntry } from '../../../protocol/codec/entry-codec.ts'
 import { FieldReader } from '../../../protocol/codec/field-reader.ts'

@@ -1,0 +1,65 @@
+import type { Failure } from '../../../protocol/commands.ts'
+import { stampOfEpoch } from '../../../protocol/history.ts'
+import { type Epoch, type LogPosition, NO_EPOCH, type Seq } from '../../../protocol/ids.ts'
+import { newFailure } from '../../commands/validation.ts'
+import { isLeaseValid, type Replica } from '../../state.ts'
+import { logPositionToClientPosition } from '../slots/version-shift.ts'
+import type { WaitingChangefeedRequest } from './waiting-requests.ts'
+
+/**
+ * Returns the position from which a client continues. It has a version in place of the seq, because the two
+ * can differ after keys have moved here from another chain. It has a stamp in place of the epoch. A position
+ * that has not committed here is the client's own, and keeps its stamp.
+ */
+export function positionForClient(replica: Replica, position: LogPosition): LogPosition {
+  const { seq } = position
+  const stamp = seq <= replica.log.commit.seq ? stampAt(replica, seq) : null
+  return logPositionToClientPosition(replica, { epoch: stamp ?? position.epoch, seq })
+}
+
+function stampAt({ config, log }: Replica, seq: Seq): Epoch | null {
+  const entry = log.positionAt(seq)
+  return entry === null ? null : stampOfEpoch(config, entry.epoch)
+}
+
+/** Whether the log has an entry at a client's position, but not the one that the client has seen. */
+export const hasOtherStamp = (replica: Replica, { epoch: stamp, seq }: LogPosition): boolean =>
+  stamp !== NO_EPOCH && (stampAt(replica, seq) ?? stamp) !== stamp
+
+/**
+ * Whether the client's position belongs to another log, because the chain was set back or reset since. A
+ * client sees only committed entries, and every serving member has all of those. So there are two signs of
+ * another log:
+ * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
+ *   without one may have been removed from the chain and may just be behind. An idle server has none, so the
+ *   request waits for it. The log may grow past the position meanwhile, which must not hide the sign.
+ * - The committed entry at that seq has another stamp.
+ */
+export const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean => {
+  const { log } = replica
+  if (isBeyondLog && isLeaseValid(replica)) return true
+  return seen.some((position) => position.seq <= log.commit.seq && hasOtherStamp(replica, position))
+}
+
+/**
+ * Whether the log has grown past a position that lay beyond it. If no lease comes in time, the watch must end
+ * all the same: a repeated request would find its position in the log, and silently skip changes. That is not
+ * so if the entry there has another stamp, as at a removed head that still takes writes.
+ */
+export const isOvertakenByLog = (
+  replica: Replica,
+  { seen, isBeyondLog }: WaitingChangefeedRequest,
+): boolean =>
+  isBeyondLog &&
+  seen.every((position) => position.seq <= replica.log.last && !hasOtherStamp(replica, position))
+
+export const positionLostFailure = ({ self, chain, log }: Replica, { seq }: LogPosition): Failure => {
+  const isDiscarded = !log.reaches(seq)
+  const why = isDiscarded
+    ? `${self} keeps the changes of ${chain} from seq ${log.start.seq + 1} on, and no longer from ${seq + 1} on`
+    : `the log of ${chain} was rolled back since seq ${seq}, by a restore or a reset, and ends with ${log.last} now`
+  return newFailure(
+    isDiscarded ? 'POSITION_LOST' : 'LOG_SET_BACK',
+    `watch: ${why}; discard your copy, and watch again with snapshot: true`,
+  )
+}

@@ -1,0 +1,42 @@
+import { asKey, type Key, type Millis, NEVER_EXPIRES } from '../../protocol/ids.ts'
+import type { ExpiryIndexEntry } from './clean-store.ts'
+import { SortedList } from './sorted-list.ts'
+
+/** A position before all keys in the expiry index. */
+export const EXPIRY_INDEX_START: ExpiryIndexEntry = { key: asKey(''), at: NEVER_EXPIRES }
+
+export const expiresBefore = (a: ExpiryIndexEntry, b: ExpiryIndexEntry) =>
+  a.at < b.at || (a.at === b.at && a.key < b.key)
+
+/** An index in memory of the keys that have a time to live, ordered by their expiry times. */
+export class ExpiryIndex {
+  readonly #current = new Map<Key, ExpiryIndexEntry>()
+  readonly #sorted = new SortedList(expiresBefore)
+
+  /** Sets when `key` expires. `NEVER_EXPIRES` removes it from the index. */
+  set(key: Key, at: Millis): void {
+    const old = this.#current.get(key)
+    if (at === (old?.at ?? NEVER_EXPIRES)) return
+    if (old !== undefined) this.#sorted.delete(old)
+    if (at === NEVER_EXPIRES) {
+      this.#current.delete(key)
+      return
+    }
+    const due = { key, at }
+    this.#current.set(key, due)
+    this.#sorted.add(due)
+  }
+
+  clear(): void {
+    this.#current.clear()
+    this.#sorted.clear()
+  }
+
+  /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
+  *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
+    for (const due of this.#sorted.from(from)) {
+      if (due.at > wallMs) return
+      yield due
+    }
+  }
+}
