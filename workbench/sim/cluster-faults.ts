@@ -3,7 +3,7 @@ import { rebuildsDamagedMembers } from '../../protocol/replication.ts'
 import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import type { SimCluster } from './cluster.ts'
 import { replaceCoordinator } from './control/replace-coordinator.ts'
-import { type NodeSetBack, type SetBackNodeInjector, setBackNode } from './faults/set-back-node.ts'
+import { type NodeSetBack, type SetBackNodeInjector, SetBackNodeScenario } from './faults/set-back-node.ts'
 import { ForeignSimCluster } from './foreign-cluster.ts'
 import type { MessageFaultRates } from './kernel/transport.ts'
 import { ReserveChecker } from './rules/reserve.ts'
@@ -68,7 +68,7 @@ export function createClusterFaults(cluster: SimCluster) {
      * Makes the network between coordinators lose, duplicate and delay messages. Null restores the normal
      * network.
      */
-    harshRaft: (model: MessageFaultRates | null) => cluster.messageFaults.set(model),
+    setRaftMessageFaults: (rates: MessageFaultRates | null) => cluster.messageFaults.set(rates),
     /** Starts an additional, empty server. @returns its name, or null if the maximum is reached. */
     addServer: (): string | null => {
       if (cluster.servers.length >= cluster.shape.serversMax) return null
@@ -81,16 +81,16 @@ export function createClusterFaults(cluster: SimCluster) {
     backUpCoordinators: () => backUpCoordinators(cluster),
     wipeCoordinators: () => wipeCoordinators(cluster),
     setBackNode: (injector: SetBackNodeInjector, fault: NodeSetBack) =>
-      setBackNode(cluster, injector, fault, (except) => backUpCoordinators(cluster, except)),
-    /**
-     * If the argument is true, data servers that dial our coordinators' addresses reach the coordinator of a
-     * different cluster. If it is false, they reach our coordinators again.
-     */
-    giveAddressesAway: (away: boolean): void => {
-      if (!away) return foreignCluster?.giveAddressesBack()
+      new SetBackNodeScenario(cluster, injector, fault, (except) =>
+        backUpCoordinators(cluster, except),
+      ).begin(),
+    /** Lets data servers that dial our coordinators' addresses reach the coordinator of another cluster. */
+    giveAddressesAway: (): void => {
       foreignCluster ??= new ForeignSimCluster(cluster)
       foreignCluster.takeAddresses()
     },
+    takeAddressesBack: (): void => foreignCluster?.giveAddressesBack(),
+    /** Fails the run if a chain has grown into the reserve of a full disk. */
     checkReserves: () => {
       try {
         reserves.check(cluster.servers, cluster.chains)

@@ -212,6 +212,7 @@ export class SimCluster extends SimWorld {
   clusterId = DEFAULT_SIM_CLUSTER_ID
   readonly #options: SimClusterOptions
   readonly #limits: ChainLimits
+  /** Whether snapshots and slot moves still copy only a few rows at a time (see `waitWithSmallCopies`). */
   #hasSmallCopies = true
   /** The committed history, against which weak reads are checked. */
   readonly #committed = new CommittedWritesByKey((chain, seq) =>
@@ -380,7 +381,7 @@ export class SimCluster extends SimWorld {
         onEarlyAnswer: (server, sent) =>
           this.#runCheck(server.process, () => this.observer.answeredEarly(server, sent)),
         beforeMessage: (replica, message) => this.#beforeMessage(replica, message),
-        onMessage: (server) => this.#runCheck(server.process, () => this.observer.lookAtServer(server)),
+        onMessage: (server) => this.#runCheck(server.process, () => this.observer.checkServer(server)),
         // Without a leader, the replicas have no common log whose entries could be compared.
         ...(this.groupObserver === null || isLeaderless(replication)
           ? {}
@@ -402,13 +403,17 @@ export class SimCluster extends SimWorld {
     return clients - client <= cachingClients * clients
   }
 
-  /** The keys of the workload begin with a hash tag. The third mirror has a part of them. */
+  /**
+   * Returns the prefix that a client mirrors, or undefined if it has no mirror. The last clients have the
+   * mirrors. All keys of the workload begin with `{`, and some with `{1`.
+   */
   #mirroredPrefix(client: number): Key | undefined {
     const { mirroringClients, clients, replication } = this.shape
     const rank = clients - 1 - client
     const isOffered = supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
     if (!isOffered || rank >= mirroringClients) return undefined
-    return this.shape.mirroredPrefix ?? asKey(rank === 2 ? '{1' : '{')
+    const mirrorsOnlySomeKeys = rank === 2
+    return this.shape.mirroredPrefix ?? asKey(mirrorsOnlySomeKeys ? '{1' : '{')
   }
 
   #clientPipelines(client: number): boolean {
@@ -551,7 +556,7 @@ export class SimCluster extends SimWorld {
   }
 
   /** Whether all orders to move slots and to remove chains were carried out. */
-  get slotsRest(): boolean {
+  get areSlotMovesDone(): boolean {
     const { tree } = this.observer
     const { options } = tree
     const orders = tree.tree.nodes.get(CLUSTER_ZNODE_PATHS.slotOrders)?.children.size ?? 0

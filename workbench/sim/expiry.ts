@@ -10,7 +10,7 @@ import { advanceTimeUntilOrFail } from './finish.ts'
 
 /** Share of the runs in which keys expire. The other runs leave this out, so that chains can become idle. */
 const SHARE_OF_RUNS = 0.5
-const CLIENT_TICK_MS = 50
+const EXPIRY_CLIENT_TICK_MS = 50
 const DELETED_WITHIN_S = 30
 
 /** Starts the client with expiring keys. No fault targets it. Returns null in a run without expiry. */
@@ -31,7 +31,7 @@ export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): Expir
     lostRecalls,
     hasFastPath,
     codec,
-    tickMs: CLIENT_TICK_MS,
+    tickMs: EXPIRY_CLIENT_TICK_MS,
   })
   const workload = new ExpiryWorkload({
     client,

@@ -56,7 +56,7 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
   )
 
   // A late order may have begun a slot move meanwhile, which copies parts before their root.
-  await cluster.until(() => cluster.slotsRest, READ_WITHIN_S)
+  await cluster.until(() => cluster.areSlotMovesDone, READ_WITHIN_S)
   if (cluster.failure !== null) return
   try {
     cluster.observer.checkWholeState()

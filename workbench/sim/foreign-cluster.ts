@@ -58,7 +58,7 @@ export class ForeignSimCluster {
   /** Redirects our data servers from our coordinators' addresses to this cluster's coordinator. */
   takeAddresses(): void {
     const { network, servers, coordinatorNames } = this.#ours
-    network.standIn = (from, to) =>
+    network.resolveAddress = (from, to) =>
       coordinatorNames.includes(to) && servers.some(({ name }) => name === from) ? COORDINATOR : to
     if (this.#process.alive) return
     this.#process.start(() => {
@@ -81,7 +81,7 @@ export class ForeignSimCluster {
   }
 
   giveAddressesBack(): void {
-    this.#ours.network.standIn = (_, to) => to
+    this.#ours.network.resolveAddress = (_, to) => to
     this.#server.process.crash()
     this.#process.crash()
   }

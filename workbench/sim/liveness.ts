@@ -8,7 +8,7 @@ import { CLIENT_TICK_MS } from '../../client/core/limits.ts'
 import { waitAfterStreakMs } from '../../coordinator/manager/assess/futile-replacements.ts'
 import { DEFAULT_PLANNER_LIMITS } from '../../coordinator/manager/limits.ts'
 import { SLOT_MOVE_BACKOFF_DOUBLINGS_MAX } from '../../coordinator/manager/slots/move-progress.ts'
-import { isServerDraining } from '../../coordinator/manager/view.ts'
+import { isServerDraining, type ManagerClusterView } from '../../coordinator/manager/view.ts'
 import {
   type ChainConfig,
   hasNeverOwnedSlots,
@@ -30,6 +30,7 @@ import { SimClient } from './client/sim-client.ts'
 import { type SimCluster, SMALL_COPIES_S, slotMoveTimeouts } from './cluster.ts'
 import { losesSessions } from './faults/bad-environments.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
+import { SLOW_MESSAGE_FACTOR_MAX } from './kernel/network.ts'
 import { findBetterChain, type WorkingServer } from './rules/best-chain.ts'
 
 /** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
@@ -50,6 +51,10 @@ const CUT_OFF_WITHIN_S = 30
 const PROBATION_AWAITED_S = 60
 /** A disk counts as plainly slow if each sync takes this much longer. */
 const SLOW_SYNC_US_MIN = 150_000
+/** The delay must also be this many times the slowest healthy sync and round trip together. */
+const SLOW_SYNC_FACTOR_MIN = 8
+/** A disk counts as low on space if less than this many times its reserve is free. */
+const LOW_SPACE_RESERVES = 3
 
 /** Requires each chain to acknowledge a write within a time limit. */
 interface WriteRequirement {
@@ -93,55 +98,80 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
  * Returns why safe steps could improve a chain, or null if they cannot, or if the faults leave that in doubt.
  */
 function whyChainCouldBeBetter(cluster: SimCluster, chain: ChainId): string | null {
-  const { network, coordinators, managers } = cluster
   const config = cluster.config(chain)
   if (config === null || config.lastMembers !== undefined || findViableMember(cluster, config) === null)
     return null
-  const [host, manager] = [...managers].find(([, one]) => one.status().leads) ?? []
-  const view = manager?.lastView
-  if (!view?.chains.get(chain)?.config) return null
-  const isManagerHealthy = coordinators.some((one) => one.name === host && isHealthy(one))
-  const hasLongProbation = view.probations?.some(
-    (one) =>
-      Math.max(one.isOver ? 0 : one.lengthMs, waitAfterStreakMs(DEFAULT_PLANNER_LIMITS, one)) >
-      1000 * PROBATION_AWAITED_S,
-  )
-  if (!isManagerHealthy || hasLongProbation) return null
-  const isCut = (a: string, b: string) => network.isCut(a, b) || network.isCut(b, a)
+  const view = viewOfHealthyManager(cluster)
+  if (!view?.chains.get(chain)?.config || hasLongProbation(view)) return null
   const members: string[] = toServerIds(config.members)
-  const working: WorkingServer[] = []
-  for (const server of cluster.servers) {
-    const { name } = server
-    const fault = classifyFault(cluster, server)
-    const areLinksHealthyOrCut = members.every(
-      (other) => network.isHealthy(name, other) || isCut(name, other),
-    )
-    const isInDoubt = fault === 'unclear' || !areLinksHealthyOrCut || cluster.atlas.isDamaged(server, chain)
-    if (isInDoubt && fault !== 'down' && members.includes(name)) return null
-    if (isInDoubt || fault === 'down') continue
-    const isSlow = fault === 'slow'
-    const isFull = fault === 'full'
-    const isDrained = isServerDraining(view, asServerId(name))
-    const site = view.servers.get(asServerId(name))?.site
-    const cannotJoin =
-      isFull ||
-      isSlow ||
-      members.some(
-        (other) =>
-          other !== name && isCut(name, other) && classifyFault(cluster, cluster.server(other)) !== 'down',
-      )
-    working.push({ name, isSlow, isFull, isDrained, site, cannotJoin })
-  }
+  const isCut = (a: string, b: string) => isCutEitherWay(cluster, a, b)
+  const working = findWorkingServers(cluster, view, config)
   // An idle spare may be quick only for lack of load, so only a quick member shows that another is slow.
-  if (working.every(({ name, isSlow }) => isSlow || !members.includes(name))) return null
+  if (!working?.some(({ name, isSlow }) => !isSlow && members.includes(name))) return null
   const { placement = [] } = view.options
   const trueCluster = { working, isCut, placement, wanted: desiredChainLength(view.options, chain) }
   const why = findBetterChain(trueCluster, toServerIds(servingMembers(config)), members)
   return why && `${chain} with ${why}`
 }
 
+function viewOfHealthyManager({ coordinators, managers }: SimCluster): ManagerClusterView | null {
+  const [host, manager] = [...managers].find(([, one]) => one.status().leads) ?? []
+  const isManagerHealthy = coordinators.some((one) => one.name === host && isHealthy(one))
+  return isManagerHealthy ? (manager?.lastView ?? null) : null
+}
+
+function hasLongProbation({ probations }: ManagerClusterView): boolean {
+  return (probations ?? []).some((one) => {
+    const waitMs = Math.max(one.isOver ? 0 : one.lengthMs, waitAfterStreakMs(DEFAULT_PLANNER_LIMITS, one))
+    return waitMs > 1000 * PROBATION_AWAITED_S
+  })
+}
+
+const isCutEitherWay = ({ network }: SimCluster, a: string, b: string): boolean =>
+  network.isCut(a, b) || network.isCut(b, a)
+
+/** Lists the servers that clearly work, with their faults. Returns null if the state of a member is in doubt. */
+function findWorkingServers(
+  cluster: SimCluster,
+  view: ManagerClusterView,
+  config: ChainConfig,
+): WorkingServer[] | null {
+  const members: string[] = toServerIds(config.members)
+  const working: WorkingServer[] = []
+  for (const server of cluster.servers) {
+    const { name } = server
+    const fault = classifyFault(cluster, server)
+    const areLinksHealthyOrCut = members.every(
+      (other) => cluster.network.isHealthy(name, other) || isCutEitherWay(cluster, name, other),
+    )
+    const isInDoubt =
+      fault === 'unclear' || !areLinksHealthyOrCut || cluster.atlas.isDamaged(server, config.chain)
+    if (isInDoubt && fault !== 'down' && members.includes(name)) return null
+    if (isInDoubt || fault === 'down') continue
+    const isSlow = fault === 'slow'
+    const isFull = fault === 'full'
+    const isDrained = isServerDraining(view, asServerId(name))
+    const site = view.servers.get(asServerId(name))?.site
+    const isCutFromLiveMember = members.some(
+      (other) =>
+        other !== name &&
+        isCutEitherWay(cluster, name, other) &&
+        classifyFault(cluster, cluster.server(other)) !== 'down',
+    )
+    working.push({
+      name,
+      isSlow,
+      isFull,
+      isDrained,
+      site,
+      cannotJoin: isFull || isSlow || isCutFromLiveMember,
+    })
+  }
+  return working
+}
+
 /**
- * Names the fault of a server, if it has at most one, and that is far beyond the thresholds of the sensors.
+ * Names the fault of a server, if it has at most one, and that is far beyond the limits at which the manager acts.
  */
 function classifyFault(
   cluster: SimCluster,
@@ -154,13 +184,13 @@ function classifyFault(
   if (!process.isHealthy || server?.storageError !== null || !reachesCoordinators(cluster, name))
     return 'unclear'
   if (disk.isHealthy) return 'none'
-  const isLowOnSpace = space !== null && space.freeBytes < 3 * space.reserveBytes
+  const isLowOnSpace = space !== null && space.freeBytes < LOW_SPACE_RESERVES * space.reserveBytes
   const hasSlowSyncs = extraUs > 0
   const isEitherLowOrSlow = isLowOnSpace !== hasSlowSyncs
   if (disk.isHung || disk.full || disk.slowness !== 1 || !isEitherLowOrSlow) return 'unclear'
   if (isLowOnSpace) return space.freeBytes < space.reserveBytes ? 'full' : 'unclear'
-  // A late message takes up to ten times the usual latency.
-  const isClearlySlow = extraUs >= Math.max(SLOW_SYNC_US_MIN, 8 * (model.fsyncUs[1] + 20 * latencyUs[1]))
+  const healthyUsMax = model.fsyncUs[1] + 2 * SLOW_MESSAGE_FACTOR_MAX * latencyUs[1]
+  const isClearlySlow = extraUs >= Math.max(SLOW_SYNC_US_MIN, SLOW_SYNC_FACTOR_MIN * healthyUsMax)
   return isClearlySlow && isSync && cluster.shape.sites === undefined ? 'slow' : 'unclear'
 }
 
@@ -231,6 +261,7 @@ function findViableMember(cluster: SimCluster, config: ChainConfig): string | nu
 const isHealthy = ({ disk }: SimCluster['coordinators' | 'servers'][number]): boolean =>
   disk.isHealthy && disk.process.isHealthy
 
+/** Whether a server reaches a healthy majority of the coordinators, which all reach each other (a clique). */
 function reachesCoordinators(cluster: SimCluster, server: string): boolean {
   const { network, coordinators, messageFaults, shape } = cluster
   if (messageFaults.lose + messageFaults.late > 0 || losesSessions(network.model, shape.sessionTimeoutMs))
@@ -238,7 +269,7 @@ function reachesCoordinators(cluster: SimCluster, server: string): boolean {
   const hasClique = (names: readonly string[], size: number): boolean =>
     size === 0 || names.some((name, i) => hasClique(reachedBy(name, names.slice(i + 1)), size - 1))
   const reachedBy = (name: string, names: readonly string[]) =>
-    names.filter((other) => network.isHealthy(name, other) && network.standIn(name, other) === other)
+    names.filter((other) => network.isHealthy(name, other) && network.resolveAddress(name, other) === other)
   const voters = cluster.observer.raft.members.filter(({ voter }) => voter)
   // A coordinator that was emptied, or is not admitted yet, does not count towards a majority.
   const votes = ({ name, dataId }: (typeof coordinators)[number]) =>
@@ -289,6 +320,7 @@ function startWriter(
           timeoutMs: requirement.withinS * 1000,
           bytes: 64,
         },
+        // A write that fails is repeated by the timer below.
         { done: () => pendingChains.delete(chain), failed: () => {} },
       )
     }

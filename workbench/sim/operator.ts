@@ -32,8 +32,8 @@ const NOTICED_MS = [2_000, 30_000] as const
 
 /**
  * A simulated human operator. It gives orders to the manager by writing znodes, as `catenary chain` does: for
- * example, to remove a server from its chains or to reset a dead chain. Each order is retried until it
- * succeeds.
+ * example, to remove a server from its chains or to reset a dead chain. An order is retried until it
+ * succeeds, unless its method says otherwise.
  */
 export class SimOperator {
   readonly process: SimProcess
@@ -100,11 +100,7 @@ export class SimOperator {
 
   /** Does what `catenary scale --chains` does, also while slots move. It is tried once. */
   scaleChains(count: number): void {
-    if (this.#session === null || this.#isRecovering) return
-    this.process.kernel.scheduler.promised()
-    submitChainCountOrder(this.#session, count).catch((error) => {
-      if (!isCoordinatorError(error)) throw error
-    })
+    if (!this.#isRecovering) this.#tryOnce((session) => submitChainCountOrder(session, count))
   }
 
   /** Orders a slot move, as `catenary slots move` does. @returns a function that cancels the order. */
@@ -116,19 +112,23 @@ export class SimOperator {
 
   /** Does what `catenary slots cancel` does. It is tried once. */
   cancelSlots(): void {
-    if (this.#session === null || this.#isRecovering) return
-    this.process.kernel.scheduler.promised()
-    cancelSlotMoveOrders(this.#session).catch((error) => {
-      if (!isCoordinatorError(error)) throw error
-    })
+    if (!this.#isRecovering) this.#tryOnce((session) => cancelSlotMoveOrders(session))
   }
 
-  /** Orders a reset of the chain, which restarts it from whatever data this server holds. */
+  /** Orders a reset of the chain, which restarts it from whatever data this server holds. It is tried once. */
   reset(config: ChainConfig, server: string): void {
     const path = chainResetOrderPath(config.chain)
     const order = JSON.stringify({ server, incarnation: null })
+    this.#tryOnce((session) => session.create(path, order))
+  }
+
+  /** Sends a request, and gives up if the coordinators refuse it or cannot be reached. */
+  #tryOnce(request: (session: CoordinatorClient) => Promise<unknown>): void {
+    if (this.#session === null) return
     this.process.kernel.scheduler.promised()
-    void this.#session?.create(path, order).catch(() => null)
+    request(this.#session).catch((error) => {
+      if (!isCoordinatorError(error)) throw error
+    })
   }
 
   /**
@@ -168,7 +168,8 @@ export class SimOperator {
       if (action === 'create') await this.#session?.create(path, data)
       else await this.#session?.delete(path)
     } catch (error) {
-      const isAlreadyDone = isCoordinatorError(error, action === 'create' ? 'NODE_EXISTS' : 'NO_NODE')
+      if (!isCoordinatorError(error)) throw error
+      const isAlreadyDone = error.code === (action === 'create' ? 'NODE_EXISTS' : 'NO_NODE')
       if (isAlreadyDone) return
       this.process.promiseTimers.after(RETRY_MS, () => {
         if (this.#orders.get(path) === action) void this.#carryOut(path, action, data)

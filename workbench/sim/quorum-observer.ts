@@ -3,7 +3,6 @@ import type { RaftNodeState } from '../../coordinator/raft/state.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { QuorumHost } from '../protocols/quorum/quorum-host.ts'
-import { decodeQuorumMessage } from '../protocols/quorum/wire.ts'
 import { RaftInvariantObserver } from './observer/raft-observer.ts'
 import { ReplicaGroupObserver } from './replica-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
@@ -82,12 +81,6 @@ export class QuorumObserver extends ReplicaGroupObserver {
     const { role, term, leader, log, commit, writes } = raft
     return `${role.type} of term ${term}, led by ${leader}, last ${log.last}, durable ${writes.durableLast}, commit ${commit}`
   }
-}
-
-/** Counts the log entries in a message between two members of a quorum. */
-export function countRaftEntriesInMessage(payload: Uint8Array): number {
-  const { message } = decodeQuorumMessage(payload)
-  return message.type === 'append-entries' ? message.entries.length : 0
 }
 
 /** The server's Raft core for a group, or null if the process is down or is not in the group. */

@@ -205,16 +205,14 @@ export class RaftNode {
     const { broken } = this.#options
     const outbox = new RecordingOutbox()
     const pendingCountBefore = this.pending.length
-    step(
-      this.raft,
-      deepFreeze(broken?.hears === undefined ? event : withRewrittenMessage(broken.hears, this.raft, event)),
-      outbox,
-    )
+    const heard = broken?.hears === undefined ? event : withRewrittenMessage(broken.hears, this.raft, event)
+    step(this.raft, deepFreeze(heard), outbox)
     for (const effect of outbox.effects) this.#perform(effect)
     if (broken === undefined) this.checkPersisted()
     const last = this.pending.at(-1)
     if (broken?.diskLies !== true || last === undefined || this.pending.length === pendingCountBefore)
       return new RaftEffects(outbox.effects)
+    // A disk that lies reports the new writes as durable at once.
     return new RaftEffects([...outbox.effects, ...this.#reportDurable(last.write).all])
   }
 
@@ -279,8 +277,8 @@ export class RaftNode {
    * @param options.keepsLog - if true, the log on the disk keeps the entries that the snapshot covers.
    */
   compact(snapshot: StoredSnapshot, { keepsLog = false }: { readonly keepsLog?: boolean } = {}): RaftEffects {
-    this.disk = diskContentWithSnapshot(this.disk, snapshot, keepsLog)
-    this.written = diskContentWithSnapshot(this.written, snapshot, false)
+    this.disk = diskContentWithSnapshot(this.disk, snapshot, { keepsLog })
+    this.written = diskContentWithSnapshot(this.written, snapshot, { keepsLog: false })
     return this.step({ type: 'compacted', meta: snapshot.meta })
   }
 
@@ -322,7 +320,8 @@ function withRewrittenMessage(
 }
 
 function afterWrite(disk: RaftDiskContent, write: RaftWrite): RaftDiskContent {
-  if (write.type === 'install') return { ...diskContentWithSnapshot(disk, write.snapshot, true), entries: [] }
+  if (write.type === 'install')
+    return { ...diskContentWithSnapshot(disk, write.snapshot, { keepsLog: true }), entries: [] }
   const { hardState = disk.hardState, truncateFrom, entries = [] } = write.record
   const kept =
     truncateFrom === undefined ? disk.entries : disk.entries.filter(({ index }) => index < truncateFrom)
@@ -336,7 +335,7 @@ function afterWrite(disk: RaftDiskContent, write: RaftWrite): RaftDiskContent {
 export function diskContentWithSnapshot(
   disk: RaftDiskContent,
   snapshot: StoredSnapshot,
-  keepsLog: boolean,
+  { keepsLog }: { readonly keepsLog: boolean },
 ): RaftDiskContent {
   const { lastIndex } = snapshot.meta
   if (lastIndex <= disk.snapshot.meta.lastIndex) return disk

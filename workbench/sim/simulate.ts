@@ -86,6 +86,7 @@ export interface SimulationOptions {
  */
 const BEGIN_WITHIN_S = 120
 const WHOLE_WITHIN_S = 120
+/** The extra time to recover, for each order to move slots. */
 const MOVE_WITHIN_S = 20
 
 /**
@@ -111,28 +112,7 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
   const shape = withSites(rng.fork('sites'), draw(rng.fork('shape'), options), options)
   const plan = options.plan ?? drawPlan(rng, shape, options, usesRedis ? REDIS_CLIENT_COUNT : 0)
   const isProxy = drawProxyModePredicate(rng.fork('proxies'))
-  const cluster = new SimCluster({
-    shape: {
-      ...shape,
-      ...(plan.kinds.includes('lossy-power-cut') && {
-        durability: options.shape?.durability ?? rng.fork('durability').pick(['interval', 'memory'] as const),
-      }),
-      clients: plan.clients,
-      // Pipelining clients check the order of their writes by comparing versions, which works only if no
-      // write is lost. So a run in which faults may lose writes has no pipelining clients.
-      pipeliningClients: guaranteesUnderFaultPlan(plan).writesStay ? shape.pipeliningClients : 0,
-      znodeClients: guaranteesUnderFaultPlan(plan).treeStays ? shape.znodeClients : 0,
-    },
-    environment: plan.environment,
-    rng: rng.fork('cluster'),
-    trace: new HashedEventTrace(options.trace),
-    leasesHold: guaranteesUnderFaultPlan(plan).leasesHold,
-    slotsStay: !plan.kinds.some((kind) => SLOT_MOVE_FAULT_KINDS.includes(kind)),
-    ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
-    ...(usesRedis && { extend: createRedisExtensionFactory(isProxy) }),
-  })
-  for (const client of cluster.clients.slice(Math.max(0, plan.clients - cluster.shape.pipeliningClients)))
-    cluster.pipelines.set(client, new PipelinedWriteWorkload(client))
+  const cluster = createCluster(rng, shape, plan, options, usesRedis ? isProxy : null)
   const znodes = addZnodeClients(cluster)
   const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
   const faults = { faultsDone: 0, faultsFromSeconds: 0 }
@@ -147,6 +127,40 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
     checkZnodeClientHistory(cluster, znodes.history),
   ]
   return resultOf(cluster, plan, faults, verdicts, znodes, redis?.check(plan) ?? null)
+}
+
+/** @param isProxy - tells which Redis listeners are proxies. It is null in a run without Redis. */
+function createCluster(
+  rng: Rng,
+  shape: SimClusterShape,
+  plan: FaultPlan,
+  options: SimulationOptions,
+  isProxy: ((server: string) => boolean) | null,
+): SimCluster {
+  const { writesStay, treeStays, leasesHold } = guaranteesUnderFaultPlan(plan)
+  const cluster = new SimCluster({
+    shape: {
+      ...shape,
+      ...(plan.kinds.includes('lossy-power-cut') && {
+        durability: options.shape?.durability ?? rng.fork('durability').pick(['interval', 'memory'] as const),
+      }),
+      clients: plan.clients,
+      // Pipelining clients check the order of their writes by comparing versions, which works only if no
+      // write is lost. So a run in which faults may lose writes has no pipelining clients.
+      pipeliningClients: writesStay ? shape.pipeliningClients : 0,
+      znodeClients: treeStays ? shape.znodeClients : 0,
+    },
+    environment: plan.environment,
+    rng: rng.fork('cluster'),
+    trace: new HashedEventTrace(options.trace),
+    leasesHold: leasesHold,
+    slotsStay: !plan.kinds.some((kind) => SLOT_MOVE_FAULT_KINDS.includes(kind)),
+    ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
+    ...(isProxy !== null && { extend: createRedisExtensionFactory(isProxy) }),
+  })
+  for (const client of cluster.clients.slice(Math.max(0, plan.clients - cluster.shape.pipeliningClients)))
+    cluster.pipelines.set(client, new PipelinedWriteWorkload(client))
+  return cluster
 }
 
 function withProfile(rng: Rng, options: SimulationOptions): SimulationOptions {
@@ -427,7 +441,18 @@ async function runPhases(
   }
   nemesis.heal()
   redis?.onHealed(plan)
-  const isWhole = () => nemesis.healed && cluster.isWhole && cluster.slotsRest
+  await awaitRecovery(cluster, plan, nemesis)
+  expiryWorkload?.finish()
+  await redis?.finish()
+  await stopClientsAndRunFinalChecks(cluster)
+  if (expiryWorkload !== null) await checkExpiredKeysDeleted(cluster)
+  await redis?.flushAll()
+  if (cluster.shape.scrubsOften && cluster.shape.servers > 0) await checkScrubRepairsRow(cluster)
+}
+
+/** Fails the run with `stuck` unless the cluster recovers fully after the faults have ended. */
+async function awaitRecovery(cluster: SimCluster, plan: FaultPlan, nemesis: Nemesis): Promise<void> {
+  const isWhole = () => nemesis.healed && cluster.isWhole && cluster.areSlotMovesDone
   // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
   // ordered.
   const orders = plan.actions.filter(
@@ -447,12 +472,6 @@ async function runPhases(
     withinS,
     () => isWhole() && (cluster.hasSitesInOrder || hasSlowLinksInSites(cluster.network.model)),
   )
-  expiryWorkload?.finish()
-  await redis?.finish()
-  await stopClientsAndRunFinalChecks(cluster)
-  if (expiryWorkload !== null) await checkExpiredKeysDeleted(cluster)
-  await redis?.flushAll()
-  if (cluster.shape.scrubsOften && cluster.shape.servers > 0) await checkScrubRepairsRow(cluster)
 }
 
 function resultOf(

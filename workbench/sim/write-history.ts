@@ -6,7 +6,7 @@ export function writeHistoryFile(file: string, ...history: Parameters<typeof for
   writeFileSync(file, formatHistoryFile(...history))
 }
 
-/** Returns the text of such a file. */
+/** Returns the text of a history file: a header and the events, each as one line of JSON. */
 export function formatHistoryFile(
   events: readonly HistoryEvent[],
   about: Readonly<Record<string, string | number>>,

@@ -330,7 +330,7 @@ export class Cluster {
     const torn = member.pending[survive]
     // A crash in the middle of an install: the snapshot is stored, but the old log is not deleted yet.
     if (torn?.type === 'install' && this.#rng.chance(0.5))
-      member.disk = diskContentWithSnapshot(member.disk, torn.snapshot, true)
+      member.disk = diskContentWithSnapshot(member.disk, torn.snapshot, { keepsLog: true })
     member.start(survive)
     const { index, digest } = readSnapshot(member.disk.snapshot.bytes)
     Object.assign(node, { applied: asLogIndex(index), digest, incarnation: node.incarnation + 1 })

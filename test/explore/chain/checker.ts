@@ -4,8 +4,9 @@ import type { Entry } from '../../../protocol/entry.ts'
 import { ERRORS } from '../../../protocol/errors.ts'
 import type { RequestId } from '../../../protocol/ids.ts'
 import { deepFreeze } from '../../../workbench/sim/deep-freeze.ts'
-import { NumberAndObjectKeyedMemo, StringInterner } from '../../../workbench/sim/interner.ts'
+import { StringInterner } from '../../../workbench/sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
+import { NumberAndObjectKeyedMemo } from '../memo.ts'
 import { GuaranteeViolationError } from '../search.ts'
 
 /** The state of a write, as its client knows it. */

@@ -19,8 +19,9 @@ import type { ReplicaReport, ServerRegistration } from '../../../protocol/cluste
 import { asIncarnation, asMillis, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import type { BrokenChainManagerBehaviour } from '../../../workbench/sim/broken/rule.ts'
 import { deepFreeze } from '../../../workbench/sim/deep-freeze.ts'
-import { NumberAndObjectKeyedMemo, StringInterner } from '../../../workbench/sim/interner.ts'
+import { StringInterner } from '../../../workbench/sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
+import { NumberAndObjectKeyedMemo } from '../memo.ts'
 import type { ServerSummary } from './server.ts'
 
 interface Registered {

@@ -11,7 +11,7 @@ import {
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asEpoch, asIncarnation, asServerId, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 import { rangesContainSlot, slotOfKey } from '../../../protocol/slots.ts'
-import { NumberAndObjectKeyedMemo, StringInterner } from '../../../workbench/sim/interner.ts'
+import { StringInterner } from '../../../workbench/sim/interner.ts'
 import { serializePlainData } from '../canonical.ts'
 import { CoordinatorModel, toManagerView } from '../chain/coordinator.ts'
 import { printEffects, printEvent } from '../chain/describe.ts'
@@ -23,6 +23,7 @@ import {
   serverMachine,
   TIME_STEP_MS,
 } from '../chain/server.ts'
+import { NumberAndObjectKeyedMemo } from '../memo.ts'
 import { ProcessStateCache, type ProcessTransition } from '../process-states.ts'
 import { LinkQueueInterner } from '../queues.ts'
 import { GuaranteeViolationError } from '../search.ts'

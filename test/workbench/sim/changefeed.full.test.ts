@@ -206,7 +206,7 @@ test.each([
     for (const to of ['c1', 'c0']) {
       cluster.operator.moveSlots(to, [[0, SLOT_COUNT - 1]])
       await cluster.runForSeconds(1)
-      expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
+      expect(await cluster.until(() => cluster.areSlotMovesDone)).toBe(true)
     }
     await stopClientsAndRunFinalChecks(cluster)
 

@@ -302,8 +302,7 @@ describe('links', () => {
         events: { onPayload: (from) => senders.push(from), onDown: () => {} },
       })
     })
-    const toClient = true
-    const answer = (to: string, payload: string) => transport?.send(to, payload, toClient)
+    const answer = (to: string, payload: string) => transport?.sendToClient(to, payload)
     const startClient = () =>
       client.start(() =>
         new SimTransport({

@@ -13,7 +13,9 @@ async function startCluster() {
   expect(await cluster.begin()).toBe(true)
   /** Waits until exactly these chains exist, and no slots move. */
   const untilChains = async (...names: string[]) =>
-    expect(await cluster.until(() => cluster.chains.join() === names.join() && cluster.slotsRest)).toBe(true)
+    expect(
+      await cluster.until(() => cluster.chains.join() === names.join() && cluster.areSlotMovesDone),
+    ).toBe(true)
   const finishAndCheck = async () => {
     await stopClientsAndRunFinalChecks(cluster)
     checkKvClientHistory(cluster)

@@ -50,7 +50,7 @@ function world() {
 
 test('a lease must end within 90 % of the length that its server has stated', () => {
   const { replica, leases, server } = world()
-  const checkLeases = () => leases.look(server)
+  const checkLeases = () => leases.checkAfterEvent(server)
   // At 1000 ms, n2 states a lease of 1000 ms. With 10 % taken off for clock drift, it may last until 1900 ms.
   const isRenewal = true
   leases.onLeaseStated('n2', 1_000, isRenewal)

@@ -46,7 +46,7 @@ async function startCluster({ coordinators = 1 } = {}) {
     },
     /** Waits until no slots move, and checks the invariants and the clients' history. */
     async finishAndCheck() {
-      expect(await cluster.until(() => cluster.slotsRest)).toBe(true)
+      expect(await cluster.until(() => cluster.areSlotMovesDone)).toBe(true)
       await stopClientsAndRunFinalChecks(cluster)
       checkKvClientHistory(cluster)
       expect(cluster.failure).toBeNull()

@@ -66,7 +66,7 @@ export class SimIncarnation {
     if (this.isOver) return NO_LINK
     const link: SimConnectionEndpoint = this.#network.dial(
       this.#process,
-      this.#network.standIn(this.#process.name, host),
+      this.#network.resolveAddress(this.#process.name, host),
       COORDINATOR_CLIENT_LISTENER_NAME,
       {
         onOpen: () => events.onConnect(),

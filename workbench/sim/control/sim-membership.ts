@@ -10,34 +10,34 @@ import { SimIncarnation, type SimProcessAndNetwork } from './session-environment
  * simulated process, until that process ends.
  */
 export class SimMembershipAgent {
-  readonly #incarnation: SimIncarnation
+  readonly #simIncarnation: SimIncarnation
   readonly #membership: ClusterMembershipAgent
 
   /** @param options.coordinators - names of the coordinators' processes. */
   constructor(processAndNetwork: SimProcessAndNetwork, options: Omit<MembershipOptions, 'environment'>) {
-    this.#incarnation = new SimIncarnation(processAndNetwork)
+    this.#simIncarnation = new SimIncarnation(processAndNetwork)
     this.#membership = new ClusterMembershipAgent({
       ...options,
-      environment: createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
+      environment: createSimControlPlaneEnvironment(processAndNetwork, this.#simIncarnation),
     })
   }
 
   start(incarnation: Incarnation): void {
-    this.#incarnation.promised()
+    this.#simIncarnation.promised()
     this.#membership.start(incarnation)
   }
 
   report(chain: ChainId, report: ReplicaReport): void {
-    this.#incarnation.promised()
+    this.#simIncarnation.promised()
     this.#membership.report(chain, report)
   }
 
   noteReader(isCaching: boolean): void {
-    if (this.#membership.noteReader(isCaching)) this.#incarnation.promised()
+    if (this.#membership.noteReader(isCaching)) this.#simIncarnation.promised()
   }
 
   onUnknownServer(server: ServerId): void {
-    this.#incarnation.promised()
+    this.#simIncarnation.promised()
     this.#membership.onUnknownServer(server)
   }
 
@@ -45,7 +45,7 @@ export class SimMembershipAgent {
    * Closes the session, so that the cluster need not wait for its expiry. Stop serving before you call this.
    */
   stop(): void {
-    this.#incarnation.promised()
-    this.#membership.stop().catch(this.#incarnation.onBug)
+    this.#simIncarnation.promised()
+    this.#membership.stop().catch(this.#simIncarnation.onBug)
   }
 }

@@ -9,6 +9,7 @@ import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
 import { EMPTY_SNAPSHOT_META } from '../../../coordinator/raft/state.ts'
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
+import { crc32 } from '../../../storage/files/crc32.ts'
 import type { SimDisk } from '../kernel/disk.ts'
 
 /**
@@ -22,6 +23,8 @@ const BYTES_PER_US = 200
 
 /** A snapshot is corrupt. */
 export class CorruptSimSnapshotError extends Error {}
+
+class DiskFullError extends Error {}
 
 interface StoredSnapshot {
   readonly meta: SnapshotMeta
@@ -37,6 +40,7 @@ export class SimSnapshotStorage implements SnapshotStore {
   readonly #disk: SimDisk
   /** Sorted, newest first. */
   #stored: StoredSnapshot[] = []
+  /** The chunks of the snapshot that is being received, or null if there is none. */
   #staged: Uint8Array[] | null = null
 
   constructor(disk: SimDisk) {
@@ -126,6 +130,7 @@ export class SimSnapshotStorage implements SnapshotStore {
     return true
   }
 
+  /** Backs up the snapshots. @returns a function that restores the backup. */
   copy(): () => void {
     const stored = this.#stored.map(({ meta, bytes }) => ({ meta, bytes: bytes.slice() }))
     return () => {
@@ -138,13 +143,11 @@ export class SimSnapshotStorage implements SnapshotStore {
   }
 }
 
-class DiskFullError extends Error {}
-
 const isSame = (a: SnapshotMeta, b: SnapshotMeta) => a.lastIndex === b.lastIndex && a.lastTerm === b.lastTerm
 
 function withChecksum(parts: readonly Uint8Array[]): Uint8Array {
   const bytes = concatBytes([new Uint8Array(CHECKSUM_BYTES), ...parts])
-  new DataView(bytes.buffer).setUint32(0, computeChecksum(bytes.subarray(CHECKSUM_BYTES)))
+  new DataView(bytes.buffer).setUint32(0, crc32(bytes.subarray(CHECKSUM_BYTES)))
   return bytes
 }
 
@@ -152,14 +155,7 @@ function verifiedPayload(bytes: Uint8Array): Uint8Array {
   const payload = bytes.slice(CHECKSUM_BYTES)
   const isValid =
     bytes.length >= CHECKSUM_BYTES &&
-    new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === computeChecksum(payload)
+    new DataView(bytes.buffer, bytes.byteOffset).getUint32(0) === crc32(payload)
   if (!isValid) throw new CorruptSimSnapshotError('a snapshot does not match its checksum')
   return payload
-}
-
-/** FNV-1a: enough to notice a flipped bit. */
-function computeChecksum(bytes: Uint8Array): number {
-  let hash = 0x811c9dc5
-  for (const byte of bytes) hash = Math.imul(hash ^ byte, 0x01000193)
-  return hash >>> 0
 }

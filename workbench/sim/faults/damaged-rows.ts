@@ -1,24 +1,26 @@
 /** Damages rows in the stores of data servers, and follows them until the damage is gone. */
 import { SLOT_HANDOVER_KEY, SLOT_MOVE_STATE_KEY } from '../../../chain/extensions/slots/slot-records.ts'
 import { isRowLost } from '../../../chain/recovery/damage.ts'
-import { findMember } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import type { ChainId, RowId } from '../../../protocol/ids.ts'
 import type { ClusterFaults } from '../cluster-faults.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { RowDamageKind } from '../server/damageable-store.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
+import type { SimStore } from '../server/sim-store.ts'
 import { isOnlyLastMember } from './fault-atlas.ts'
 
 const POLL_US = 100_000
 /** Half of the damage hits one of the newest rows or a record of a slot move, because those are in use. */
 const NEWEST_ROWS = 8
-
+/** When several members of a chain are damaged together, this share of them lose the same row. */
 const SAME_ROW_SHARE = 0.3
 
 interface Damage {
   readonly server: SimDataServer
   readonly chain: ChainId
   readonly kind: RowDamageKind
+  /** If the server has not met the damage by this time, it is told, as if a scrub had found it. */
   readonly detectedByUs: number
 }
 
@@ -71,11 +73,7 @@ export class DamagedRows {
     const rows: RowId[] = kind === 'session' ? store.sessionsToDamage.reverse() : store.keysToDamage(kind)
     const mayAddDamage = store.damage === 'item' && this.#cluster.atlas.isRepairedInPlace(kind)
     if (rows.length === 0 || (store.damage !== null && !mayAddDamage)) return null
-    const slotMoveRecords = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
-    const rowsInUse =
-      kind === 'item' && slotMoveRecords.length > 0 && rng.chance(0.5)
-        ? slotMoveRecords
-        : rows.slice(0, NEWEST_ROWS)
+    const rowsInUse = drawRowsInUse(rows, kind, rng)
     const row = rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? rowsInUse : rows)
     server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(row)}`)
     store.wasTamperedWith = true
@@ -101,23 +99,42 @@ export class DamagedRows {
       atlas.onRowMissing(row, scheduler.nowUs + POLL_US)
 
     const isDetectionDue = this.isHealing || scheduler.nowUs >= detectedByUs
-    const replica = server.replicas?.get(chain)
-    const isValueDamaged = store.damagedValues.has(row)
-    const hasOtherDamage = store.damage !== null && store.damage !== 'item'
-    const isUndetected = isValueDamaged ? replica?.damagedRows.has(row) !== true : hasOtherDamage
-    if (isDetectionDue && isUndetected && !isMarked && server.process.alive)
-      server.process.run(() =>
-        store.onDamage('a row is damaged', { key: null, row: isValueDamaged ? row : null }),
-      )
+    if (isDetectionDue && !isMarked && server.process.alive) reportIfUndetected(damage, store, row)
 
-    // There may be no intact copy left. An operator can then overwrite a key, but cannot restore a missing
-    // row.
-    if (isOnlyLastMember(config, server)) {
-      if (replica?.lacksRows)
-        atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
-      else if (isDetectionDue && store.damage !== 'position') store.mend()
-    } else if (isDetectionDue && typeof row === 'string' && replica?.serving && findMember(config, server.id))
-      if (isRowLost(replica, row)) store.damagedValues.delete(row)
+    // An operator can overwrite a key of which no intact copy is left, but cannot restore a missing row.
+    if (isOnlyLastMember(config, server) && server.replicas?.get(chain)?.lacksRows)
+      atlas.suspension ??= `${server.name} lacks a row, and is the only last member of ${chain}`
+    else if (isDetectionDue) overwriteIfLost(damage, store, config, row)
     scheduler.after(POLL_US, () => this.#pollUntilRepaired(damage, row))
   }
+}
+
+/** Returns the newest rows, or sometimes the records of a slot move. `rows` are sorted, newest first. */
+function drawRowsInUse(rows: readonly RowId[], kind: RowDamageKind, rng: Rng): RowId[] {
+  const slotMoveRecords = rows.filter((one) => one === SLOT_HANDOVER_KEY || one === SLOT_MOVE_STATE_KEY)
+  if (kind === 'item' && slotMoveRecords.length > 0 && rng.chance(0.5)) return slotMoveRecords
+  return rows.slice(0, NEWEST_ROWS)
+}
+
+function reportIfUndetected({ server, chain }: Damage, store: SimStore, row: RowId): void {
+  const isValueDamaged = store.damagedValues.has(row)
+  const hasOtherDamage = store.damage !== null && store.damage !== 'item'
+  const isKnownToReplica = server.replicas?.get(chain)?.damagedRows.has(row) === true
+  const isUndetected = isValueDamaged ? !isKnownToReplica : hasOtherDamage
+  if (!isUndetected) return
+  server.process.run(() =>
+    store.onDamage('a row is damaged', { key: null, row: isValueDamaged ? row : null }),
+  )
+}
+
+/** Undoes the damage, as an operator's write would, if no other member has an intact copy. */
+function overwriteIfLost({ server, chain }: Damage, store: SimStore, config: ChainConfig, row: RowId): void {
+  if (isOnlyLastMember(config, server)) {
+    if (store.damage !== 'position') store.mend()
+    return
+  }
+  const replica = server.replicas?.get(chain)
+  if (!replica?.serving || findMember(config, server.id) === null) return
+  const isKey = typeof row === 'string'
+  if (isKey && isRowLost(replica, row)) store.damagedValues.delete(row)
 }

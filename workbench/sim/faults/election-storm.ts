@@ -1,5 +1,5 @@
 import type { Rng } from '../kernel/rng.ts'
-import { type FaultGeneratorOptions, generateOldLeaderFault } from './generate-plan.ts'
+import { FAULT_PERIOD_SHARE, type FaultGeneratorOptions, generateOldLeaderFault } from './generate-plan.ts'
 import type { FaultKind } from './kinds.ts'
 import type { Fault, FaultPlan, FaultTargetSelector, ScheduledFault, SimEnvironment } from './plan.ts'
 
@@ -33,9 +33,6 @@ const RANDOM_FAULT_KINDS = [
   'harsh-raft',
 ] as const
 const KINDS: readonly FaultKind[] = [...RANDOM_FAULT_KINDS, 'elections']
-
-/** Faults begin only in this share of a run. The rest is left for recovery. */
-const FAULT_PERIOD_SHARE = 0.95
 
 const RARE_FAULT_GAP_MS = [2_000, 20_000] as const
 const FREQUENT_FAULT_GAP_MS = [60, 1_500] as const

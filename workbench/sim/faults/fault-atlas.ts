@@ -28,6 +28,7 @@ interface AtlasCluster {
 /** Ends a run in which the only member of a chain may have lost acknowledged writes. */
 export class GuaranteeSuspended extends Error {}
 
+/** Whether this server alone is known to hold all acknowledged writes of the chain (see `lastMembersOf`). */
 export function isOnlyLastMember(config: ChainConfig, server: SimDataServer): boolean {
   const lastMembers = lastMembersOf(config)
   return lastMembers.length === 1 && lastMembers[0] === server.id
@@ -80,13 +81,17 @@ export class FaultAtlas {
       const isReliedOn = ({ id }: SimDataServer) =>
         lastMembersOf(config).includes(id) || findMember(config, id) !== null || config.joining?.server === id
       return !servers.some(
-        (other) => other !== server && isReliedOn(other) && this.isDamaged(other, chain, ignoresValues),
+        (other) => other !== server && isReliedOn(other) && this.isDamaged(other, chain, { ignoresValues }),
       )
     })
   }
 
-  /** Whether a server's data of a chain is damaged, whether or not the server knows it. */
-  isDamaged(server: SimDataServer, chain: ChainId, ignoresValues = false): boolean {
+  /**
+   * Whether a server's data of a chain is damaged, whether or not the server knows it.
+   *
+   * @param options.ignoresValues - if true, damaged values do not count, because they are repaired in place.
+   */
+  isDamaged(server: SimDataServer, chain: ChainId, { ignoresValues = false } = {}): boolean {
     const store = server.stores.get(chain)
     const damage = store?.damage ?? (store?.hasUnflushedRepairs ? 'item' : null)
     const hasDamagedRow = damage !== null && !(ignoresValues && damage === 'item')

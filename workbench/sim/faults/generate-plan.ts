@@ -1,3 +1,4 @@
+import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
 import type { Rng } from '../kernel/rng.ts'
 import type { MessageFaultRates } from '../kernel/transport.ts'
 import { ROW_DAMAGE_KINDS } from '../server/damageable-store.ts'
@@ -52,10 +53,8 @@ interface DrawContext extends FaultGeneratorOptions {
   readonly rng: Rng
 }
 
-/** One clock may run faster than another by this share. */
-const DRIFT_BOUND = 0.1
 /** Faults begin only in this share of a run. The rest is left for recovery. */
-const FAULT_PERIOD_SHARE = 0.95
+export const FAULT_PERIOD_SHARE = 0.95
 
 /**
  * Draws the faults of a run by swarm testing (Groce et al., 2012). A run with all kinds of faults at once
@@ -74,10 +73,9 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   // whether it is enabled. So excluding one kind does not change which other kinds are enabled.
   const calm = rng.chance(0.04) && options.everyKind !== true
   const drawn = allowed.filter((kind) => !calm && rng.fork(`on ${kind}`).chance(0.5))
+  const lossShare = options.kinds === undefined ? LOSS_SHARE : 1
   const kinds =
-    options.everyKind === true
-      ? allowed
-      : withoutConflictingKinds(drawn, rng.fork('losses'), options.kinds === undefined ? LOSS_SHARE : 1)
+    options.everyKind === true ? allowed : withoutConflictingKinds(drawn, rng.fork('losses'), lossShare)
   const environment = drawEnvironment({ ...context, rng: rng.fork('environment') }, kinds)
   const actions: ScheduledFault[] = []
   for (const kind of kinds)
@@ -85,8 +83,8 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   if (kinds.includes('crash') || kinds.includes('pause'))
     actions.push(...drawFollowUpFaults({ ...context, rng: rng.fork('aftershocks') }, kinds, actions))
   if (kinds.includes('full-disk'))
-    actions.push(...fullDisksAtReturns({ ...context, rng: rng.fork('returns') }, actions))
-  actions.push(...lastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
+    actions.push(...drawFullDisksAtReturns({ ...context, rng: rng.fork('returns') }, actions))
+  actions.push(...drawLastingFaults({ ...context, rng: rng.fork('lasting') }, kinds))
   actions.sort((a, b) => a.atMs - b.atMs)
   const { seed, durationMs, clients } = options
   return { seed, durationMs, clients, kinds, environment, actions }
@@ -217,7 +215,7 @@ function drawFollowUpFaults(
  * Fills the disks of some processes just before they return from a long absence. A server that has lost its
  * session must then store a new incarnation. Two independent faults would meet there too rarely.
  */
-function fullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFault[]): ScheduledFault[] {
+function drawFullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFault[]): ScheduledFault[] {
   return actions.flatMap(({ kind, atMs, fault }): ScheduledFault[] => {
     if ((kind !== 'long-pause' && kind !== 'cut-off') || !('forMs' in fault)) return []
     const absent = 'shape' in fault ? fault.shape : fault
@@ -240,7 +238,7 @@ function fullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFau
  * Draws up to two faults that begin late, and are still active when the chains must make progress (see
  * `checkLiveness`). Few of the other faults last that long.
  */
-function lastingFaults(context: DrawContext, kinds: readonly FaultKind[]): ScheduledFault[] {
+function drawLastingFaults(context: DrawContext, kinds: readonly FaultKind[]): ScheduledFault[] {
   const { rng, durationMs } = context
   const lasting = kinds.filter((kind) => POSSIBLY_PERMANENT_FAULT_KINDS.includes(kind))
   return Array.from({ length: lasting.length === 0 ? 0 : rng.below(3) }, () => {
@@ -581,7 +579,9 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   'drift-beyond': (context) => ({
     type: 'clock-rate',
     target: anyNode(context),
-    rate: roundForReading(context.rng.chance(0.5) ? 1 + 5 * DRIFT_BOUND : 1 / (1 + 5 * DRIFT_BOUND)),
+    rate: roundForReading(
+      context.rng.chance(0.5) ? 1 + 5 * CLOCK_DRIFT_FRACTION_MAX : 1 / (1 + 5 * CLOCK_DRIFT_FRACTION_MAX),
+    ),
   }),
   override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
 }
@@ -665,7 +665,7 @@ function drawEnvironment(
  * be slow while another is fast. So each may be off by a little less than half of the bound.
  */
 function drawClockRate(rng: Rng): number {
-  const max = 0.47 * DRIFT_BOUND
+  const max = 0.47 * CLOCK_DRIFT_FRACTION_MAX
   // Prefer the extreme rates, because they expose bugs.
   const deviation = rng.chance(0.4) ? rng.pick([-1, 1]) : 2 * rng.fraction() - 1
   return roundForReading(1 + max * deviation)

@@ -1,6 +1,12 @@
 import { linkKey, type Network } from '../kernel/network.ts'
 
-type Link = readonly [from: string, to: string]
+/** One direction between two processes. */
+export type Link = readonly [from: string, to: string]
+
+export const bothWays = (a: string, b: string): Link[] => [
+  [a, b],
+  [b, a],
+]
 
 /**
  * Tracks network cuts and delays, which may overlap. A link between two processes recovers only when all its

@@ -4,9 +4,9 @@ import type { ClusterFaults } from '../cluster-faults.ts'
 import { Rng } from '../kernel/rng.ts'
 import { DamagedRows } from './damaged-rows.ts'
 import { FAULTS_ALLOWED_AFTER_OLD_RESTORE } from './kinds.ts'
-import { LinkFaultTracker } from './link-faults.ts'
+import { bothWays } from './link-faults.ts'
 import { type CopyOfFiles, loseFiles } from './lost-files.ts'
-import { NarrowLinks } from './narrow-links.ts'
+import { NetworkFaultInjector } from './network-faults.ts'
 import { type OldLeaderFault, OldLeaderScenario } from './old-leader.ts'
 import {
   describeScheduledFault,
@@ -14,7 +14,6 @@ import {
   type FaultPlan,
   type FaultTargetSelector,
   guaranteesUnderFaultPlan,
-  type NetworkPartitionShape,
   type ScheduledFault,
 } from './plan.ts'
 import {
@@ -39,6 +38,7 @@ const ROLE_WITHIN_MS = 2_000
 const AMBUSH_POLL_MS = 10
 /** Snapshots are rare, so a fault waits longer for one. */
 const COPIER_WITHIN_MS = 15_000
+/** A disk fills in this many steps. Its free space begins at `FILL_FROM_RESERVES` times its reserve. */
 const FILL_STEPS = 10
 const FILL_FROM_RESERVES = 3
 const RESERVE_CHECK_MS = 100
@@ -58,27 +58,14 @@ const RESERVE_CHECK_MS = 100
 export class Nemesis {
   readonly #cluster: ClusterFaults
   readonly #plan: FaultPlan
-  readonly #links: LinkFaultTracker
-  readonly #narrowLinks: NarrowLinks
+  readonly #network: NetworkFaultInjector
   readonly #damagedRows: DamagedRows
   readonly #timers = new Set<TimerHandle>()
   /** Processes that a fault has stopped, with the time at which they may start again. */
   readonly #downUntilUs = new Map<string, number>()
-  // The following maps count the active faults of one type for each target (see `#keepActive`).
-  readonly #paused = new Map<string, number>()
-  readonly #slowProcesses = new Map<string, number>()
-  readonly #suspended = new Map<string, number>()
-  readonly #throttled = new Map<string, number>()
-  readonly #slowDisks = new Map<string, number>()
-  readonly #slowSyncs = new Map<string, number>()
-  readonly #deadNames = new Map<string, number>()
-  readonly #hungDisks = new Map<string, number>()
-  readonly #fullDisks = new Map<string, number>()
-  readonly #fillingDisks = new Map<string, number>()
+  /** The number of active faults of each type on each target (see `#keepActive`). */
+  readonly #activeCounts = new Map<Fault['type'], Map<string, number>>()
   #isCheckingReserves = false
-  readonly #drained = new Map<string, number>()
-  readonly #scaled = new Map<string, number>()
-  readonly #reassignedAddresses = new Map<string, number>()
   readonly #corruptDisks = new Set<string>()
   /** Old copies of the files of each data server. One from a crash may have entries that never committed. */
   readonly #fileCopies = new Map<string, CopyOfFiles[]>()
@@ -95,8 +82,11 @@ export class Nemesis {
   constructor(cluster: ClusterFaults, plan: FaultPlan) {
     this.#cluster = cluster
     this.#plan = plan
-    this.#links = new LinkFaultTracker(cluster.network)
-    this.#narrowLinks = new NarrowLinks(cluster.scheduler)
+    this.#network = new NetworkFaultInjector(cluster, {
+      after: (ms, run) => this.#after(ms, run),
+      rng: (name) => this.#rng(name),
+      allProcessNames: () => this.#allProcessNames(),
+    })
     this.#damagedRows = new DamagedRows(cluster)
   }
 
@@ -108,10 +98,7 @@ export class Nemesis {
     for (const action of actions) this.#after(action.atMs, () => this.do(action))
   }
 
-  /**
-   * Performs one action now, ignoring its planned time. For a user who clicks on a fault in the teaching
-   * page.
-   */
+  /** Performs one action now, ignoring its planned time. */
   do(action: ScheduledFault): void {
     if (this.#healing || (this.#hasOldCopy && !FAULTS_ALLOWED_AFTER_OLD_RESTORE.includes(action.kind))) return
     this.#cluster.note(describeScheduledFault(action))
@@ -156,10 +143,9 @@ export class Nemesis {
     this.#healing = true
     this.#damagedRows.isHealing = true
     this.#cancelTimers()
-    this.#links.end()
-    this.#narrowLinks.widenAll()
-    this.#cluster.harshRaft(null)
-    this.#cluster.giveAddressesAway(false)
+    this.#network.heal()
+    this.#cluster.setRaftMessageFaults(null)
+    this.#cluster.takeAddressesBack()
     // Cancel the drain (removal from the chains) of every server, not only the active drains. Coordinators
     // that were restored from an old backup may still list a drain that had already ended.
     for (const { name } of this.#cluster.view.servers) this.#cluster.undrain(name)
@@ -175,12 +161,12 @@ export class Nemesis {
         disk.extraUs = 0
         disk.release()
       }
-      if (this.#slowProcesses.has(name)) process?.slowDown(0)
+      if (this.#activeCountsOf('slow-process').has(name)) process?.slowDown(0)
       if (hasExcessDrift) process?.setClockRate(1)
       process?.unthrottle()
       process?.wake()
       process?.resume()
-      if (this.#fullDisks.has(name)) process?.crash('restart by the operator')
+      if (this.#activeCountsOf('full-disk').has(name)) process?.crash('restart by the operator')
       if (process?.alive === false && !this.#corruptDisks.has(name)) this.#cluster.start(name)
     }
     this.#downUntilUs.clear()
@@ -232,9 +218,9 @@ export class Nemesis {
         return this.#coordinatorOutage(fault.downMs)
       case 'other-coordinators':
         this.#coordinatorOutage(fault.forMs)
-        this.#cluster.giveAddressesAway(true)
-        return this.#keepActive(this.#reassignedAddresses, 'addresses', fault.forMs, () =>
-          this.#cluster.giveAddressesAway(false),
+        this.#cluster.giveAddressesAway()
+        return this.#keepActive('other-coordinators', 'addresses', fault.forMs, () =>
+          this.#cluster.takeAddressesBack(),
         )
       case 'coordinators-emptied':
         return this.#loseCoordinators('nothing', 0, fault.downMs)
@@ -243,17 +229,17 @@ export class Nemesis {
       case 'node-set-back':
         return this.#setBackNode(fault)
       case 'partition':
-        return this.#partition(fault.shape, fault.forMs)
+        return this.#network.partition(fault.shape, fault.forMs)
       case 'one-way':
-        return this.#oneWay(fault)
+        return this.#network.oneWay(fault)
       case 'server-cut':
-        return this.#serverCut(fault)
+        return this.#network.serverCut(fault)
       case 'forgotten-connections':
-        return this.#forgetConnections(fault.of)
+        return this.#network.forgetConnections(fault.of)
       case 'link-break':
       case 'slow-link':
       case 'narrow-link':
-        return this.#applyToLink(fault)
+        return this.#network.applyToLink(fault)
       case 'harsh-raft':
         return this.#harshRaft(fault)
       case 'old-leader':
@@ -265,7 +251,7 @@ export class Nemesis {
       }
       case 'scale':
         this.#cluster.scale(fault.replicas)
-        return this.#keepActive(this.#scaled, 'replicas', fault.forMs, () => this.#cluster.scale(null))
+        return this.#keepActive('scale', 'replicas', fault.forMs, () => this.#cluster.scale(null))
       case 'scale-chains':
         return this.#cluster.scaleChains(fault.chains)
       case 'balance':
@@ -300,10 +286,7 @@ export class Nemesis {
         findChainHeadsOfSlotMove(this.#cluster, 'copy') === null ? AMBUSH_POLL_MS : 2 * ASKER_POLL_MS
       if (leftMs > 0) this.#after(everyMs, () => this.#inMove(fault, leftMs - everyMs))
     } else if (what === 'outage') this.#coordinatorOutage(forMs)
-    else if (heads[0] !== heads[1]) {
-      const pairs = bothWays(...heads)
-      this.#cutFor(pairs, forMs)
-    }
+    else if (heads[0] !== heads[1]) this.#network.cutFor(bothWays(...heads), forMs)
   }
 
   #stalls({ targets, pauseMs, runMs, times }: Extract<Fault, { type: 'stalls' }>): void {
@@ -317,13 +300,13 @@ export class Nemesis {
 
   /** Runs the `OldLeaderScenario`. Only one runs at a time, because it has several steps. */
   #oldLeader(fault: OldLeaderFault): void {
-    if (this.#oldLeaderScenario?.over === false) return
+    if (this.#oldLeaderScenario?.isOver === false) return
     this.#oldLeaderScenario = new OldLeaderScenario(
       {
         cluster: this.#cluster,
         after: (ms, run) => this.#after(ms, run),
-        cut: (pairs) => this.#links.cut(pairs),
-        restore: (pairs) => this.#links.restore(pairs),
+        cut: (pairs) => this.#network.links.cut(pairs),
+        restore: (pairs) => this.#network.links.restore(pairs),
         crash: (name, downMs) => this.#crash(name, downMs),
       },
       fault,
@@ -344,37 +327,40 @@ export class Nemesis {
     switch (fault.type) {
       case 'pause':
         process.pause()
-        return this.#keepActive(this.#paused, name, fault.forMs, () => process.resume())
+        return this.#keepActive('pause', name, fault.forMs, () => process.resume())
       case 'suspend':
         process.suspend()
-        return this.#keepActive(this.#suspended, name, fault.forMs, () => process.wake())
+        return this.#keepActive('suspend', name, fault.forMs, () => process.wake())
       case 'throttle':
         process.throttle(fault.runMs, fault.everyMs)
-        return this.#keepActive(this.#throttled, name, fault.forMs, () => process.unthrottle())
+        return this.#keepActive('throttle', name, fault.forMs, () => process.unthrottle())
       case 'vanish':
-        this.#partition({ type: 'alone', target: { role: 'process', name }, clientsToo: true }, fault.forMs)
+        this.#network.partition(
+          { type: 'alone', target: { role: 'process', name }, clientsToo: true },
+          fault.forMs,
+        )
         return this.#crash(name, fault.forMs)
       case 'dead-name':
         this.#cluster.network.deadNames.add(name)
-        return this.#keepActive(this.#deadNames, name, fault.forMs, () =>
+        return this.#keepActive('dead-name', name, fault.forMs, () =>
           this.#cluster.network.deadNames.delete(name),
         )
       case 'distance':
-        return this.#distance(name, fault)
+        return this.#network.distance(name, fault)
       case 'held-acks':
-        return this.#holdAcks(name, fault)
+        return this.#network.holdAcks(name, fault)
       case 'ambush':
         return this.#after(fault.afterMs, () => this.#crash(name, fault.downMs))
       case 'slow-process':
         process.slowDown(fault.costUs)
-        return this.#keepActive(this.#slowProcesses, name, fault.forMs, () => process.slowDown(0))
+        return this.#keepActive('slow-process', name, fault.forMs, () => process.slowDown(0))
       case 'slow-disk':
         return this.#slowDisk(name, fault)
       case 'slow-sync':
         return this.#slowSync(name, fault)
       case 'hung-disk':
         this.#cluster.disk(name)?.hang()
-        return this.#keepActive(this.#hungDisks, name, fault.forMs, () => this.#cluster.disk(name)?.release())
+        return this.#keepActive('hung-disk', name, fault.forMs, () => this.#cluster.disk(name)?.release())
       case 'filling-disk':
         return this.#fillingDisk(name, fault)
       case 'full-disk':
@@ -390,29 +376,32 @@ export class Nemesis {
       case 'wall-jump':
         // A wall clock that is set back during a suspension hides it, which leases do not survive.
         return process.skewWallClock(this.#plan.kinds.includes('suspend') ? Math.abs(fault.ms) : fault.ms)
-      case 'move-head': {
-        const { chain, cutMs: forMs, crashes } = fault
-        const target = { role: 'yielder', chain } as const
-        const atRotation = (then: Fault) => this.#applyWhenRoleExists(then, target, ROLE_WITHIN_MS)
-        if (forMs)
-          atRotation({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
-        if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [500] })
-        return this.#cluster.moveHead(chain, name)
-      }
+      case 'move-head':
+        return this.#moveHead(name, fault)
       case 'drain':
         if (!this.#isServer(name)) return
         this.#cluster.drain(name)
-        return this.#keepActive(this.#drained, name, fault.forMs, () => this.#cluster.undrain(name))
+        return this.#keepActive('drain', name, fault.forMs, () => this.#cluster.undrain(name))
       default:
         return // `one-way` and `server-cut` affect links, not a process
     }
+  }
+
+  /** Orders a new head. The plan's further faults strike while the old head hands its position over. */
+  #moveHead(name: string, { chain, cutMs: forMs, crashes }: Extract<Fault, { type: 'move-head' }>): void {
+    const target = { role: 'yielder', chain } as const
+    const atRotation = (then: Fault) => this.#applyWhenRoleExists(then, target, ROLE_WITHIN_MS)
+    if (forMs) atRotation({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
+    if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [500] })
+    this.#cluster.moveHead(chain, name)
   }
 
   /**
    * Keeps a fault active for `forMs`, and then calls `end`. If faults on the same target overlap, `end` is
    * called only when the last of them is over.
    */
-  #keepActive(activeCounts: Map<string, number>, name: string, forMs: number, end: () => void): void {
+  #keepActive(type: Fault['type'], name: string, forMs: number, end: () => void): void {
+    const activeCounts = this.#activeCountsOf(type)
     activeCounts.set(name, (activeCounts.get(name) ?? 0) + 1)
     this.#after(forMs, () => {
       const left = (activeCounts.get(name) ?? 1) - 1
@@ -423,6 +412,12 @@ export class Nemesis {
       activeCounts.delete(name)
       end()
     })
+  }
+
+  #activeCountsOf(type: Fault['type']): Map<string, number> {
+    const counts = this.#activeCounts.get(type) ?? new Map<string, number>()
+    this.#activeCounts.set(type, counts)
+    return counts
   }
 
   // Crashes and restarts.
@@ -521,115 +516,11 @@ export class Nemesis {
     return new Rng(this.#plan.seed).fork(`${name} ${this.#cluster.scheduler.nowUs}`)
   }
 
-  // Links.
-
-  #cutFor(pairs: readonly [string, string][], forMs: number): void {
-    this.#links.cut(pairs)
-    this.#after(forMs, () => this.#links.restore(pairs))
-  }
-
-  /**
-   * Spares the connections of Redis clients, whose listeners are named by ports. Those clients are not ours.
-   */
-  #forgetConnections(target: FaultTargetSelector | undefined): void {
-    const name = target === undefined ? undefined : this.#resolve(target)
-    if (name === null) return
-    this.#cluster.network.forgetConnections(
-      (ends, listener) => Number.isNaN(Number(listener)) && (name === undefined || ends.includes(name)),
-    )
-  }
-
-  #partition(shape: NetworkPartitionShape, forMs: number): void {
-    const names = this.#allProcessNames()
-    const pairs = this.#pairsOf(shape, names)
-    this.#cutFor(pairs, forMs)
-  }
-
-  /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
-  #pairsOf(shape: NetworkPartitionShape, names: readonly string[]): [string, string][] {
-    if (shape.type === 'control') {
-      const alone = this.#resolve(shape.target)
-      const { coordinators } = this.#cluster.view
-      return alone === null
-        ? []
-        : coordinators.flatMap(({ name }) => (name === alone ? [] : bothWays(alone, name)))
-    }
-    if (shape.type === 'alone') {
-      const alone = this.#resolve(shape.target)
-      if (alone === null) return []
-      const { clients } = this.#cluster
-      const others = names.filter((name) => name !== alone && (shape.clientsToo || !clients.includes(name)))
-      return others.flatMap((other) => bothWays(alone, other))
-    }
-    const over = shape.type === 'bridge' ? this.#resolve(shape.over) : null
-    const shuffled = new Rng(shape.order).shuffled(names.filter((name) => name !== over))
-    const left = shuffled.splice(0, Math.max(1, Math.round(shuffled.length * shape.share)))
-    return left.flatMap((a) => shuffled.flatMap((b) => bothWays(a, b)))
-  }
-
-  #oneWay({ target, mute, share, forMs }: Extract<Fault, { type: 'one-way' }>): void {
-    const name = this.#resolve(target)
-    if (name === null) return
-    const rng = this.#rng(`one-way ${name}`)
-    const others = this.#allProcessNames().filter((other) => other !== name && rng.chance(share))
-    const pairs = others.map((other): [string, string] => (mute === 'out' ? [name, other] : [other, name]))
-    this.#cutFor(pairs, forMs)
-  }
-
-  #serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
-    const name = this.#resolve(target)
-    if (name === null) return
-    const pairs = this.#otherServers(name)
-      .filter((other) => peer === undefined || other === this.#resolve(peer))
-      .flatMap((other) => bothWays(name, other))
-      .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
-    this.#cutFor(pairs, forMs)
-  }
-
-  #distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
-    const pairs = this.#otherServers(name).flatMap((other) => bothWays(name, other))
-    const oneWayUs = Math.round(extraMs * 500)
-    this.#links.delay(pairs, oneWayUs)
-    this.#after(forMs, () => this.#links.delay(pairs, -oneWayUs))
-  }
-
-  /** Delays the messages that a server gets from its successors. The entries still go down at full speed. */
-  #holdAcks(name: string, { extraMs, forMs }: Extract<Fault, { type: 'held-acks' }>): void {
-    const replicas =
-      this.#cluster.view.servers.find((server) => server.name === name)?.replicas?.values() ?? []
-    const successors = new Set([...replicas].flatMap(({ downstream }) => downstream?.server ?? []))
-    const pairs = [...successors].map((successor) => [successor, name] as const)
-    const extraUs = Math.round(extraMs * 1000)
-    this.#links.delay(pairs, extraUs)
-    this.#after(forMs, () => this.#links.delay(pairs, -extraUs))
-  }
-
-  #otherServers(name: string): string[] {
-    return this.#cluster.view.servers.map((server) => server.name).filter((other) => other !== name)
-  }
-
-  #applyToLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' | 'narrow-link' }>): void {
-    const [a, b] =
-      fault.type === 'link-break'
-        ? [this.#resolve(fault.a), this.#resolve(fault.b)]
-        : [this.#resolve(fault.from), this.#resolve(fault.to)]
-    if (a === null || b === null || a === b) return
-    if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
-    if (fault.type === 'narrow-link') {
-      this.#cluster.network.transit = this.#narrowLinks
-      if (!this.#narrowLinks.narrow(a, b, fault.bytesPerSecond)) return
-      this.#after(fault.forMs, () => this.#narrowLinks.widen(a, b))
-    }
-    // A narrow link has more latency, too. So the checks do not count it as healthy.
-    this.#links.slow(a, b, fault.type === 'slow-link' ? fault.factor : 2)
-    this.#after(fault.forMs, () => this.#links.endSlow(a, b))
-  }
-
   #harshRaft({ model, forMs }: Extract<Fault, { type: 'harsh-raft' }>): void {
     const faultId = ++this.#lastMessageFaultId
-    this.#cluster.harshRaft(model)
+    this.#cluster.setRaftMessageFaults(model)
     this.#after(forMs, () => {
-      if (this.#lastMessageFaultId === faultId) this.#cluster.harshRaft(null)
+      if (this.#lastMessageFaultId === faultId) this.#cluster.setRaftMessageFaults(null)
     })
   }
 
@@ -639,7 +530,7 @@ export class Nemesis {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.slowness = factor
-    this.#keepActive(this.#slowDisks, name, forMs, () => {
+    this.#keepActive('slow-disk', name, forMs, () => {
       disk.slowness = 1
     })
   }
@@ -648,7 +539,7 @@ export class Nemesis {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.extraUs = extraMs * 1000
-    this.#keepActive(this.#slowSyncs, name, forMs, () => {
+    this.#keepActive('slow-sync', name, forMs, () => {
       disk.extraUs = 0
     })
   }
@@ -664,14 +555,14 @@ export class Nemesis {
           disk?.fill(FILL_FROM_RESERVES + share * (leftReserves - FILL_FROM_RESERVES)),
         )
       }
-      this.#keepActive(this.#fillingDisks, name, fillMs + forMs + 1, () => disk?.free())
+      this.#keepActive('filling-disk', name, fillMs + forMs + 1, () => disk?.free())
     }
     if (!this.#isCheckingReserves) this.#checkReserves()
   }
 
   #checkReserves(): void {
     this.#cluster.checkReserves()
-    this.#isCheckingReserves = this.#fillingDisks.size > 0
+    this.#isCheckingReserves = this.#activeCountsOf('filling-disk').size > 0
     if (this.#isCheckingReserves) this.#after(RESERVE_CHECK_MS, () => this.#checkReserves())
   }
 
@@ -683,7 +574,7 @@ export class Nemesis {
     const disk = this.#cluster.disk(name)
     if (disk === null) return
     disk.full = true
-    this.#keepActive(this.#fullDisks, name, forMs, () => {
+    this.#keepActive('full-disk', name, forMs, () => {
       disk.full = false
       this.#crash(name, downMs)
     })
@@ -718,9 +609,10 @@ export class Nemesis {
       // A tree that was lost is rebuilt from what the servers remember, so their files must be whole for that.
       if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
         return this.#noteSkipped(name)
-      const returnsFirst = rng.chance(0.5)
+      const doOtherServersReturnLast = rng.chance(0.5)
       for (const one of new Set([name, ...others])) {
-        const share = returnsFirst ? Number(one !== name && this.#isServer(one)) : rng.fraction()
+        const isOtherServer = one !== name && this.#isServer(one)
+        const share = doOtherServersReturnLast ? Number(isOtherServer) : rng.fraction()
         this.#crash(one, Math.round(downMs + spreadMs * share))
       }
       loseFiles(server, loss, copy, rng)
@@ -746,18 +638,24 @@ export class Nemesis {
         ...times,
       })
     }
-    if (!this.#isServer(name)) {
-      const isFirstLoss = this.#emptiedCoordinator === null && !this.#hasLostCoordinators
-      if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
-        return this.#noteSkipped(name)
-      const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
-      this.#crash(name, emptyAfterMs / 2)
-      this.#emptiedCoordinator = { name, isReplaced: null }
-      this.#corruptDisks.add(name)
-      this.#cluster.flipBitOnDisk(name)
-      this.#after(emptyAfterMs, () => this.#wipeDisk(name))
-      return this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
-    }
+    if (this.#isServer(name)) this.#corruptServerDisk(name, downMs)
+    else this.#corruptCoordinatorDisk(name, downMs)
+  }
+
+  #corruptCoordinatorDisk(name: string, downMs: number): void {
+    const isFirstLoss = this.#emptiedCoordinator === null && !this.#hasLostCoordinators
+    if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
+      return this.#noteSkipped(name)
+    const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
+    this.#crash(name, emptyAfterMs / 2)
+    this.#emptiedCoordinator = { name, isReplaced: null }
+    this.#corruptDisks.add(name)
+    this.#cluster.flipBitOnDisk(name)
+    this.#after(emptyAfterMs, () => this.#wipeDisk(name))
+    this.#after(emptyAfterMs + downMs, () => this.#replaceEmptied())
+  }
+
+  #corruptServerDisk(name: string, downMs: number): void {
     this.#crash(name, downMs + 1)
     this.#after(downMs, () => {
       if (!isDiskLossTolerable(this.#cluster, name, this.#corruptDisks)) return this.#noteSkipped(name)
@@ -792,8 +690,3 @@ export class Nemesis {
     return this.#cluster.view.servers.some((server) => server.name === name)
   }
 }
-
-const bothWays = (a: string, b: string): [string, string][] => [
-  [a, b],
-  [b, a],
-]

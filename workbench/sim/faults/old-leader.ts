@@ -1,5 +1,6 @@
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import type { ClusterFaults } from '../cluster-faults.ts'
+import { bothWays, type Link } from './link-faults.ts'
 import type { Fault } from './plan.ts'
 import { findRaftLeader } from './targets.ts'
 
@@ -12,8 +13,8 @@ export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 interface OldLeaderTools {
   readonly cluster: ClusterFaults
   after(ms: number, run: () => void): void
-  cut(pairs: readonly (readonly [string, string])[]): void
-  restore(pairs: readonly (readonly [string, string])[]): void
+  cut(pairs: readonly Link[]): void
+  restore(pairs: readonly Link[]): void
   crash(name: string, downMs: number): void
 }
 
@@ -25,6 +26,7 @@ const POLL_MS = 0.2
 const UNCOMMITTED_WITHIN_MS = 600
 const ELECTED_WITHIN_MS = 6_000
 const STEP_WITHIN_MS = 1_000
+/** A stalled disk takes this many times as long as usual. */
 const STALL_FACTOR = 10_000
 
 /**
@@ -42,8 +44,8 @@ export class OldLeaderScenario {
   readonly #tools: OldLeaderTools
   readonly #fault: OldLeaderFault
   readonly #coordinators: readonly string[]
-  over = false
-  #currentCuts: readonly [string, string][] = []
+  isOver = false
+  #currentCuts: readonly Link[] = []
 
   constructor(tools: OldLeaderTools, fault: OldLeaderFault) {
     this.#tools = tools
@@ -147,24 +149,17 @@ export class OldLeaderScenario {
 
   #end(): void {
     this.#replaceCuts([])
-    this.over = true
+    this.isOver = true
   }
 
   /** Partitions the coordinators into `side` and the rest. */
   #partition(side: readonly string[]): void {
     const others = this.#coordinators.filter((name) => !side.includes(name))
-    this.#replaceCuts(
-      side.flatMap((a) =>
-        others.flatMap((b): [string, string][] => [
-          [a, b],
-          [b, a],
-        ]),
-      ),
-    )
+    this.#replaceCuts(side.flatMap((a) => others.flatMap((b) => bothWays(a, b))))
   }
 
   /** Replaces all earlier cuts atomically, so that no message slips through in between. */
-  #replaceCuts(pairs: readonly [string, string][]): void {
+  #replaceCuts(pairs: readonly Link[]): void {
     this.#tools.cut(pairs)
     this.#tools.restore(this.#currentCuts)
     this.#currentCuts = pairs
@@ -183,11 +178,13 @@ export class OldLeaderScenario {
     return this.#raft(name)?.writes.lastPending === null
   }
 
+  /** Returns the leader, if its term is higher than `term`. */
   #leaderAbove(term: number): string | null {
     const name = findRaftLeader(this.#tools.cluster.view)
     return name !== null && (this.#raft(name)?.term ?? 0) > term ? name : null
   }
 
+  /** Polls until `holds`, and then calls `then`. If `leftMs` pass first, it calls `onTimeout` instead. */
   #when(holds: () => boolean, leftMs: number, then: () => void, onTimeout = () => this.#end()): void {
     if (holds()) then()
     else if (leftMs <= 0) onTimeout()

@@ -1,6 +1,6 @@
 /**
  * A fault plan: all faults of a run, as data that can be stored, replayed and shrunk. The schemas below
- * define the types, and validate hand-written plans.
+ * define the types, and validate hand-written plans. kinds.ts describes each kind of fault.
  */
 import * as v from 'valibot'
 import { countSchema, recordSchema, type SchemaOutput } from '../../../protocol/json.ts'
@@ -110,9 +110,11 @@ const fault = v.variant('type', [
   }),
   // The round trips between the target and the other data servers take `extraMs` longer.
   v.object({ type: v.literal('distance'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
+  // The messages that the target gets from its successors take `extraMs` longer.
   v.object({ type: v.literal('held-acks'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
   // Without a target, the connections of all processes are forgotten.
   v.object({ type: v.literal('forgotten-connections'), of: v.exactOptional(target) }),
+  // Lookups of the target's name get no answer.
   v.object({ type: v.literal('dead-name'), target, forMs: nonNegativeSchema }),
   v.object({ type: v.literal('link-break'), a: target, b: target }),
   v.object({
@@ -188,8 +190,8 @@ const fault = v.variant('type', [
     copyAgeMs: nonNegativeSchema,
     downMs: nonNegativeSchema,
   }),
-  // See `setBackNode`. One node is away for `absentMs`. The other processes return `lateMs` after the two
-  // nodes.
+  // See `SetBackNodeScenario`. One node is away for `absentMs`. The other processes return `lateMs` after
+  // the two nodes.
   v.object({
     type: v.literal('node-set-back'),
     firstMember: nonNegativeSchema,
@@ -241,6 +243,7 @@ const fault = v.variant('type', [
     crashes: v.exactOptional(target),
   }),
   v.object({ type: v.literal('balance') }),
+  // An operator resets a dead chain, and restarts it from the running server with the newest data.
   v.object({ type: v.literal('override'), chain: stringSchema }),
   v.object({ type: v.literal('client-crash'), client: countSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('client-burst'), client: countSchema, requests: countSchema }),

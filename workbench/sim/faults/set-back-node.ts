@@ -11,8 +11,10 @@
  * (docs/using/GUARANTEES.md).
  */
 import { servingMembers } from '../../../protocol/chain-config.ts'
+import type { ChainId } from '../../../protocol/ids.ts'
 import { LEASE_MS_MAX } from '../../../protocol/leases.ts'
 import type { SimCluster } from '../cluster.ts'
+import type { SimDataServer } from '../server/sim-data-server.ts'
 import type { Fault } from './plan.ts'
 
 const POLL_MS = 50
@@ -27,77 +29,136 @@ export interface SetBackNodeInjector {
 
 export type NodeSetBack = Extract<Fault, { type: 'node-set-back' }>
 
-/**
- * @param backUpCoordinators - copies the disks of all coordinators but one, and returns what puts them back.
- */
-export function setBackNode(
-  cluster: SimCluster,
-  injector: SetBackNodeInjector,
-  { firstMember, absentMs, lateMs }: NodeSetBack,
-  backUpCoordinators: (except: string) => () => void,
-): void {
-  const { coordinators, servers } = cluster
-  const processes = [...coordinators, ...servers].map(({ name }) => name)
-  const when = (holds: () => boolean, run: () => void): void =>
-    holds() ? run() : injector.after(POLL_MS, () => when(holds, run))
-  const isUp = (name: string) => cluster.process(name)?.alive === true
-  const allChainsHaveMembers = (count: number) =>
-    cluster.chains.every((chain) => {
-      const config = cluster.config(chain)
-      return config !== null && servingMembers(config).filter(({ server }) => isUp(server)).length >= count
-    })
-  const epochsAndTerms = () =>
-    [
-      ...cluster.chains.map((chain) => cluster.config(chain)?.epoch),
-      ...coordinators.map(({ raft }) => raft?.term),
-    ].join()
-  const isStable = () =>
-    cluster.isWhole && cluster.slotsRest && allChainsHaveMembers(3) && processes.every(isUp)
+/** Copies the disks of all coordinators but one. @returns a function that puts the copies back. */
+type BackUpCoordinators = (except: string) => () => void
 
-  const begin = () => {
-    const [chain] = cluster.chains
-    const members = cluster.members(chain)
-    const [restored, absent] = [0, 1].map((i) => members[(firstMember + i) % members.length])
-    const [absentCoordinator, ...otherCoordinators] = coordinators.map(({ name }) => name)
+/** The two nodes of the scenario, and the old copies of the disks. */
+interface Nodes {
+  readonly restored: SimDataServer
+  readonly absent: SimDataServer
+  readonly absentCoordinator: string
+  readonly otherCoordinators: readonly string[]
+  readonly putServerBack: () => void
+  readonly putCoordinatorsBack: () => void
+}
+
+export class SetBackNodeScenario {
+  readonly #cluster: SimCluster
+  readonly #injector: SetBackNodeInjector
+  readonly #fault: NodeSetBack
+  readonly #backUpCoordinators: BackUpCoordinators
+  /** The coordinators and servers that existed when the scenario began. */
+  readonly #processes: readonly string[]
+
+  constructor(
+    cluster: SimCluster,
+    injector: SetBackNodeInjector,
+    fault: NodeSetBack,
+    backUpCoordinators: BackUpCoordinators,
+  ) {
+    this.#cluster = cluster
+    this.#injector = injector
+    this.#fault = fault
+    this.#backUpCoordinators = backUpCoordinators
+    this.#processes = [...cluster.coordinators, ...cluster.servers].map(({ name }) => name)
+  }
+
+  begin(): void {
+    this.#when(
+      () => this.#isStable(),
+      () => this.#copyDisks(),
+    )
+  }
+
+  /** Runs step 1. It begins again if a chain or the Raft leader changes before step 2. */
+  #copyDisks(): void {
+    const [chain] = this.#cluster.chains
+    const members = this.#cluster.members(chain)
+    const [restored, absent] = [0, 1].map((i) => members[(this.#fault.firstMember + i) % members.length])
+    const [absentCoordinator, ...otherCoordinators] = this.#cluster.coordinators.map(({ name }) => name)
     if (chain === undefined || !restored || !absent || absentCoordinator === undefined) return
-    const files = restored.copyFiles()
-    const putCoordinatorsBack = backUpCoordinators(absentCoordinator)
-    const epochsAndTermsAtCopy = epochsAndTerms()
-
-    /** Waits until `absent` has committed an entry that `server` does not hold now. */
-    const whenCommitted = (server: typeof restored, run: () => void) => {
-      const last = server.hosted(chain)?.held?.last ?? 0
-      when(() => (absent.hosted(chain)?.held?.commit ?? 0) > last, run)
+    const putServerBack = restored.copyFiles().machine
+    const putCoordinatorsBack = this.#backUpCoordinators(absentCoordinator)
+    const nodes = {
+      restored,
+      absent,
+      absentCoordinator,
+      otherCoordinators,
+      putServerBack,
+      putCoordinatorsBack,
     }
+    const epochsAndTermsAtCopy = this.#epochsAndTerms()
 
-    const setBack = () => {
-      // Without a second copy of the newer writes, nothing is promised.
-      if (!allChainsHaveMembers(2)) return
-      const restOfMajority = otherCoordinators.slice(0, Math.floor(otherCoordinators.length / 2))
-      const returningFirst = [restored.name, absent.name, absentCoordinator, ...restOfMajority]
-      // An old copy has forgotten the leases, so they run out first (docs/internals/leases.md).
-      injector.delayHealing(LEASE_MS_MAX + lateMs)
-      for (const { name } of [...coordinators, ...servers])
-        injector.crash(name, LEASE_MS_MAX + (returningFirst.includes(name) ? 0 : lateMs))
-      cluster.trace.add(
-        cluster.scheduler.nowUs,
-        'nemesis',
-        `sets back ${restored.name} beside ${absent.name}`,
-      )
-      files.machine()
-      cluster.atlas.onFilesLost(restored)
-      putCoordinatorsBack()
-    }
-
-    // The record of the first commit is synced together with the entry of the second.
-    whenCommitted(restored, () =>
-      whenCommitted(absent, () => {
-        if (!isStable() || epochsAndTerms() !== epochsAndTermsAtCopy) return when(isStable, begin)
-        for (const name of [absent.name, absentCoordinator]) injector.crash(name, absentMs + 1)
-        injector.delayHealing(absentMs + 1)
-        injector.after(absentMs, setBack)
+    // Wait for two commits, because the record of the first is synced together with the entry of the second.
+    this.#whenCommitted(absent, chain, lastSeqAt(restored, chain), () =>
+      this.#whenCommitted(absent, chain, lastSeqAt(absent, chain), () => {
+        if (this.#isStable() && this.#epochsAndTerms() === epochsAndTermsAtCopy) this.#crashAbsentNode(nodes)
+        else this.begin()
       }),
     )
   }
-  when(isStable, begin)
+
+  /** Runs step 2. */
+  #crashAbsentNode(nodes: Nodes): void {
+    const { absentMs } = this.#fault
+    for (const name of [nodes.absent.name, nodes.absentCoordinator]) this.#injector.crash(name, absentMs + 1)
+    this.#injector.delayHealing(absentMs + 1)
+    this.#injector.after(absentMs, () => this.#setBack(nodes))
+  }
+
+  /** Runs steps 3 and 4. */
+  #setBack(nodes: Nodes): void {
+    // Without a second copy of the newer writes, nothing is promised.
+    if (!this.#allChainsHaveMembers(2)) return
+    const { restored, absent, absentCoordinator, otherCoordinators } = nodes
+    const { coordinators, servers, trace, scheduler, atlas } = this.#cluster
+    const { lateMs } = this.#fault
+    const restOfMajority = otherCoordinators.slice(0, Math.floor(otherCoordinators.length / 2))
+    const returningFirst = [restored.name, absent.name, absentCoordinator, ...restOfMajority]
+    // An old copy has forgotten the leases, so they run out first (docs/internals/leases.md).
+    this.#injector.delayHealing(LEASE_MS_MAX + lateMs)
+    for (const { name } of [...coordinators, ...servers])
+      this.#injector.crash(name, LEASE_MS_MAX + (returningFirst.includes(name) ? 0 : lateMs))
+    trace.add(scheduler.nowUs, 'nemesis', `sets back ${restored.name} beside ${absent.name}`)
+    nodes.putServerBack()
+    atlas.onFilesLost(restored)
+    nodes.putCoordinatorsBack()
+  }
+
+  #isStable(): boolean {
+    const areAllUp = this.#processes.every((name) => this.#isUp(name))
+    return (
+      this.#cluster.isWhole && this.#cluster.areSlotMovesDone && this.#allChainsHaveMembers(3) && areAllUp
+    )
+  }
+
+  #allChainsHaveMembers(count: number): boolean {
+    return this.#cluster.chains.every((chain) => {
+      const config = this.#cluster.config(chain)
+      return (
+        config !== null && servingMembers(config).filter(({ server }) => this.#isUp(server)).length >= count
+      )
+    })
+  }
+
+  #isUp(name: string): boolean {
+    return this.#cluster.process(name)?.alive === true
+  }
+
+  #epochsAndTerms(): string {
+    const epochs = this.#cluster.chains.map((chain) => this.#cluster.config(chain)?.epoch)
+    return [...epochs, ...this.#cluster.coordinators.map(({ raft }) => raft?.term)].join()
+  }
+
+  /** Calls `run` once the server has committed an entry after `afterSeq`. */
+  #whenCommitted(server: SimDataServer, chain: ChainId, afterSeq: number, run: () => void): void {
+    this.#when(() => (server.hosted(chain)?.held?.commit ?? 0) > afterSeq, run)
+  }
+
+  #when(holds: () => boolean, run: () => void): void {
+    if (holds()) run()
+    else this.#injector.after(POLL_MS, () => this.#when(holds, run))
+  }
 }
+
+const lastSeqAt = (server: SimDataServer, chain: ChainId): number => server.hosted(chain)?.held?.last ?? 0

@@ -8,6 +8,12 @@ import type { NetworkTimingModel, TransmissionCostModel } from './network-model.
 import type { SimProcess } from './process.ts'
 import type { VirtualTimeScheduler } from './scheduler.ts'
 
+/** The reason why a connection has ended, or was never opened. */
+export type DisconnectReason = 'no answer' | 'refused' | 'timed out' | 'reset' | 'closed by the peer'
+
+/** The outcome of a user's action on a message. `not-found`: the message is not on this connection. */
+type ManualActionOutcome = 'applied' | 'not-found' | 'not-deliverable'
+
 /**
  * Receives the events of one end of a link. If the link opens, `onOpen` is the first event. `onDown` is
  * called at most once, as the last event, and never at an end that has closed the link itself.
@@ -15,7 +21,7 @@ import type { VirtualTimeScheduler } from './scheduler.ts'
 export interface ConnectionEndpointHandlers {
   onOpen?(): void
   onReceive(payload: unknown): void
-  onDown(reason: string): void
+  onDown(reason: DisconnectReason): void
 }
 
 /**
@@ -25,7 +31,7 @@ export interface ConnectionEndpointHandlers {
 export interface SimConnectionEndpoint {
   readonly peer: string
   readonly open: boolean
-  /** Whether the network has forgotten this connection, so that nothing arrives any more. */
+  /** Whether a firewall has forgotten this connection, so that nothing arrives any more. */
   readonly isForgotten: boolean
   send(payload: unknown): void
   close(): void
@@ -36,6 +42,11 @@ export type ConnectionAcceptor = (
   link: SimConnectionEndpoint,
   from: string,
 ) => ConnectionEndpointHandlers | null
+
+export interface SimListener {
+  readonly process: SimProcess
+  readonly accept: ConnectionAcceptor
+}
 
 /** The part of the network that a connection uses. */
 interface Medium {
@@ -48,7 +59,7 @@ interface Medium {
   drawBreakAfterUs(): number
   chance(probability: number): boolean
   nextMessageId(): number
-  forget(connection: SimConnection): void
+  remove(connection: SimConnection): void
 }
 
 interface End {
@@ -139,32 +150,43 @@ export class SimConnection {
     }
   }
 
-  /** @param find - returns the listener, or null if nobody listens. Without it, the dial gets no answer. */
-  dial(as: string, find: (() => { process: SimProcess; accept: ConnectionAcceptor } | null) | null): void {
-    const { name } = this.#near.process
-    if (find === null || this.#isCut()) {
+  /**
+   * Opens the connection.
+   *
+   * @param as - the name under which the listener sees the caller.
+   * @param findListener - returns null if nobody listens. It is null itself if the address is unknown, and
+   * the dial then gets no answer.
+   */
+  dial(as: string, findListener: (() => SimListener | null) | null): void {
+    if (findListener === null || this.#isCut()) {
       this.#scheduler.after(this.#network.model.dialTimeoutUs, () => this.break('no answer'))
       return
     }
-    const outboundUs = this.#network.latencyUs(name, this.#to)
-    this.#scheduler.after(outboundUs, () => {
-      if (this.#broken) return
-      const found = find()
-      const far = found === null ? null : newEnd(found.process, null)
-      far?.process.onCrash(() => this.#endCrashed(far))
-      const events = far === null ? null : (found?.accept(this.#createEndpoint(far, name), as) ?? null)
-      const returnUs = this.#network.latencyUs(this.#to, name)
-      if (far === null || events === null) {
-        this.#scheduler.after(returnUs, () => this.break('refused'))
-        return
-      }
-      far.events = events
-      this.#far = far
-      this.#announceOpening(far)
-      far.lastArrivalUs = this.#scheduler.nowUs
-      this.#near.lastArrivalUs = this.#scheduler.nowUs + returnUs
-      this.#scheduler.after(returnUs, () => this.#open())
+    this.#scheduler.after(this.#network.latencyUs(this.#near.process.name, this.#to), () => {
+      if (!this.#broken) this.#onDialArrived(findListener(), as)
     })
+  }
+
+  #onDialArrived(listener: SimListener | null, as: string): void {
+    const far = listener === null ? null : this.#offerTo(listener, as)
+    const returnUs = this.#network.latencyUs(this.#to, this.#near.process.name)
+    if (far === null) {
+      this.#scheduler.after(returnUs, () => this.break('refused'))
+      return
+    }
+    this.#far = far
+    this.#announceOpening(far)
+    far.lastArrivalUs = this.#scheduler.nowUs
+    this.#near.lastArrivalUs = this.#scheduler.nowUs + returnUs
+    this.#scheduler.after(returnUs, () => this.#open())
+  }
+
+  /** Returns the listener's end of the connection, or null if the listener refuses it. */
+  #offerTo({ process, accept }: SimListener, as: string): End | null {
+    const far = newEnd(process, null)
+    process.onCrash(() => this.#endCrashed(far))
+    far.events = accept(this.#createEndpoint(far, this.#near.process.name), as)
+    return far.events === null ? null : far
   }
 
   #open(): void {
@@ -203,7 +225,7 @@ export class SimConnection {
     if (!this.#opened || !matches([this.#near.process.name, this.#to], this.#listener)) return
     this.#isForgotten = true
     this.#broken = true
-    this.#network.forget(this)
+    this.#network.remove(this)
   }
 
   #isCut(): boolean {
@@ -353,8 +375,8 @@ export class SimConnection {
     if (this.#broken) return []
     const views: InFlightMessageView[] = []
     for (const end of [this.#near, this.#far]) {
-      const from = end === null ? null : this.#otherOf(end)
       if (end === null) continue
+      const from = this.#otherOf(end)
       const waits = !this.#opened && end === this.#near
       for (const inFlight of end.held)
         if (!inFlight.dropped) views.push(this.#viewOf(end, inFlight, waits ? 'connecting' : 'cut'))
@@ -369,18 +391,13 @@ export class SimConnection {
     return views
   }
 
-  /**
-   * Applies a user's action to a message in flight.
-   *
-   * @returns null on success, the reason if it is impossible, or undefined if the message is not on this
-   * link.
-   */
-  byHand(id: number, action: InFlightMessageAction): string | null | undefined {
-    if (this.#broken) return undefined
+  /** Applies a user's action to a message in flight. */
+  byHand(id: number, action: InFlightMessageAction): ManualActionOutcome {
+    if (this.#broken) return 'not-found'
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
       const waiting = end.held.find((inFlight) => inFlight.id === id)
-      if (waiting !== undefined && action.type === 'deliver') return 'its link is cut, or not yet open'
+      if (waiting !== undefined && action.type === 'deliver') return 'not-deliverable'
       const index = end.incoming.findIndex((inFlight) => inFlight.id === id)
       const inFlight = waiting ?? end.incoming[index]
       if (inFlight === undefined || inFlight.dropped) continue
@@ -392,9 +409,9 @@ export class SimConnection {
       else if (action.type === 'delay') this.#delay(inFlight, action.byUs)
       this.#deliverOverdue(this.#near)
       if (this.#far !== null) this.#deliverOverdue(this.#far)
-      return null
+      return 'applied'
     }
-    return undefined
+    return 'not-found'
   }
 
   #drop(inFlight: InFlightMessage): void {
@@ -463,11 +480,15 @@ export class SimConnection {
     this.#notifyPeerOfClose(end, 'reset', { afterWhatWasSent: this.#network.chance(0.5) })
   }
 
-  #notifyPeerOfClose(end: End, reason: string, { afterWhatWasSent }: { afterWhatWasSent: boolean }): void {
+  #notifyPeerOfClose(
+    end: End,
+    reason: DisconnectReason,
+    { afterWhatWasSent }: { afterWhatWasSent: boolean },
+  ): void {
     const other = this.#otherOf(end)
     if (other === null || this.#broken) {
       this.#broken = true
-      this.#network.forget(this)
+      this.#network.remove(this)
       return
     }
     const from = end.process.name
@@ -483,12 +504,12 @@ export class SimConnection {
   }
 
   /** Ends the link, and tells each end that has not closed it. */
-  break(reason: string): void {
+  break(reason: DisconnectReason): void {
     if (this.#broken) return
     if (this.#network.watcher !== null)
       for (const { id } of this.messagesInFlight()) this.#network.watcher.lost(id)
     this.#broken = true
-    this.#network.forget(this)
+    this.#network.remove(this)
     for (const end of [this.#near, this.#far]) {
       if (end === null || end.closed) continue
       this.#notify(end, (events) => {

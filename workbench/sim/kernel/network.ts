@@ -3,6 +3,7 @@ import {
   type ConnectionEndpointHandlers,
   SimConnection,
   type SimConnectionEndpoint,
+  type SimListener,
 } from './connection.ts'
 import type { InFlightMessageAction, InFlightMessageView, NetworkWatcher } from './in-flight-message.ts'
 import { LAN_TIMING_MODEL, type NetworkTimingModel, type TransmissionCostModel } from './network-model.ts'
@@ -23,7 +24,7 @@ export class Network {
   readonly model: NetworkTimingModel
   readonly #scheduler: VirtualTimeScheduler
   readonly #rng: Rng
-  readonly #acceptors = new Map<string, { process: SimProcess; accept: ConnectionAcceptor }>()
+  readonly #listeners = new Map<string, SimListener>()
   readonly #cuts = new Set<string>()
   readonly #slowFactors = new Map<string, number>()
   readonly #extraUs = new Map<string, number>()
@@ -53,9 +54,9 @@ export class Network {
   listen(process: SimProcess, listener: string, accept: ConnectionAcceptor): void {
     const name = `${process.name}/${listener}`
     const entry = { process, accept }
-    this.#acceptors.set(name, entry)
+    this.#listeners.set(name, entry)
     process.onCrash(() => {
-      if (this.#acceptors.get(name) === entry) this.#acceptors.delete(name)
+      if (this.#listeners.get(name) === entry) this.#listeners.delete(name)
     })
   }
 
@@ -63,7 +64,7 @@ export class Network {
    * Resolves an address to the process that answers there. A fault can reassign an address to another
    * process.
    */
-  standIn: (from: string, to: string) => string = (_, to) => to
+  resolveAddress: (from: string, to: string) => string = (_, to) => to
 
   /**
    * Connects to a listener of another process. That process sees the caller under the name `as`. Messages
@@ -80,7 +81,7 @@ export class Network {
     this.#connections.add(connection)
     if (!this.deadNames.has(to)) this.tellAddress(from, to)
     const find = () => {
-      const entry = this.#acceptors.get(`${to}/${listener}`)
+      const entry = this.#listeners.get(`${to}/${listener}`)
       return entry?.process.alive ? entry : null
     }
     connection.dial(as, this.#lookedUp.has(lookupKey(from, to)) ? find : null)
@@ -162,8 +163,9 @@ export class Network {
   /** Applies a manual fault to a message in flight. @returns why that is impossible, or null on success. */
   byHand(id: number, fault: InFlightMessageAction): string | null {
     for (const connection of this.#connections) {
-      const answer = connection.byHand(id, fault)
-      if (answer !== undefined) return answer
+      const outcome = connection.byHand(id, fault)
+      if (outcome === 'applied') return null
+      if (outcome === 'not-deliverable') return 'its link is cut, or not yet open'
     }
     return 'it is no longer on its way'
   }
@@ -203,7 +205,7 @@ export class Network {
     return ++this.#lastMessageId
   }
 
-  forget(connection: SimConnection): void {
+  remove(connection: SimConnection): void {
     this.#connections.delete(connection)
   }
 }

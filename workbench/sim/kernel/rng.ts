@@ -66,6 +66,17 @@ export class Rng {
     return choice
   }
 
+  /** Picks a name with a probability that is proportional to its weight. The weights are whole numbers. */
+  pickWeighted<Name extends string>(weights: Readonly<Record<Name, number>>): Name {
+    const entries = Object.entries(weights) as [Name, number][]
+    let left = this.below(entries.reduce((sum, [, weight]) => sum + weight, 0))
+    for (const [name, weight] of entries) {
+      if (left < weight) return name
+      left -= weight
+    }
+    throw new RangeError('pickWeighted: nothing to choose from')
+  }
+
   shuffled<T>(items: readonly T[]): T[] {
     const list = [...items]
     for (let i = list.length - 1; i > 0; i--) {

@@ -114,14 +114,15 @@ export class SimTransport {
     })
   }
 
-  /**
-   * Sends a message. With `toClient`, it uses the connection that the receiver has opened, and drops the
-   * message if there is none.
-   */
-  send(to: string, payload: unknown, toClient = false): void {
-    if (toClient) this.#accepted.get(to)?.send(payload)
-    else if (this.#messageFaults === null) this.#linkTo(to).send(payload)
+  /** Sends a message to a process that listens, and connects to it if necessary. */
+  send(to: string, payload: unknown): void {
+    if (this.#messageFaults === null) this.#linkTo(to).send(payload)
     else this.#sendWithFaults(this.#messageFaults, to, payload)
+  }
+
+  /** Sends a message over the connection that the client has opened. It is dropped if there is none. */
+  sendToClient(to: string, payload: unknown): void {
+    this.#accepted.get(to)?.send(payload)
   }
 
   /**

@@ -102,7 +102,7 @@ export class ChainInvariantObserver {
     if (config.removed) chain.isRemoved = true
     else chain.newest = config
     if (!isRepeated) this.#checkMovedSlots(before, config)
-    if (!this.#hasSyncDurability && before !== null) this.#followRestorer(chain, before, config)
+    if (!this.#hasSyncDurability && before !== null) this.#resetHistoryAfterOutage(chain, before, config)
   }
 
   /** Returns how many members a chain has dropped since it was created. */
@@ -116,8 +116,11 @@ export class ChainInvariantObserver {
     this.#chain(config.chain).inLostEpochs.add(describeChainConfig(config))
   }
 
-  /** Without `sync`, an outage may lose entries. Resets the history to the log of the restoring member. */
-  #followRestorer(chain: ObservedChain, before: ChainConfig, config: ChainConfig): void {
+  /**
+   * Without `sync`, an outage may lose entries. If a restarted member restores the chain, the history is reset
+   * to that member's log.
+   */
+  #resetHistoryAfterOutage(chain: ObservedChain, before: ChainConfig, config: ChainConfig): void {
     const restorer = config.members.find(
       (one) => one.serving && findMemberByIncarnation(before, one) === null,
     )
@@ -222,10 +225,10 @@ export class ChainInvariantObserver {
 
   /** Called after a step or an iteration of this server. */
   checkAfterEvent(server: ObservedServer): void {
-    for (const replica of server.replicas?.values() ?? []) this.#lookAt(server, replica)
+    for (const replica of server.replicas?.values() ?? []) this.#checkReplica(server, replica)
   }
 
-  #lookAt(server: ObservedServer, replica: Replica): void {
+  #checkReplica(server: ObservedServer, replica: Replica): void {
     const chain = this.#chain(replica.chain)
     let seen = chain.seen.get(server.name)
     if (replica.incoming !== null) this.#checkSnapshot(chain, server, replica.incoming)
@@ -296,16 +299,7 @@ export class ChainInvariantObserver {
       self,
       () => `serves before a second member does: ${describeChainConfig(config)}`,
     )
-    const alone = config?.members.filter(({ serving }) => serving).length === 1
-    const wasDown = [...chain.configs.values()].some(
-      (one) => one.epoch > chain.beganInEpoch && awaitsSecondMember(one),
-    )
-    chain.beganInEpoch = Math.max(chain.beganInEpoch, config?.epoch ?? 0)
-    if ((alone && chain.overridden) || ((alone || wasDown) && !this.#hasSyncDurability)) {
-      // Data loss is allowed here, after an operator's reset or a power cut without `sync`.
-      chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
-      chain.overridden = false
-    }
+    this.#acceptAllowedLoss(chain, replica)
     const { last } = chain.log
     const newest = chain.log.at(last)
     const holdsNewest = newest === null || holdsEntry(replica, newest)
@@ -318,6 +312,24 @@ export class ChainInvariantObserver {
         `committed is up to ${last} of epoch ${newest?.epoch}`,
     )
     chain.wiped.delete(self)
+  }
+
+  /**
+   * Removes from the history the entries that a replica lacks when it begins to serve, if their loss is
+   * allowed. It is allowed after an operator's reset, and after a power cut without `sync`.
+   */
+  #acceptAllowedLoss(chain: ObservedChain, replica: Replica): void {
+    const { config } = replica
+    const servesAlone = config?.members.filter(({ serving }) => serving).length === 1
+    const wasDown = [...chain.configs.values()].some(
+      (one) => one.epoch > chain.beganInEpoch && awaitsSecondMember(one),
+    )
+    chain.beganInEpoch = Math.max(chain.beganInEpoch, config?.epoch ?? 0)
+    const followsReset = servesAlone && chain.overridden
+    const followsLossyOutage = (servesAlone || wasDown) && !this.#hasSyncDurability
+    if (!followsReset && !followsLossyOutage) return
+    chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
+    chain.overridden = false
   }
 
   #checkCommit(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica): void {
@@ -409,7 +421,7 @@ export class ChainInvariantObserver {
       checkEntrySurvivesPowerCut(newest, self, { members }, (member) =>
         this.#survivesAt(chain, member, newest, config.epoch),
       )
-    this.#checkServing(chain, newest, self)
+    this.#checkServingMembersHold(chain, newest, self)
   }
 
   /** Whether a member of this epoch has the entry on disk, or is no longer responsible for keeping it. */
@@ -434,7 +446,7 @@ export class ChainInvariantObserver {
    * Checks the invariant UpdatePropagation: every replica that serves in the newest configuration holds all
    * committed entries. That includes entries that a tail commits while it is still in an older epoch.
    */
-  #checkServing(chain: ObservedChain, newest: Entry, self: string): void {
+  #checkServingMembersHold(chain: ObservedChain, newest: Entry, self: string): void {
     if (chain.newest === null) return
     for (const { server, incarnation } of chain.newest.members) {
       const replica = chain.seen.get(server)?.replica
@@ -567,7 +579,10 @@ const wasTail = ({ config, incarnation }: ObservedReplicaState, self: string): b
 const holdsEntry = ({ log }: Replica, entry: LogPosition): boolean =>
   entry.seq < log.base.seq || log.has(entry)
 
-/** Returns the seq of the newest committed entry that a replica has. Its empty entry may have replaced one. */
+/**
+ * Returns the seq of the newest committed entry that a replica has. That may be less than its last seq, because
+ * it may have appended an empty entry at the seq of a lost one.
+ */
 function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
   for (let seq = Math.min(committed.last, replica.log.last); seq > 0; seq--) {
     const entry = committed.at(seq)

@@ -1,8 +1,9 @@
+import { sameBytes } from '../../../chain/commands/evaluate.ts'
 import { slotOfStoredKey } from '../../../chain/extensions/slots/slot-records.ts'
 import type { CleanStore } from '../../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import { asSeq, type Key, type LogPosition, type Seq } from '../../../protocol/ids.ts'
+import { asKey, asSeq, type Key, type LogPosition, type Seq } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import { assertInvariant } from '../rules/violation.ts'
 
@@ -34,7 +35,8 @@ export class CommittedLog {
 
   /** Returns the committed entry of a client's request, or null. */
   entryOfRequest(session: number, requestNumber: number): Entry | null {
-    return this.at(this.#requests.get(session)?.get(requestNumber) ?? 0)
+    const seq = this.#requests.get(session)?.get(requestNumber)
+    return seq === undefined ? null : this.at(seq)
   }
 
   /** Whether any committed entries were ever lost. */
@@ -52,7 +54,7 @@ export class CommittedLog {
       who,
       () => `commits ${entry.seq} after ${this.last}`,
     )
-    if (entry.origin !== null) this.#recordRequest(entry, who)
+    this.#recordRequest(entry, who)
     this.#entries.push(entry)
     this.#store.apply(entry)
   }
@@ -113,7 +115,7 @@ export class CommittedLog {
 
   /** The keys in these slots, with their versions and values, as one text. */
   contentOf(slots: readonly SlotRange[]): string {
-    const all = this.#store.scan({ prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER })
+    const all = this.#store.scan({ prefix: asKey(''), after: null, limit: Number.MAX_SAFE_INTEGER })
     const itemsInSlots = all.filter(({ key }) => {
       const slot = slotOfStoredKey(key)
       return slot !== null && rangesContainSlot(slots, slot)
@@ -141,7 +143,7 @@ export class CommittedLog {
   checkStore(store: CleanStore, who: string): void {
     const describeMismatch = (key: Key) => () =>
       `${this.chain}: its clean ${JSON.stringify(key)} differs at seq ${this.last}`
-    const all = { prefix: '' as Key, after: null, limit: Number.MAX_SAFE_INTEGER }
+    const all = { prefix: asKey(''), after: null, limit: Number.MAX_SAFE_INTEGER }
     const expected = this.#store.scan(all)
     const clean = store.scan(all)
     assertInvariant(
@@ -175,13 +177,6 @@ function sameWrites(a: Entry, b: Entry): boolean {
       ? write.value === other.value
       : sameBytes(write.value, other.value)
   })
-}
-
-export function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  if (a === b) return true
-  if (a.length !== b.length) return false
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
-  return true
 }
 
 const hasPosition = (history: readonly Entry[], { epoch, seq }: LogPosition): boolean =>

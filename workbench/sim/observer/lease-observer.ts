@@ -4,7 +4,10 @@ import { describeChainConfig, findMemberByIncarnation } from '../rules/configura
 import { assertInvariant } from '../rules/violation.ts'
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
-/** Leases allow the rates of two clocks to differ by this share. */
+/**
+ * Leases allow the rates of two clocks to differ by this share. It is not imported from the code under test,
+ * so that a wrong value there is detected.
+ */
 const DRIFT_BOUND = 0.1
 /** Allows for the rounding of times. */
 const EPSILON_MS = 1e-6
@@ -69,6 +72,7 @@ export class LeaseInvariantObserver {
     for (const server of this.#view.servers) this.#allowRenewalByRead(server)
   }
 
+  /** A server may renew its lease by reading the tree. Extends its limit as if it did so now, if it may. */
   #allowRenewalByRead(server: ObservedServer): void {
     const leaseMs = this.#tree.renewableLeaseMs(server.name)
     if (leaseMs > 0) this.#statedUntilMs.set(server.name, server.nowMs() + leaseMs * (1 - DRIFT_BOUND))
@@ -91,7 +95,8 @@ export class LeaseInvariantObserver {
     }
   }
 
-  look(server: ObservedServer): void {
+  /** Checks each lease that the server has renewed since its last event. */
+  checkAfterEvent(server: ObservedServer): void {
     if (!this.#leasesHold) return
     for (const replica of server.replicas?.values() ?? []) {
       if (replica.leaseUntil === (this.#lastSeenLeaseUntil.get(replica) ?? 0)) continue

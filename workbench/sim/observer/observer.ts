@@ -7,16 +7,21 @@ import { LeaseInvariantObserver } from './lease-observer.ts'
 import { RaftInvariantObserver } from './raft-observer.ts'
 import { ReplicaRuleObserver } from './replica-observer.ts'
 import { CommittedZnodeTreeObserver, type TreeCommitListener } from './tree-observer.ts'
-import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
+import type {
+  InvariantObserverOptions,
+  ObservedCluster,
+  ObservedCoordinator,
+  ObservedServer,
+} from './view.ts'
 
 /**
  * Sees all processes at once and checks every invariant of protocol/invariants.ts, over all members and all
- * time. `checkEachProcess` is cheap enough to call after each event. `checkWholeState` verifies the whole
+ * time. `checkAfterEvent` is cheap enough to call after each event. `checkWholeState` verifies the whole
  * state, and is called occasionally and at the end. Both throw a `Violation`.
  *
  * @example
  * const observer = new ClusterInvariantObserver(view)
- * while (scheduler.step()) observer.checkEachProcess()
+ * observer.checkAfterEvent('n1') // after each event of n1
  * observer.checkWholeState()
  */
 export class ClusterInvariantObserver {
@@ -57,7 +62,10 @@ export class ClusterInvariantObserver {
     onLeaseStated: (server, ms, isRenewal) => this.leases.onLeaseStated(server, ms, isRenewal),
   }
 
-  /** Checks one process after it has handled an event. Unknown names are ignored. */
+  /**
+   * Checks one process after it has handled an event. Unknown names are ignored. A delayed call could report a
+   * false violation, because it would check a read against a configuration that was committed after the read.
+   */
   checkAfterEvent(name: string): void {
     let checkAfterEvent = this.#checksByProcess.get(name)
     if (checkAfterEvent === undefined) {
@@ -77,41 +85,31 @@ export class ClusterInvariantObserver {
 
   #createCheck(name: string): () => void {
     const server = this.#view.servers.find((one) => one.name === name)
-    if (server !== undefined) return () => this.lookAtServer(server)
+    if (server !== undefined) return () => this.checkServer(server)
     const coordinator = this.#view.coordinators.find((one) => one.name === name)
     if (coordinator === undefined) return () => {}
-    return () => {
-      this.raft.checkAfterEvent(coordinator)
-      this.tree.checkAfterEvent(coordinator)
-    }
+    return () => this.#checkCoordinator(coordinator)
   }
 
-  /**
-   * Checks all processes. Call it after each event of the scheduler; it is almost free if nothing has
-   * changed. A delayed call could report a false violation, because it would check a read against a
-   * configuration that was committed after the read.
-   */
-  checkEachProcess(): void {
-    for (const coordinator of this.#view.coordinators) {
-      this.raft.checkAfterEvent(coordinator)
-      this.tree.checkAfterEvent(coordinator)
-    }
-    for (const server of this.#view.servers) this.lookAtServer(server)
+  #checkCoordinator(coordinator: ObservedCoordinator): void {
+    this.raft.checkAfterEvent(coordinator)
+    this.tree.checkAfterEvent(coordinator)
   }
 
   /**
    * Checks one server. This is also called between two messages that the server handles in one event-loop
    * iteration.
    */
-  lookAtServer(server: ObservedServer): void {
+  checkServer(server: ObservedServer): void {
     this.chains.checkAfterEvent(server)
     this.replicas.checkAfterEvent(server)
-    this.leases.look(server)
+    this.leases.checkAfterEvent(server)
   }
 
   /** Checks all logs, trees and clean stores as a whole, which is slow. */
   checkWholeState(): void {
-    this.checkEachProcess()
+    for (const coordinator of this.#view.coordinators) this.#checkCoordinator(coordinator)
+    for (const server of this.#view.servers) this.checkServer(server)
     this.raft.checkWholeState()
     this.tree.checkWholeState()
     this.chains.checkWholeState()
@@ -145,6 +143,7 @@ export class ClusterInvariantObserver {
     const entries = this.raft.committed.slice(0, keptCount)
     const { onLeaseStated, onConfig } = this.#treeListener
     const newest = new Map<string, ChainConfig>()
+    // The other observers have seen the kept entries before, so they must not hear of them again.
     let isReplaying = true
     this.tree = new CommittedZnodeTreeObserver(this.#view, {
       onLeaseStated: (server, ms, isRenewal) => {

@@ -8,6 +8,7 @@ import {
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { describeChainConfig, findMemberByIncarnation } from '../rules/configurations.ts'
+import { agreeOnLink } from '../rules/neighbours.ts'
 import { assertInvariant, RuleViolation } from '../rules/violation.ts'
 import type { InvariantObserverOptions, ObservedCluster, ObservedServer } from './view.ts'
 
@@ -250,19 +251,6 @@ const createLastSeen = (replica: Replica): LastSeenReplica => ({
   verifiedIncarnation: 0,
   lastSeqWhenLinked: 0,
 })
-
-/** Whether both ends of a link name each other's current incarnation and the same attempt to link. */
-function agreeOnLink(predecessor: Replica, successor: Replica): boolean {
-  const { downstream } = predecessor
-  const { upstream } = successor
-  if (downstream === null || upstream === null) return false
-  return (
-    upstream.incarnation === predecessor.incarnation &&
-    downstream.server === successor.self &&
-    downstream.incarnation === successor.incarnation &&
-    downstream.attempt === upstream.attempt
-  )
-}
 
 const isStayingMember = (replica: Replica): boolean => ownMemberRecord(replica)?.leaving === false
 

@@ -106,8 +106,8 @@ export class SessionGuaranteeObserver {
   }
 
   /**
-   * Called when the coordinator answers the client's connect request. It has resumed the session, opened a
-   * new one, or refused it (with the timeout 0).
+   * Called when the coordinator answers the client's connect request. It has resumed the session, or opened a
+   * new one.
    */
   onSessionOpened(session: bigint): void {
     this.#previousWatches = { data: new Map(this.#watches.data), child: new Map(this.#watches.child) }
@@ -267,8 +267,8 @@ class ObservedConnection {
   readonly #observer: SessionGuaranteeObserver
   readonly #pendingRequests: SentRequest[] = []
   /**
-   * Maps each unanswered `setWatches` request to the paths of absent znodes whose creation the client is
-   * watching for.
+   * One list for each unanswered `setWatches` request, oldest first: the paths of the absent znodes whose
+   * creation the client is watching for.
    */
   readonly #absentPaths: string[][] = []
   readonly #sentPackets = new PacketSplitter()

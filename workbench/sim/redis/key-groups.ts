@@ -24,6 +24,15 @@ export interface DrawTarget {
   readonly tags: readonly string[]
 }
 
+/** One word of a command, and the key or the time to live that it stands for. */
+interface FilledToken {
+  readonly word: string
+  /** The word that the reference model gets instead, if that differs. */
+  readonly modelWord?: string
+  readonly key?: Key
+  readonly timeToLive?: CodedTtl
+}
+
 /**
  * A group of keys is replaced by a new one after this many operations, because the cost of the
  * linearizability check grows fast.
@@ -79,36 +88,41 @@ export class RedisKeyGroupPool {
     return next
   }
 
-  /** Fills in a template from templates.ts. */
-  draw(rng: Rng, template: string, { database, tags }: DrawTarget): DrawnRedisCommand {
-    const keys: Key[] = []
-    const timesToLive: CodedTtl[] = []
-    const fill = (token: string): readonly [word: string, modelWord?: string] => {
-      const name = token.slice(1)
-      if (token.startsWith('@')) return [LUA_SCRIPT_TEMPLATES[name] ?? '']
-      if (token.startsWith('#'))
-        return [sha1(LUA_SCRIPT_TEMPLATES[name] ?? ''), LUA_SCRIPT_TEMPLATES[name] ?? '']
-      if (token.startsWith('evalsha')) return [token, token.replace('sha', '')]
-      if (!token.startsWith('$')) return [token]
-      if (name === 'ms' || name === 'seconds') {
-        const code = FIRST_TTL_CODE + this.#nextUniqueNumber++
-        const ms = name === 'ms' ? rng.scale(5, 2000) : 1000
-        timesToLive.push({ ms, codeMs: code * 1000 })
-        return name === 'ms' ? [`${ms}`, `${code * 1000}`] : ['1', `${code}`]
-      }
-      if (name !== 'k' && !KEY_NAMES.includes(name)) return [this.#plainWord(rng, name)]
-      const key = rng.pick(tags) + (name === 'k' ? rng.pick(KEY_NAMES) : name)
-      keys.push(asKey(databaseKeyPrefix(database) + key))
-      return [key]
-    }
+  /** Fills in a template. templates.ts describes the syntax. */
+  draw(rng: Rng, template: string, target: DrawTarget): DrawnRedisCommand {
     const tokens = template
       .split(' ')
       .flatMap((choice) => rng.pick(choice.split('|')).split(WORD_SEPARATOR))
       .flatMap((token) => (token.startsWith('$many') ? manyWords(rng, token) : token))
-    const filled = tokens.filter((token) => token !== '').map(fill)
-    const modelWords = filled.map(([word, modelWord = word]) => modelWord)
-    const writes = REDIS_COMMANDS_BY_NAME.get(tokens[0] ?? '')?.flags.includes('write') === true
-    return { writes, words: filled.map(([word]) => word), modelWords, keys, timesToLive }
+    const filled = tokens.filter((token) => token !== '').map((token) => this.#fill(rng, token, target))
+    return {
+      writes: REDIS_COMMANDS_BY_NAME.get(tokens[0] ?? '')?.flags.includes('write') === true,
+      words: filled.map(({ word }) => word),
+      modelWords: filled.map(({ word, modelWord }) => modelWord ?? word),
+      keys: filled.flatMap(({ key }) => key ?? []),
+      timesToLive: filled.flatMap(({ timeToLive }) => timeToLive ?? []),
+    }
+  }
+
+  #fill(rng: Rng, token: string, { database, tags }: DrawTarget): FilledToken {
+    const name = token.slice(1)
+    const script = LUA_SCRIPT_TEMPLATES[name] ?? ''
+    if (token.startsWith('@')) return { word: script }
+    if (token.startsWith('#')) return { word: sha1(script), modelWord: script }
+    if (token.startsWith('evalsha')) return { word: token, modelWord: token.replace('sha', '') }
+    if (!token.startsWith('$')) return { word: token }
+    if (name === 'ms' || name === 'seconds') return this.#drawTimeToLive(rng, name)
+    if (name !== 'k' && !KEY_NAMES.includes(name)) return { word: this.#plainWord(rng, name) }
+    const word = rng.pick(tags) + (name === 'k' ? rng.pick(KEY_NAMES) : name)
+    return { word, key: asKey(databaseKeyPrefix(database) + word) }
+  }
+
+  #drawTimeToLive(rng: Rng, unit: 'ms' | 'seconds'): FilledToken {
+    const code = FIRST_TTL_CODE + this.#nextUniqueNumber++
+    const codeMs = code * 1000
+    if (unit === 'seconds') return { word: '1', modelWord: `${code}`, timeToLive: { ms: 1000, codeMs } }
+    const ms = rng.scale(5, 2000)
+    return { word: `${ms}`, modelWord: `${codeMs}`, timeToLive: { ms, codeMs } }
   }
 
   #plainWord(rng: Rng, name: string): string {

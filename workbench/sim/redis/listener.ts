@@ -22,6 +22,16 @@ import { SimRedisServerSocket } from './socket.ts'
 export const SIM_REDIS_PORT = 6379
 export const SIM_REDIS_REPLICA_PORT = 16_379
 const PROXY_NAME_PREFIX = 'proxy-'
+/**
+ * The times that a unit of a program's work may take. They imitate a warmed-up server, one with a quarter of a
+ * core, and a cold one with less CPU, which is drawn twice as often.
+ */
+const US_PER_WORK_UNIT = [1, 4, 40, 40]
+/**
+ * Work outside of programs takes no virtual time. To make requests queue all the same, a server's stopwatch
+ * jumps ahead by one of these times whenever it is read.
+ */
+const MS_PER_STOPWATCH_READING = [0, 0, 0.5, 3]
 
 /** Makes the Redis parts of one incarnation of a server. */
 export function createSimRedisServerExtension(
@@ -31,12 +41,9 @@ export function createSimRedisServerExtension(
   processAndNetwork.process.usesPromises = true
   const programs = new SharedProgramServices(createSimRedisListenerEnvironment(processAndNetwork))
   const { process } = processAndNetwork
-  // The three speeds imitate a warmed-up server, one with a quarter of a core, and a cold one with less CPU.
-  const usPerUnit = process.rng.fork('work').pick([1, 4, 40, 40])
+  const usPerUnit = process.rng.fork('work').pick(US_PER_WORK_UNIT)
   programs.readSliceUnits = 1 // A long read pauses after each page.
-  // Other work takes no time. To make requests queue, the stopwatch also jumps ahead each time that it is
-  // read.
-  const msPerReading = process.rng.fork('stopwatch').pick([0, 0, 0.5, 3])
+  const msPerReading = process.rng.fork('stopwatch').pick(MS_PER_STOPWATCH_READING)
   let readingCount = 0
   return {
     stopwatchMs: () => process.nowMs() + process.busyForUs / 1000 + ++readingCount * msPerReading,

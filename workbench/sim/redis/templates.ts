@@ -12,7 +12,10 @@
  */
 
 const splitTemplates = (text: string): readonly string[] =>
-  text.split(/[;\n]/).flatMap((line) => line.trim() || [])
+  text
+    .split(/[;\n]/)
+    .map((template) => template.trim())
+    .filter((template) => template !== '')
 
 /** Commands on the keys of one type. Each group of keys has one of these types. */
 export const COMMAND_TEMPLATES_BY_KEY_TYPE = {
@@ -67,11 +70,11 @@ export const LUA_SCRIPT_TEMPLATES: Readonly<Record<string, string>> = {
   limit: "local n = redis.call('incr', KEYS[1]) redis.call('pexpire', KEYS[1], ARGV[1], 'NX') return n",
   announce: "redis.call('set', KEYS[1], ARGV[1]) return redis.call('publish', 'news', ARGV[1])",
   fail: "redis.call('set', KEYS[1], ARGV[1]) return redis.pcall('hget', KEYS[1], 'field')",
+  peek: "return {redis.call('get', KEYS[1]), redis.call('type', KEYS[2])}",
   // These three scripts use a key that they do not declare in KEYS.
   copy: "return redis.call('set', ARGV[1], redis.call('incr', KEYS[1]))",
   undeclared: "return {redis.call('get', KEYS[1]), redis.call('getset', ARGV[1], ARGV[2])}",
   follow: "return {redis.call('get', KEYS[1]), redis.call('get', ARGV[1])}",
-  peek: "return {redis.call('get', KEYS[1]), redis.call('type', KEYS[2])}",
 }
 
 /** Commands without keys. The only check is that their replies are not errors. */

@@ -86,8 +86,12 @@ function checkServingMembers({ before, after, who, describe }: Transition): void
   }
 }
 
+/**
+ * Checks a chain that waits for a second member after an outage. It keeps its list of last members meanwhile,
+ * and ends the wait only when two members serve.
+ */
 function checkSecondCopyFirst({ before, after, who, describe }: Transition): void {
-  const isListKept = !awaitsSecondMember(after) || `${after.lastMembers}` === `${lastMembersOf(before)}`
+  const isListKept = !awaitsSecondMember(after) || after.lastMembers?.join() === lastMembersOf(before).join()
   const endsWait = awaitsSecondMember(before) && after.lastMembers === undefined
   assertInvariant(
     'SecondCopyFirst',
@@ -97,6 +101,7 @@ function checkSecondCopyFirst({ before, after, who, describe }: Transition): voi
   )
 }
 
+/** Checks that the remaining members keep their order, unless the head has moved to the tail on purpose. */
 function checkMemberOrder({ before, after, who, describe }: Transition): void {
   const inOldOrder = before.members.filter((member) => findMemberByIncarnation(after, member) !== null)
   const inNewOrder = after.members.filter((member) => findMemberByIncarnation(before, member) !== null)

@@ -41,16 +41,8 @@ function checkPair(predecessor: Replica, successor: Replica): void {
  * entries that its predecessor counts as received, and at most those that it has sent.
  */
 function checkInprocess(predecessor: Replica, successor: Replica): void {
-  const downstream = predecessor.downstream
-  const upstream = successor.upstream
-  if (downstream === null || upstream === null || !upstream.linked) return
-  const sameLink =
-    downstream.server === successor.self &&
-    upstream.server === predecessor.self &&
-    downstream.incarnation === successor.incarnation &&
-    upstream.incarnation === predecessor.incarnation &&
-    downstream.attempt === upstream.attempt
-  if (!sameLink) return
+  const { downstream } = predecessor
+  if (downstream === null || !successor.upstream?.linked || !agreeOnLink(predecessor, successor)) return
   assertInvariant(
     'InprocessRequests',
     downstream.received <= successor.log.last &&
@@ -59,5 +51,19 @@ function checkInprocess(predecessor: Replica, successor: Replica): void {
     `${predecessor.chain}: ${predecessor.self} to ${successor.self}`,
     () =>
       `received ${downstream.received} <= held ${successor.log.last} <= sent ${downstream.sent} <= held above ${predecessor.log.last} does not hold`,
+  )
+}
+
+/** Whether both ends of a link name each other's current incarnation and the same attempt to link. */
+export function agreeOnLink(predecessor: Replica, successor: Replica): boolean {
+  const { downstream } = predecessor
+  const { upstream } = successor
+  if (downstream === null || upstream === null) return false
+  return (
+    downstream.server === successor.self &&
+    upstream.server === predecessor.self &&
+    downstream.incarnation === successor.incarnation &&
+    upstream.incarnation === predecessor.incarnation &&
+    downstream.attempt === upstream.attempt
   )
 }

@@ -1,4 +1,5 @@
 /** Checks Raft's guarantees (Raft §5, Figure 3) for the simulator, the exploration and the random runs. */
+import { sameBytes } from '../../../chain/commands/evaluate.ts'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import { assertInvariant } from './violation.ts'
 
@@ -74,7 +75,7 @@ export function checkDurableOnMajority<Voter>(
   who: string,
   { index, term }: LogEntry,
   voters: readonly Voter[],
-  isDurableAt: (voter: Voter, position: number) => boolean,
+  isDurableAt: (voter: Voter, voterIndex: number) => boolean,
 ): void {
   const count = voters.filter(isDurableAt).length
   const describe = () => `commits entry ${index} of term ${term}, durable at ${count} of ${voters.length}`
@@ -85,8 +86,5 @@ export function isSameRaftEntry(one: LogEntry, other: LogEntry | undefined): boo
   if (one.term !== other?.term || one.index !== other.index) return false
   const a = one.command
   const b = other.command
-  if (a === b) return true
-  if (a === null || b === null || a.length !== b.length) return false
-  for (let i = 0; i < a.length; i++) if (a[i] !== b[i]) return false
-  return true
+  return a === b || (a !== null && b !== null && sameBytes(a, b))
 }

@@ -15,11 +15,12 @@ interface FullDiskEpisode {
   readonly lastSeqBeforeFull: number
   /** The head's last entry when such an ack had arrived. No later entry may grow the store. */
   lastGrowingSeq: number | null
+  /** The size of the head's store at the last check, or null while it may still grow. */
   size: StoreSize | null
 }
 
 interface StoreSize {
-  /** The size of the plain keys and their values. */
+  /** The size of the plain keys and their values, plus one for each key, so that an empty row counts too. */
   readonly bytes: number
   /** The versions of the collections. A write that shrinks a collection may grow a plain key. */
   readonly collections: string
@@ -34,23 +35,30 @@ export class ReserveChecker {
     this.#episodes = new Map()
     for (const server of servers)
       for (const chain of chains) {
-        const member = isFull(server, chain) ? replicaOf(server, chain) : null
-        if (!member?.serving || member.config === null || member.config.moving) continue
-        const { epoch } = member.config
-        const head = servers
-          .map((one) => replicaOf(one, chain))
-          .find((one) => one?.serving && one.config?.epoch === epoch && isHead(one))
-        if (!head) continue
         const name = `${server.name} ${chain}`
+        const fresh = beginEpisode(server, chain, servers)
+        if (fresh === null) continue
         const previous = before.get(name)
-        const episode =
-          previous?.head === head && previous.epoch === epoch
-            ? previous
-            : { head, epoch, lastSeqBeforeFull: member.log.last, lastGrowingSeq: null, size: null }
+        const episode = previous?.head === fresh.head && previous.epoch === fresh.epoch ? previous : fresh
         this.#episodes.set(name, episode)
         checkNoGrowth(episode, name)
       }
   }
+}
+
+/** Returns null unless the server is a serving member with a full disk, in a chain that moves no slots. */
+function beginEpisode(
+  server: SimDataServer,
+  chain: ChainId,
+  servers: readonly SimDataServer[],
+): FullDiskEpisode | null {
+  const member = isFull(server, chain) ? replicaOf(server, chain) : null
+  if (!member?.serving || member.config === null || member.config.moving) return null
+  const { epoch } = member.config
+  const head = servers
+    .map((one) => replicaOf(one, chain))
+    .find((one) => one?.serving && one.config?.epoch === epoch && isHead(one))
+  return head ? { head, epoch, lastSeqBeforeFull: member.log.last, lastGrowingSeq: null, size: null } : null
 }
 
 function checkNoGrowth(episode: FullDiskEpisode, who: string): void {

@@ -1,3 +1,4 @@
+import { sameBytes } from '../../../chain/commands/evaluate.ts'
 import type {
   CleanStore,
   ClientSessionRecord,
@@ -7,7 +8,6 @@ import type {
 import { MemoryStore } from '../../../chain/store/memory-store.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import { asKey, asSeq, asSessionId, type Key, type RowId } from '../../../protocol/ids.ts'
-import { sameBytes } from '../observer/committed-log.ts'
 import { DamageableStore } from './damageable-store.ts'
 
 export type DeferredStoreWrite = (store: MemoryStore) => void
@@ -39,6 +39,7 @@ export class CrashableStore extends DamageableStore {
 
   /** Whether a fault has ever changed a row of this store, or the store has copied a stale row. */
   wasTamperedWith = false
+  /** The number of rows that `tamperWithRow` has deleted. `rowCount` still includes them. */
   #lostRowCount = 0
 
   /**
@@ -50,6 +51,7 @@ export class CrashableStore extends DamageableStore {
     const item = super.get(key)
     if (item === null) return
     this.wasTamperedWith = true
+    // Delete the row with an entry that bypasses the disk's copy, and then restore the applied position.
     const writes = [{ ...item, key, value: null }]
     super.apply({ ...meta.applied, origin: null, writes, sessions: null, copied: [item.version] })
     if (how === 'missing') this.#lostRowCount++
@@ -202,6 +204,7 @@ const ALL = Number.POSITIVE_INFINITY
 
 /** Everything that a store holds, as plain data. A damaged row has its true value. */
 export function dumpStoreContent(store: CleanStore) {
+  // The methods of `DamageableStore` throw at a damaged row, so use those of its base class.
   const { scan, sessionsAfter } = store instanceof DamageableStore ? MemoryStore.prototype : store
   return {
     items: scan.call(store, { prefix: asKey(''), after: null, limit: ALL }),

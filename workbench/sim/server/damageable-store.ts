@@ -36,7 +36,10 @@ export type RowDamageKind = (typeof ROW_DAMAGE_KINDS)[number]
 /** Joins, slot moves and recounts read at least this many rows at a time. */
 const COPIED_AT_ONCE = 512
 
-/** The values with a flipped bit, of all stores. */
+/**
+ * The values with a flipped bit, of all stores. A store returns one only in a mutant that has removed a call of
+ * `#throwDamaged`. That is also why `scan` has one call for copies, and one for other reads.
+ */
 const flipped = new WeakSet<Uint8Array>()
 
 /** A store in memory that can have damaged rows, and treats them as the checksums of `LmdbStore` do. */
@@ -45,6 +48,7 @@ export class DamageableStore extends MemoryStore {
   onDamage: DurableStoreCallbacks['onDamage'] = () => {}
   /** The rows whose values are damaged. The store keeps their true values, to check the repairs. */
   readonly damagedValues = new Set<RowId>()
+  /** The damage of any other kind. A store has at most one. */
   #damage: { readonly kind: RowDamageKind; readonly key: RowId } | null = null
 
   /** The worst kind of damage, whether or not anybody has met it. It is `item` for any value. */
@@ -58,7 +62,7 @@ export class DamageableStore extends MemoryStore {
 
   /** Whether a row exists, be it damaged or not. */
   hasRow(row: RowId): boolean {
-    return (typeof row === 'number' ? super.results(row) : super.get(row)) !== null
+    return (isSessionRow(row) ? super.results(row) : super.get(row)) !== null
   }
 
   /** Returns the keys whose rows can have this kind of damage, the newest first. */
@@ -82,37 +86,37 @@ export class DamageableStore extends MemoryStore {
   /** Reports the damaged sessions. @throws {DamagedRowError} if the position is damaged. */
   checkAtOpen(): void {
     if (this.damage === 'position') throw new DamagedRowError('the row of a position fails its checksum')
-    for (const row of this.damagedValues) if (typeof row === 'number') this.#report(null, row)
+    for (const row of this.damagedValues) if (isSessionRow(row)) this.#report(null, row)
   }
 
   override get(key: Key): VersionedValue | null {
-    if (this.damage === 'file') this.#refuse(key)
+    if (this.damage === 'file') this.#throwDamaged(key)
     const found = super.get(key)
     if (found === null || !this.damagedValues.has(key)) return found
     // Mutant: damaged-rows-read
-    this.#refuse(key, key)
+    this.#throwDamaged(key, key)
     return withFlippedBit(found)
   }
 
   override scan(options: ScanOptions): StoredItem[] {
     const found = super.scan(options)
     if (this.damage === null) return found
-    if (this.damage === 'file') this.#refuse(null)
+    if (this.damage === 'file') this.#throwDamaged(null)
     const isCopy = options.prefix === '' && options.limit >= COPIED_AT_ONCE && options.keysOnly !== true
     return found.flatMap((item) => {
       if (isCopy && this.#has('skipped', item.key)) return []
       if (!this.damagedValues.has(item.key)) return item
-      if (!isCopy) this.#refuse(item.key, item.key)
+      if (!isCopy) this.#throwDamaged(item.key, item.key)
       // Mutant: damaged-rows-copied
-      if (isCopy) this.#refuse(item.key, item.key)
+      if (isCopy) this.#throwDamaged(item.key, item.key)
       return withFlippedBit(item)
     })
   }
 
   override expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[] {
-    if (this.damage === 'file') this.#refuse(null)
+    if (this.damage === 'file') this.#throwDamaged(null)
     const found = super.expired(wallMs, limit, from)
-    if (this.#damage !== null && found.some(({ key }) => this.#has('expiry', key))) this.#refuse(null)
+    if (this.#damage !== null && found.some(({ key }) => this.#has('expiry', key))) this.#throwDamaged(null)
     return found
   }
 
@@ -143,7 +147,7 @@ export class DamageableStore extends MemoryStore {
   }
 
   #checkSession(session: SessionId): void {
-    if (this.damagedValues.has(session)) this.#refuse(null, session)
+    if (this.damagedValues.has(session)) this.#throwDamaged(null, session)
   }
 
   override repairItem(item: StoredItem): void {
@@ -178,7 +182,7 @@ export class DamageableStore extends MemoryStore {
   }
 
   override deleteSessions(): void {
-    for (const row of this.damagedValues) if (typeof row === 'number') this.damagedValues.delete(row)
+    for (const row of this.damagedValues) if (isSessionRow(row)) this.damagedValues.delete(row)
     super.deleteSessions()
   }
 
@@ -203,16 +207,24 @@ export class DamageableStore extends MemoryStore {
     return this.#damage !== null && this.#damage.kind === kind && this.#damage.key === key
   }
 
-  #refuse(key: Key | null, row: RowId | null = null): void {
+  #throwDamaged(key: Key | null, row: RowId | null = null): void {
     throw this.#report(key, row)
   }
 
+  /**
+   * Tells the server of the damage, and returns the error.
+   *
+   * @param key - the key that cannot be read, if it is known.
+   * @param row - the row, if it can be repaired in place.
+   */
   #report(key: Key | null, row: RowId | null): DamagedRowError {
     const error = new DamagedRowError('a row fails its checksum', key, { row })
     this.onDamage(error.message, error)
     return error
   }
 }
+
+const isSessionRow = (row: RowId): row is SessionId => typeof row === 'number'
 
 function checkNotFlipped(key: Key, value: Uint8Array | null): void {
   invariant(

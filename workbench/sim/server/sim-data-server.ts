@@ -45,6 +45,7 @@ import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { SimTransport } from '../kernel/transport.ts'
 import type { SentEarlyAnswer } from '../rules/early-answers.ts'
+import { VersionReplyChecker } from '../rules/version-replies.ts'
 import { DurableEntryIndex, readChainRecords } from './durable-entries.ts'
 import type { SimServerExtension } from './extension.ts'
 import { SimStore } from './sim-store.ts'
@@ -157,12 +158,7 @@ export class SimDataServer {
   #membership: ClusterMembershipAgent | null = null
   #extension: SimServerExtension | undefined
   #replicas: Map<ChainId, Replica> = new Map()
-  /**
-   * Counts the unsent replies to each version query (`versionQueryKey`) that may name a commit point. It keeps the
-   * violation if a further one does. A slow process may get a query twice in one iteration, first with a
-   * lease and then without.
-   */
-  readonly #versionAnswers = new Map<string, { allowedCount: number; violation?: unknown }>()
+  readonly #versionReplies = new VersionReplyChecker()
   /** The request of each `listen` message, by its client and call. */
   readonly #listens = new Map<string, Omit<SentEarlyAnswer, 'answer'>>()
 
@@ -413,7 +409,7 @@ export class SimDataServer {
   }
 
   #onCrash(): void {
-    this.#versionAnswers.clear()
+    this.#versionReplies.clear()
     this.#server = null
     this.#membership = null
     this.#savedState = null
@@ -504,26 +500,12 @@ export class SimDataServer {
         : (this.#hooks.beforeMessage?.(replica, item.message) ?? null)
     server.incoming.onBatch(from, { type: 'chain', cluster, items: [item] })
     checkAfterHandling?.()
-    if (replica !== null && item.message.type === 'version-query')
-      this.#checkVersion(replica, from, item.chain, item.message)
-  }
-
-  /**
-   * Checks the reply to a version query at the moment when the tail computes it, not when it is sent. The
-   * reply is sent at the end of the event-loop iteration. In a slow process the tail's lease may have expired
-   * by then, which is not a violation.
-   */
-  #checkVersion(replica: Replica, from: string, chain: ChainId, message: VersionQuery): void {
-    if (this.#hooks.onVersionAnswered === undefined) return
-    const queryKey = versionQueryKey(chain, from, message)
-    const answers = this.#versionAnswers.get(queryKey) ?? { allowedCount: 0 }
-    this.#versionAnswers.set(queryKey, answers)
-    try {
-      this.#hooks.onVersionAnswered(this, replica, message.epoch)
-      answers.allowedCount++
-    } catch (violation) {
-      answers.violation = violation
-    }
+    const { onVersionAnswered } = this.#hooks
+    const { chain, message } = item
+    if (replica !== null && message.type === 'version-query' && onVersionAnswered !== undefined)
+      this.#versionReplies.onQueryHandled(chain, from, message, () =>
+        onVersionAnswered(this, replica, message.epoch),
+      )
   }
 
   /**
@@ -538,8 +520,9 @@ export class SimDataServer {
       const named = from === client ? cluster : undefined
       server.incoming.onBatch(from, { type: 'client', cluster: named, messages: [request] }, principal)
     }
-    const intrude = () =>
-      forged && deliver(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
+    const intrude = () => {
+      if (forged !== null) deliver(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
+    }
     const isMember = this.#options.trustsClients === true || this.#extension?.isMember(client) === true
     // The intruder sends at the moment when it could do harm. Of two writes with one request number the first
     // wins, but of two `listen` requests the last wins.
@@ -571,7 +554,7 @@ export class SimDataServer {
       },
       toClient: (to, messages) => {
         this.#watchEarlyAnswers(to, messages)
-        transport.send(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages }, true)
+        transport.sendToClient(to, codec ? encodeServerToClientBatch(messages) : { type: 'server', messages })
         return true
       },
       waitingBytes: (to) => network.transit?.waitingBytes(this.id, to) ?? 0,
@@ -595,24 +578,14 @@ export class SimDataServer {
 
   #checkVersionReplies(to: string, items: readonly PeerMessageWithChainId[]): void {
     for (const { chain, message } of items) {
-      if (message.type !== 'version-reply' || message.commit === null) continue
-      const answers = this.#versionAnswers.get(versionQueryKey(chain, to, message))
-      if (answers === undefined) continue
-      const isAllowed = answers.allowedCount > 0
-      answers.allowedCount--
-      if (isAllowed || answers.violation === undefined) continue
-      if (this.#hooks.onWrongVersion === undefined) throw answers.violation
-      this.#hooks.onWrongVersion(this, answers.violation)
+      if (message.type !== 'version-reply') continue
+      const violation = this.#versionReplies.onReplySent(chain, to, message)
+      if (violation === undefined) continue
+      if (this.#hooks.onWrongVersion === undefined) throw violation
+      this.#hooks.onWrongVersion(this, violation)
     }
   }
 }
-
-type VersionQuery = Extract<ChainMessage, { readonly type: 'version-query' }>
-type VersionReply = Extract<ChainMessage, { readonly type: 'version-reply' }>
-
-/** A key that identifies a version query and its reply. */
-const versionQueryKey = (chain: ChainId, asker: string, { epoch, query }: VersionQuery | VersionReply) =>
-  `${chain} ${asker} ${epoch} ${query}`
 
 /** Time that a stopping server gets to close its session, if a coordinator is reachable. */
 const STOP_MS = 200

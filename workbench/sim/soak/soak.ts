@@ -13,6 +13,7 @@ interface SoakOptions {
   readonly fromSeed: number
   /** Number of seeds, or `Infinity` to run until the time is up. */
   readonly seeds: number
+  /** No run begins after this time, by `performance.now()`. */
   readonly untilMs: number
   readonly workers: number
   /** Whether to continue after the first failure. */

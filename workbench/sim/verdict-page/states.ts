@@ -35,7 +35,8 @@ export function replayOperation(state: ReplayedKeyValueState, operation: History
     isExact: false,
   })
   const before = new Map(kvOperationKeys(input).map((key) => [key, state.get(key) ?? initialState(key)]))
-  const after = stepKeyValueModel(before, input, output, true)
+  const isVersioned = true
+  const after = stepKeyValueModel(before, input, output, isVersioned)
   for (const [key, keyState] of after ?? []) state.set(key, keyState)
   if (after !== null) return null
   const mismatch = observations.find(({ key, value }) => before.get(key)?.value !== value)

@@ -16,6 +16,7 @@ export interface ExplanationStep {
   readonly remark: string
 }
 
+/** The limits of the second search, which `explainShrunkHistory` runs. */
 const SEARCHED_OPERATIONS_MAX = 24
 const SEARCHED_CONFIGURATIONS_MAX = 20_000
 
@@ -56,7 +57,7 @@ function extendOrder(operations: readonly HistoryOperation[], order: readonly nu
   const state: ReplayedKeyValueState = new Map()
   for (const id of order) for (const one of operations) if (one.id === id) replayOperation(state, one)
   const remaining = operations.filter(({ id }) => !order.includes(id))
-  const fitting = candidates(remaining).find(
+  const fitting = findPossibleNext(remaining).find(
     (operation) => replayOperation(new Map(state), operation) === null,
   )
   return fitting === undefined || remaining.length === 1
@@ -113,7 +114,7 @@ function orderedSteps(
  * Finds the operations that real time allows to come next: those that were called before any remaining
  * operation had returned (Wing & Gong 1993, §3).
  */
-function candidates(remaining: readonly HistoryOperation[]): HistoryOperation[] {
+function findPossibleNext(remaining: readonly HistoryOperation[]): HistoryOperation[] {
   const firstEnd = remaining.reduce((first, operation) => Math.min(first, operation.return), Infinity)
   return remaining.filter((operation) => operation.return !== Infinity && operation.call <= firstEnd)
 }
@@ -126,7 +127,7 @@ function findCulprits(
   remaining: readonly HistoryOperation[],
   state: ReplayedKeyValueState | null,
 ): Map<HistoryOperation, string> {
-  const next = candidates(remaining)
+  const next = findPossibleNext(remaining)
   const contradicting = next.flatMap((operation) => {
     const reason = state === null ? null : replayOperation(new Map(state), operation)
     return reason === null ? [] : [[operation, reason] as const]

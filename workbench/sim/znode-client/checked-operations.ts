@@ -21,6 +21,18 @@ export interface DrawnZnodeOperation {
   readonly call: (client: CoordinatorClient) => Promise<OutputWithoutZxid>
 }
 
+const OPERATION_PERCENTAGES = {
+  create: 18,
+  createSequential: 8,
+  set: 24,
+  checkedSet: 6,
+  remove: 10,
+  read: 14,
+  exists: 7,
+  children: 7,
+  sync: 6,
+}
+
 const ANY_VERSION = -1
 const SUCCESS = { error: null }
 const decoder = new TextDecoder()
@@ -38,16 +50,18 @@ export function drawZnodeOperation(
   const path = subtree.pick(rng)
   const version = rng.chance(0.5) ? ANY_VERSION : subtree.versionOf(path) + (rng.chance(0.1) ? 1 : 0)
   const watchOption = rng.chance(0.5) ? { watch } : {}
-  const draw = rng.fraction()
-  if (draw < 0.18) return create(path, value)
-  if (draw < 0.26) return createSequential(`${path}/s-`, value)
-  if (draw < 0.5) return set(path, value, version)
-  if (draw < 0.56) return checkedSet(path, value, Math.max(0, version))
-  if (draw < 0.66) return remove(path, version)
-  if (draw < 0.8) return read(path, watchOption)
-  if (draw < 0.87) return exists(path, watchOption)
-  if (draw < 0.94) return children(path, watchOption)
-  return znodeSyncOperation()
+  const operations: Record<keyof typeof OPERATION_PERCENTAGES, () => DrawnZnodeOperation> = {
+    create: () => create(path, value),
+    createSequential: () => createSequential(`${path}/s-`, value),
+    set: () => set(path, value, version),
+    checkedSet: () => checkedSet(path, value, Math.max(0, version)),
+    remove: () => remove(path, version),
+    read: () => read(path, watchOption),
+    exists: () => exists(path, watchOption),
+    children: () => children(path, watchOption),
+    sync: znodeSyncOperation,
+  }
+  return operations[rng.pickWeighted(OPERATION_PERCENTAGES)]()
 }
 
 /** ZooKeeper's `sync`, which makes the client's coordinator catch up with the leader before the next read. */
@@ -153,7 +167,7 @@ export async function runAndRecordZnodeOperation(
   const { session, subtree, history } = context
   const pending = { op: history.invoke(session.nameInHistory, input), input, subtree }
   context.addPending(pending)
-  subtree.count++
+  subtree.operationCount++
   const { xid, result } = session.send(call)
   let received: OutputWithoutZxid
   try {
@@ -185,5 +199,5 @@ export function recordUnknownOutcome(
 ): void {
   if (isRead(input)) return history.fail(op, why)
   history.info(op, why)
-  subtree.unknown++
+  subtree.unknownOutcomeCount++
 }

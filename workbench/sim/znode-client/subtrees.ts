@@ -6,7 +6,9 @@ import type { Rng } from '../kernel/rng.ts'
  * every operation, especially with those of unknown outcome.
  */
 const OPERATIONS_MAX = [40, 160] as const
+/** A subtree is also replaced after this many operations of unknown outcome. */
 const UNKNOWN_MAX = 4
+/** Clients work on only this many sequential znodes, the newest ones. */
 const SEQUENTIAL_MAX = 4
 
 /**
@@ -17,8 +19,8 @@ const SEQUENTIAL_MAX = 4
 export class WorkloadSubtree {
   readonly root: string
   /** Number of operations that have begun. */
-  count = 0
-  unknown = 0
+  operationCount = 0
+  unknownOutcomeCount = 0
   readonly #fixed: readonly string[]
   #sequential: string[] = []
   readonly #versions = new Map<string, number>()
@@ -40,6 +42,7 @@ export class WorkloadSubtree {
     return this.#versions.get(path) ?? 0
   }
 
+  /** Notes the znodes and versions that an answer shows, so that later operations often succeed. */
   learn(input: ZnodeInput, { path, version, error }: Omit<ZnodeOutput, 'zxid'>): void {
     if (!('path' in input) || error !== null) return
     if (input.f === 'create') {
@@ -68,7 +71,10 @@ export class WorkloadSubtreeSequence {
   }
 
   get present(): WorkloadSubtree {
-    if (this.#present.count >= this.#operationsMax || this.#present.unknown >= UNKNOWN_MAX) {
+    if (
+      this.#present.operationCount >= this.#operationsMax ||
+      this.#present.unknownOutcomeCount >= UNKNOWN_MAX
+    ) {
       this.#present = this.#next()
       this.#operationsMax = this.#rng.scale(...OPERATIONS_MAX)
     }

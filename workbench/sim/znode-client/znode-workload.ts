@@ -49,14 +49,27 @@ interface ZnodeWorkloadOptions extends SimProcessAndNetwork {
   readonly observe: (name: string) => SessionGuaranteeObserver
 }
 
+const ACTIONS_PER_MILLE = {
+  operation: 550,
+  pipeline: 130,
+  syncAndRead: 100,
+  config: 110,
+  createEphemeral: 25,
+  checkEphemerals: 20,
+  switchCoordinator: 45,
+  unplug: 8,
+  close: 12,
+}
+
 const BURST_MAX = 6
+/** The share of sessions that rarely write (see `#isReader`), and the share of their actions that only read. */
 const READER_SHARE = 0.4
+const READER_READ_SHARE = 0.98
 /** The share of clients that raise the zxid now and then, and the share of their actions that do it. */
-const RAISER_SHARE = 0.2
-const RAISE_SHARE = 0.02
+const ZXID_RAISING_CLIENT_SHARE = 0.2
+const ZXID_RAISING_ACTION_SHARE = 0.02
 const FINAL_READ_RETRY_MS = 100
 const ZXID_JUMP = 1e6
-const READER_READ_SHARE = 0.98
 
 /**
  * Range of the time for which a client may be cut off from all coordinators, as a multiple of its session
@@ -90,7 +103,7 @@ export class ZnodeWorkload {
     this.#options = options
     this.#rng = options.process.rng.fork('znodes')
     const raises = options.process.rng.fork('zxid floor')
-    this.#raiseRng = raises.chance(RAISER_SHARE) ? raises : null
+    this.#raiseRng = raises.chance(ZXID_RAISING_CLIENT_SHARE) ? raises : null
   }
 
   get name(): string {
@@ -193,20 +206,23 @@ export class ZnodeWorkload {
 
   #runRandomAction(session: ZnodeSession): Promise<unknown> {
     const { shared } = this.#options
-    if (this.#raiseRng?.chance(RAISE_SHARE)) return this.#raiseZxid(session)
+    if (this.#raiseRng?.chance(ZXID_RAISING_ACTION_SHARE)) return this.#raiseZxid(session)
     if (this.#isReader && this.#rng.chance(READER_READ_SHARE))
       return this.#writer === null && this.#rng.chance(0.3)
         ? this.#readOrWriteConfig(session)
         : this.#syncAndRead(session)
-    const perMille = this.#rng.below(1000)
-    if (perMille < 550) return this.#perform(session, this.#draw())
-    if (perMille < 680) return this.#pipeline(session, this.#rng.between(2, BURST_MAX))
-    if (perMille < 780) return this.#syncAndRead(session)
-    if (perMille < 890) return this.#readOrWriteConfig(session)
-    if (perMille < 915) return shared.ephemerals.create(session)
-    if (perMille < 935) return shared.ephemerals.checkNoOrphans(session)
-    if (perMille < 980) return this.#switchCoordinator(session)
-    return perMille < 988 ? this.#unplugForAWhile(session) : this.#close(session)
+    const actions: Record<keyof typeof ACTIONS_PER_MILLE, () => Promise<unknown>> = {
+      operation: () => this.#perform(session, this.#draw()),
+      pipeline: () => this.#pipeline(session, this.#rng.between(2, BURST_MAX)),
+      syncAndRead: () => this.#syncAndRead(session),
+      config: () => this.#readOrWriteConfig(session),
+      createEphemeral: () => shared.ephemerals.create(session),
+      checkEphemerals: () => shared.ephemerals.checkNoOrphans(session),
+      switchCoordinator: () => this.#switchCoordinator(session),
+      unplug: () => this.#unplugForAWhile(session),
+      close: () => this.#close(session),
+    }
+    return actions[this.#rng.pickWeighted(ACTIONS_PER_MILLE)]()
   }
 
   #draw(): DrawnZnodeOperation {

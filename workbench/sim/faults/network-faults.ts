@@ -1,0 +1,141 @@
+import type { ClusterFaults } from '../cluster-faults.ts'
+import { Rng } from '../kernel/rng.ts'
+import { bothWays, type Link, LinkFaultTracker } from './link-faults.ts'
+import { NarrowLinks } from './narrow-links.ts'
+import type { Fault, FaultTargetSelector, NetworkPartitionShape } from './plan.ts'
+import { resolveFaultTarget } from './targets.ts'
+
+/** The functions that the nemesis provides. It cancels the timers when it heals the cluster. */
+interface NetworkFaultTools {
+  after(ms: number, run: () => void): void
+  rng(name: string): Rng
+  allProcessNames(): string[]
+}
+
+/** Applies the network faults of a plan (see plan.ts) to the links that they hit, and ends each on time. */
+export class NetworkFaultInjector {
+  readonly links: LinkFaultTracker
+  readonly #narrowLinks: NarrowLinks
+  readonly #cluster: ClusterFaults
+  readonly #tools: NetworkFaultTools
+
+  constructor(cluster: ClusterFaults, tools: NetworkFaultTools) {
+    this.links = new LinkFaultTracker(cluster.network)
+    this.#narrowLinks = new NarrowLinks(cluster.scheduler)
+    this.#cluster = cluster
+    this.#tools = tools
+  }
+
+  /** Ends all faults of links. */
+  heal(): void {
+    this.links.end()
+    this.#narrowLinks.widenAll()
+  }
+
+  cutFor(pairs: readonly Link[], forMs: number): void {
+    this.links.cut(pairs)
+    this.#tools.after(forMs, () => this.links.restore(pairs))
+  }
+
+  /**
+   * Silences the open connections of the target, or of all processes. It spares those of Redis clients, whose
+   * listeners are named by ports, because we cannot make such clients detect the silence.
+   */
+  forgetConnections(target: FaultTargetSelector | undefined): void {
+    const name = target === undefined ? undefined : this.#resolve(target)
+    if (name === null) return
+    this.#cluster.network.forgetConnections(
+      (ends, listener) => Number.isNaN(Number(listener)) && (name === undefined || ends.includes(name)),
+    )
+  }
+
+  partition(shape: NetworkPartitionShape, forMs: number): void {
+    const names = this.#tools.allProcessNames()
+    const pairs = this.#pairsOf(shape, names)
+    this.cutFor(pairs, forMs)
+  }
+
+  /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
+  #pairsOf(shape: NetworkPartitionShape, names: readonly string[]): Link[] {
+    if (shape.type === 'control') {
+      const alone = this.#resolve(shape.target)
+      const { coordinators } = this.#cluster.view
+      return alone === null
+        ? []
+        : coordinators.flatMap(({ name }) => (name === alone ? [] : bothWays(alone, name)))
+    }
+    if (shape.type === 'alone') {
+      const alone = this.#resolve(shape.target)
+      if (alone === null) return []
+      const { clients } = this.#cluster
+      const others = names.filter((name) => name !== alone && (shape.clientsToo || !clients.includes(name)))
+      return others.flatMap((other) => bothWays(alone, other))
+    }
+    const over = shape.type === 'bridge' ? this.#resolve(shape.over) : null
+    const shuffled = new Rng(shape.order).shuffled(names.filter((name) => name !== over))
+    const left = shuffled.splice(0, Math.max(1, Math.round(shuffled.length * shape.share)))
+    return left.flatMap((a) => shuffled.flatMap((b) => bothWays(a, b)))
+  }
+
+  oneWay({ target, mute, share, forMs }: Extract<Fault, { type: 'one-way' }>): void {
+    const name = this.#resolve(target)
+    if (name === null) return
+    const rng = this.#tools.rng(`one-way ${name}`)
+    const others = this.#tools.allProcessNames().filter((other) => other !== name && rng.chance(share))
+    const pairs = others.map((other): Link => (mute === 'out' ? [name, other] : [other, name]))
+    this.cutFor(pairs, forMs)
+  }
+
+  serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
+    const name = this.#resolve(target)
+    if (name === null) return
+    const pairs = this.#otherServers(name)
+      .filter((other) => peer === undefined || other === this.#resolve(peer))
+      .flatMap((other) => bothWays(name, other))
+      .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
+    this.cutFor(pairs, forMs)
+  }
+
+  distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
+    const pairs = this.#otherServers(name).flatMap((other) => bothWays(name, other))
+    const oneWayUs = Math.round((extraMs * 1000) / 2)
+    this.links.delay(pairs, oneWayUs)
+    this.#tools.after(forMs, () => this.links.delay(pairs, -oneWayUs))
+  }
+
+  /** Delays the messages that a server gets from its successors. The entries still go down at full speed. */
+  holdAcks(name: string, { extraMs, forMs }: Extract<Fault, { type: 'held-acks' }>): void {
+    const replicas =
+      this.#cluster.view.servers.find((server) => server.name === name)?.replicas?.values() ?? []
+    const successors = new Set([...replicas].flatMap(({ downstream }) => downstream?.server ?? []))
+    const pairs = [...successors].map((successor) => [successor, name] as const)
+    const extraUs = Math.round(extraMs * 1000)
+    this.links.delay(pairs, extraUs)
+    this.#tools.after(forMs, () => this.links.delay(pairs, -extraUs))
+  }
+
+  #otherServers(name: string): string[] {
+    return this.#cluster.view.servers.map((server) => server.name).filter((other) => other !== name)
+  }
+
+  applyToLink(fault: Extract<Fault, { type: 'link-break' | 'slow-link' | 'narrow-link' }>): void {
+    const [a, b] =
+      fault.type === 'link-break'
+        ? [this.#resolve(fault.a), this.#resolve(fault.b)]
+        : [this.#resolve(fault.from), this.#resolve(fault.to)]
+    if (a === null || b === null || a === b) return
+    if (fault.type === 'link-break') return this.#cluster.network.break(a, b)
+    if (fault.type === 'narrow-link') {
+      this.#cluster.network.transit = this.#narrowLinks
+      if (!this.#narrowLinks.narrow(a, b, fault.bytesPerSecond)) return
+      this.#tools.after(fault.forMs, () => this.#narrowLinks.widen(a, b))
+    }
+    // A narrow link has more latency, too. So the checks do not count it as healthy.
+    this.links.slow(a, b, fault.type === 'slow-link' ? fault.factor : 2)
+    this.#tools.after(fault.forMs, () => this.links.endSlow(a, b))
+  }
+
+  #resolve(target: FaultTargetSelector): string | null {
+    return resolveFaultTarget(this.#cluster, target)
+  }
+}
