@@ -8,7 +8,13 @@ import type { Entry } from '../protocol/entry.ts'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
 import type { FilesSetAside } from '../protocol/status.ts'
 import { readTextFile, writeFileAtomically } from './files/atomic-file.ts'
-import { createFolderDurably, directoryBytes, joinPath, namesIn, syncPath } from './files/directories.ts'
+import {
+  createSubdirectoryDurably,
+  directoryBytes,
+  joinPath,
+  namesIn,
+  syncPath,
+} from './files/directories.ts'
 import type { DiskSpace } from './files/disk-space.ts'
 import type { FileSystem, StorageEnvironment } from './files/storage-environment.ts'
 
@@ -172,7 +178,7 @@ export function createAsideFolder(
 
 function createFolder(files: FileSystem, parent: string, name: string): string {
   const path = joinPath(parent, name)
-  createFolderDurably(files, path)
+  createSubdirectoryDurably(files, path)
   return path
 }
 

@@ -5,7 +5,8 @@
  */
 
 import type { TimerHandle } from '../../protocol/timers.ts'
-import type { ChainLog, WalDurabilitySetting } from '../../storage/chain-log/chain-log.ts'
+import type { ChainLog } from '../../storage/chain-log/chain-log.ts'
+import type { WalDurabilitySetting } from '../../storage/chain-log/durability-setting.ts'
 import type { ClientActivity } from './activity/activity.ts'
 import type { LocalCalls } from './clients/local-calls.ts'
 import type { NativeProtocolListener } from './clients/native-listener.ts'

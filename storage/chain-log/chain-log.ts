@@ -1,6 +1,5 @@
 /** The server's one write-ahead log, shared by its replicas: one fdatasync serves all chains. */
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
-import { type ClusterOptions, DURABILITY_MODES, type Durability } from '../../protocol/cluster.ts'
 import type { ChainId, LogPosition } from '../../protocol/ids.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
 import type { FsyncPolicy } from '../wal/wal.ts'
@@ -64,6 +63,7 @@ interface ChainTrack {
    * to ignore a sync from before the last such change.
    */
   rewrites: number
+  /** The records that the chain still needs for its recovery. */
   needed: UnflushedRecords
 }
 
@@ -130,17 +130,7 @@ export class ChainLog {
    */
   write(): void {
     if (this.#queued.some(({ chain }) => !this.#heldChains.has(chain))) {
-      for (const { chain, record } of this.#queued) {
-        const walPosition = this.#writer.append(chain, record)
-        const track = this.#track(chain)
-        track.needed.add(record, { walPosition, atBytes: this.#bytes })
-        this.#bytes += estimateRecordBytes(record)
-        if (record.type === 'truncate' || record.type === 'reset') this.#lastCancellingPosition = walPosition
-        if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
-        // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
-        if (record.type === 'member') this.#wal.syncSoon?.()
-        else addPendingPosition(track, record, walPosition)
-      }
+      for (const { chain, record } of this.#queued) this.#writeRecord(chain, record)
       this.#queued = []
       for (const track of this.#tracks.values()) track.open = null
     }
@@ -148,6 +138,18 @@ export class ChainLog {
       this.#writer.appendHint(chain, { type: 'commit', position })
     this.#commits.clear()
     this.#wal.write()
+  }
+
+  #writeRecord(chain: ChainId, record: NonCommitRecord): void {
+    const walPosition = this.#writer.append(chain, record)
+    const track = this.#track(chain)
+    track.needed.add(record, { walPosition, atBytes: this.#bytes })
+    this.#bytes += estimateRecordBytes(record)
+    if (record.type === 'truncate' || record.type === 'reset') this.#lastCancellingPosition = walPosition
+    if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
+    // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
+    if (record.type === 'member') this.#wal.syncSoon?.()
+    else addPendingPosition(track, record, walPosition)
   }
 
   /**
@@ -317,37 +319,5 @@ function addPendingPosition(
     track.open.walPosition = walPosition
     track.open.position = position
     track.open.rewrites = track.rewrites
-  }
-}
-
-/** The log's fsync policy for each durability setting of the cluster. */
-export const FSYNC_BY_DURABILITY: Readonly<Record<Durability, FsyncPolicy>> = {
-  sync: 'sync',
-  interval: 'interval',
-  memory: 'never',
-}
-
-/** The durability setting of one server's log. An operator may change it while the server runs. */
-export class WalDurabilitySetting {
-  readonly #wal: Pick<ServerWal, 'policy' | 'usePolicy'>
-  readonly #initialPolicy: FsyncPolicy
-
-  constructor(wal: Pick<ServerWal, 'policy' | 'usePolicy'>, initialPolicy: FsyncPolicy) {
-    this.#wal = wal
-    this.#initialPolicy = initialPolicy
-  }
-
-  get policy(): FsyncPolicy {
-    return this.#wal.policy ?? this.#initialPolicy
-  }
-
-  /** The durability that applies to new writes now. */
-  get present(): Durability {
-    return DURABILITY_MODES.find((durability) => FSYNC_BY_DURABILITY[durability] === this.policy) ?? 'memory'
-  }
-
-  /** Switches to the cluster's durability setting, as soon as all earlier records are synced. */
-  follow({ durability }: ClusterOptions): void {
-    this.#wal.usePolicy?.(FSYNC_BY_DURABILITY[durability])
   }
 }

@@ -54,6 +54,8 @@ export class ChainLogIndex implements LogOnDisk {
   add(entries: EntryBatch, walPosition: number, segmentStart: number): void {
     const before = asSeq(entries.firstSeq - 1)
     if (before !== this.#open?.lastSeq) {
+      // The entries do not extend the open span. If the entry before them is known and its epoch fits, the
+      // index continues from there. Otherwise it starts anew after the first of them.
       const first = entries.positionAt(entries.firstSeq)
       const epoch = before === NO_SEQ ? NO_EPOCH : this.epochAt(before)
       const follows = epoch !== null && epoch <= first.epoch

@@ -8,7 +8,7 @@ import type { WriteAheadLogRecord } from '../../chain/events.ts'
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import { asChainId, asEpoch, asSeq, type ChainId, type LogPosition } from '../../protocol/ids.ts'
 import { writeFileAtomicallyAsync } from '../files/atomic-file.ts'
-import { createFolderDurably, joinPath, namesIn, syncPath } from '../files/directories.ts'
+import { createSubdirectoryDurably, joinPath, namesIn, syncPath } from '../files/directories.ts'
 import type { StorageEnvironment } from '../files/storage-environment.ts'
 import { type Segment, segmentFile } from '../wal/segments.ts'
 import type { Wal } from '../wal/wal.ts'
@@ -87,31 +87,10 @@ export class RetainedLog {
 
   /** Loads the stored index, and adds the newer records that the log has replayed. It reads no segment. */
   open(wal: Wal, replayed: readonly ChainWalRecord[]): void {
-    const { environment, directory } = this.#options
     this.#wal = wal
-
-    const logStart = wal.segments[0]?.firstPosition ?? 1
-    let upTo = 0
-    this.#tryOrReport(() => {
-      const stored = this.#readIndex()
-      // Use the stored index only if it ends within the log. If it does not, the log was damaged or set back,
-      // or has dropped records that the index does not know.
-      if (stored !== null && stored.upTo >= logStart - 1 && stored.upTo <= wal.lastPosition) {
-        upTo = stored.upTo
-        for (const [chain, { start, spans }] of Object.entries(stored.chains))
-          this.#indexes.set(asChainId(chain), new ChainLogIndex(start, spans))
-      } else this.#deleteIndex()
-    })
-
-    this.#tryOrReport(() => {
-      for (const name of namesIn(environment.files, directory).filter((listed) => listed !== INDEX_FILE)) {
-        const file = joinPath(directory, name)
-        const firstPosition = Number.parseInt(name, 10)
-        const isIndexed = upTo > 0 && firstPosition < logStart
-        const list = isIndexed ? this.#segments : this.#toDelete
-        list.push({ file, firstPosition, bytes: environment.files.size(file) ?? 0 })
-      }
-    })
+    const indexedUpTo = this.#tryOrReport(() => this.#loadIndex(wal)) ?? 0
+    // Without an index, nothing can be found in the retained segments, so none is kept.
+    this.#tryOrReport(() => this.#findSegments(indexedUpTo > 0 ? firstPositionOf(wal) : 0))
     this.#segments.sort((a, b) => a.firstPosition - b.firstPosition)
 
     // A copy at the end of the log only repeats entries, and a crash may have cut it off.
@@ -120,9 +99,37 @@ export class RetainedLog {
       if (record.type === 'copy') {
         if (record.step === 'begin') copying.add(chain)
         else copying.delete(chain)
-      } else if (walPosition > upTo && !copying.has(chain)) this.note(chain, record, walPosition)
+      } else if (walPosition > indexedUpTo && !copying.has(chain)) this.note(chain, record, walPosition)
     }
     this.#trim()
+  }
+
+  /**
+   * Loads the stored index if it ends within the log. Otherwise the log was damaged or set back, or has
+   * dropped records that the index does not know, so the index is deleted.
+   *
+   * @returns the last position that the index covers, or null if there is none.
+   */
+  #loadIndex(wal: Wal): number | null {
+    const stored = this.#readIndex()
+    if (stored === null || stored.upTo < firstPositionOf(wal) - 1 || stored.upTo > wal.lastPosition) {
+      this.#deleteIndex()
+      return null
+    }
+    for (const [chain, { start, spans }] of Object.entries(stored.chains))
+      this.#indexes.set(asChainId(chain), new ChainLogIndex(start, spans))
+    return stored.upTo
+  }
+
+  /** Keeps the segments that begin before `keptBefore`, and queues all other files for deletion. */
+  #findSegments(keptBefore: number): void {
+    const { environment, directory } = this.#options
+    for (const name of namesIn(environment.files, directory).filter((listed) => listed !== INDEX_FILE)) {
+      const file = joinPath(directory, name)
+      const firstPosition = Number.parseInt(name, 10)
+      const list = firstPosition < keptBefore ? this.#segments : this.#toDelete
+      list.push({ file, firstPosition, bytes: environment.files.size(file) ?? 0 })
+    }
   }
 
   /** Adds a record of the log to the index. */
@@ -152,7 +159,7 @@ export class RetainedLog {
         const bytes = files.size(from) ?? 0
         if (bytes > bytesMax) return false
         const file = segmentFile(directory, firstPosition)
-        createFolderDurably(files, directory)
+        createSubdirectoryDurably(files, directory)
         files.link(from, file)
         this.#segments.push({ file, firstPosition, bytes })
         return true
@@ -247,6 +254,8 @@ export class RetainedLog {
     }
   }
 }
+
+const firstPositionOf = (wal: Wal): number => wal.segments[0]?.firstPosition ?? 1
 
 const totalBytes = (segments: readonly RetainedSegment[]): number =>
   segments.reduce((sum, { bytes }) => sum + bytes, 0)

@@ -1,4 +1,7 @@
-/** The size of a disk's reserve, and of its parts (docs/internals/space.md). This file reads no disk. */
+/**
+ * A disk's reserve is the space that keys and values may not fill, so that the log and deletions still work on
+ * a full disk (docs/internals/space.md). This file computes its size and its shares, and reads no disk.
+ */
 
 const MIB = 1024 * 1024
 export const RESERVE_BYTES_MAX = 1024 * 1024 * 1024

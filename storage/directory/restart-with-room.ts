@@ -1,7 +1,7 @@
 /**
  * Starts a server or a coordinator again after its disk was full to the last byte. A failed write or sync is
- * never retried, so the only safe way to continue is the usual recovery from the files. This class does it without an
- * operator, as soon as the disk has room.
+ * never retried, so the only safe way to continue is the usual recovery from the files. `RestartWithRoom` does
+ * it without an operator, as soon as the disk has room.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { Logger } from '../../runtime/logger.ts'

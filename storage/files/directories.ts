@@ -32,16 +32,16 @@ export async function syncPathAsync(files: FileSystem, path: string): Promise<vo
  * Creates a directory durably, unless it exists.
  * @throws if its parent is missing.
  */
-export function createFolderDurably(files: FileSystem, path: string): void {
+export function createSubdirectoryDurably(files: FileSystem, path: string): void {
   if (files.size(path) !== null) return
   files.createDirectory(path)
   syncPath(files, parentPath(path))
 }
 
-/** Returns the sorted names in a folder. An operator may remove a folder, so a missing one is empty. */
-export function namesIn(files: Pick<FileSystem, 'list'>, folder: string): string[] {
+/** Returns the sorted names in a directory. An operator may remove a directory, so a missing one is empty. */
+export function namesIn(files: Pick<FileSystem, 'list'>, directory: string): string[] {
   try {
-    return files.list(folder).sort()
+    return files.list(directory).sort()
   } catch (error) {
     if (hasErrorCode(error, 'ENOENT', 'ENOTDIR')) return []
     throw error

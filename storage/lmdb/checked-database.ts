@@ -1,12 +1,12 @@
 /**
- * Reads one sub-database of a store's file, and trusts nothing that LMDB returns.
+ * Reads one table (an LMDB sub-database) of a store's file, and trusts nothing that LMDB returns.
  *
  * A row's checksums show a damaged row that is found. But damage also hides rows:
  * 1. A bit of the key `m` flips, so that it reads `e`. A search for `m` now finds nothing.
- * 2. A binary search for the sound key `g` compares it with that row, turns right, and finds nothing either.
+ * 2. A binary search for the intact key `g` compares it with that row, turns right, and finds nothing either.
  *
  * Both searches end beside the damaged row. A damaged branch page sends a search to the edge of a wrong leaf.
- * So "there is no row here" is believed only if the rows on both sides have sound keys, and are in order.
+ * So "there is no row here" is believed only if the rows on both sides have intact keys, and are in order.
  * LMDB also ends some ranges early without an error, so the end of a range is compared with the last row.
  */
 import type { Database, RangeOptions, RootDatabase, RootDatabaseOptions } from 'lmdb'
@@ -36,13 +36,13 @@ export interface StoredRow {
   readonly value: Buffer
 }
 
-/** LMDB's statistics of a sub-database. */
+/** LMDB's statistics of a table. */
 export type DatabaseStats = Record<
   'entryCount' | 'treeBranchPageCount' | 'treeLeafPageCount' | 'overflowPages',
   number
 >
 
-/** Two neighbouring keys. Null stands for the edge of the sub-database. */
+/** Two neighbouring keys. Null stands for the edge of the table. */
 interface Gap {
   readonly before: PhysicalKey | null
   readonly after: PhysicalKey | null
@@ -80,7 +80,7 @@ export class CheckedDatabase {
   readonly #probe: Range = { start: undefined, end: undefined, reverse: false, transaction: undefined }
   readonly #probedRows: Iterable<StoredRow>
 
-  /** @param create - whether a missing sub-database is created. Otherwise it counts as damage. */
+  /** @param create - whether a missing table is created. Otherwise it counts as damage. */
   constructor(root: RootDatabase, name: SubDatabaseName, create: boolean, lastKeys: LastKeys | null = null) {
     this.#lastKeys = lastKeys
     this.name = name
@@ -197,7 +197,7 @@ export class CheckedDatabase {
     return key
   }
 
-  /** @param key - null if the sub-database seems to be empty. */
+  /** @param key - null if the table seems to be empty. */
   #checkIsLast(key: PhysicalKey | null, transaction?: LmdbTransaction): void {
     const isLast =
       key === this.#firstKey(undefined, 'backward', transaction) &&

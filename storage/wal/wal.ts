@@ -2,7 +2,7 @@
 // chains and of Raft. It does not interpret its records. Records are never changed: to cancel some, the
 // caller appends a record that says so. An appended record may be lost until `onDurable` has reported it.
 import type { TimerHandle } from '../../protocol/timers.ts'
-import { createFolderDurably, joinPath, syncPath, syncPathAsync } from '../files/directories.ts'
+import { createSubdirectoryDurably, joinPath, syncPath, syncPathAsync } from '../files/directories.ts'
 import type { StorageEnvironment } from '../files/storage-environment.ts'
 import { type WalCorruptError, WalFailedError } from './errors.ts'
 import { type WalExtent, WalExtentFile } from './extent.ts'
@@ -105,7 +105,7 @@ interface Waiter {
  * wal.append(1, bytes)
  */
 export function openWal(options: WalOptions): { wal: Wal; replay: () => Generator<WalRecord, void> } {
-  createFolderDurably(options.environment.files, options.directory)
+  createSubdirectoryDurably(options.environment.files, options.directory)
   deleteUnfinishedSegments(options.environment.files, options.directory)
   const wal = new Wal(options)
   return { wal, replay: () => wal.replay() }
@@ -380,7 +380,7 @@ export class Wal {
    * lock.
    */
   #existingDirectory(): string {
-    createFolderDurably(this.#environment.files, this.#directory)
+    createSubdirectoryDurably(this.#environment.files, this.#directory)
     return this.#directory
   }
 

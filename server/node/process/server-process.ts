@@ -44,7 +44,7 @@ import {
   type ProcessTlsCertificates,
   type TlsFilePaths,
 } from '../../../runtime/security/tls.ts'
-import { FSYNC_BY_DURABILITY } from '../../../storage/chain-log/chain-log.ts'
+import { FSYNC_BY_DURABILITY } from '../../../storage/chain-log/durability-setting.ts'
 import { openDataDirectory } from '../../../storage/directory/data-directory.ts'
 import {
   directoryCopyId,

@@ -30,8 +30,8 @@ import {
   recoverDataServer,
   type ServerMachine,
 } from '../../../server/data/wiring.ts'
-import { FSYNC_BY_DURABILITY } from '../../../storage/chain-log/chain-log.ts'
 import type { ChainWalRecord } from '../../../storage/chain-log/chain-records.ts'
+import { FSYNC_BY_DURABILITY } from '../../../storage/chain-log/durability-setting.ts'
 import { DamageFiles, type StoreFiles } from '../../../storage/damage-files.ts'
 import { replicationProtocolByName } from '../../protocols/hosts.ts'
 import { runKvOperationProgram } from '../client/programs.ts'
