@@ -1,6 +1,7 @@
 /** The names of the encodings that Redis would use for a value, as `OBJECT ENCODING` returns them. */
 import { type CollectionType, decodeCollectionRoot } from '../../../protocol/collections.ts'
-import { decodeLatin1, parseInt64OrNull } from '../resp/numbers.ts'
+import { decodeLatin1 } from '../resp/latin1.ts'
+import { parseInt64OrNull } from '../resp/numbers.ts'
 
 const LISTPACK_MEMBERS_MAX = 128
 const LISTPACK_BYTES_MAX = 64

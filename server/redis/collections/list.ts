@@ -8,7 +8,7 @@ import {
   itemOffset,
 } from '../../../protocol/list-layout.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
+import { decodeLatin1, encodeLatin1 } from '../resp/latin1.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { ListItemStorage } from './list-items.ts'
 import { findCollectionRoot } from './parts.ts'

@@ -11,8 +11,8 @@ import {
 import { fnv1a } from '../../../protocol/fnv1a.ts'
 import { asKey, type Key, type Seq } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
+import { mixBits } from '../programs/mix-bits.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { mixBits } from '../resp/numbers.ts'
 import { ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
 
 /** The empty value, for members that have only a name, such as the members of a set. */

@@ -14,7 +14,7 @@ import {
 } from '../../../protocol/collections.ts'
 import { asKey, type Key, type Seq } from '../../../protocol/ids.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { decodeLatin1, encodeLatin1 } from '../resp/numbers.ts'
+import { decodeLatin1, encodeLatin1 } from '../resp/latin1.ts'
 
 /**
  * Deletes some of the parts that a job names, until the budget is spent. It must check each part against

@@ -8,13 +8,8 @@ import {
 } from '../command.ts'
 import { changeEvent } from '../programs/command-events.ts'
 import { EXPIRY_UNCHANGED } from '../programs/program-keyspace.ts'
-import {
-  addToStoredDecimal,
-  addToStoredInteger,
-  encodeLatin1,
-  isInt64,
-  parseInt64Argument,
-} from '../resp/numbers.ts'
+import { encodeLatin1 } from '../resp/latin1.ts'
+import { addToStoredDecimal, addToStoredInteger, isInt64, parseInt64Argument } from '../resp/numbers.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 

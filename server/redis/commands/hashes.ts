@@ -17,10 +17,10 @@ import {
 } from '../command.ts'
 import { changeEvent } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
+import { encodeLatin1 } from '../resp/latin1.ts'
 import {
   addToStoredDecimal,
   addToStoredInteger,
-  encodeLatin1,
   parseFloatOrNaN,
   parseInt64Argument,
 } from '../resp/numbers.ts'

@@ -72,35 +72,53 @@ function writeSentinels(session: RedisSession, reply: ReplyWriter): void {
     )
 }
 
-function subcommand(arity: 2 | 3, write: (session: RedisSession, reply: ReplyWriter) => void): Subcommand {
-  const serve: SessionCommandHandler = (session, args, reply, mayWait) => {
-    if (!session.listener.proxies)
-      throw new ReplyError(
-        'ERR only a server with --redis-proxy is a sentinel; use a client of Redis Cluster',
-      )
-    if (arity === 3 && args.text(2) !== MASTER_NAME)
-      throw new ReplyError(`ERR No such master with that name; its name is '${MASTER_NAME}'`)
+type WriteReply = (session: RedisSession, reply: ReplyWriter) => void
+
+function checkIsSentinel({ listener }: RedisSession): void {
+  if (!listener.proxies)
+    throw new ReplyError('ERR only a server with --redis-proxy is a sentinel; use a client of Redis Cluster')
+}
+
+/** Creates a subcommand without arguments. It answers once this sentinel knows where the clients are. */
+function subcommand(write: WriteReply): Subcommand {
+  const serve: SessionCommandHandler = (session, _, reply, mayWait) => {
+    checkIsSentinel(session)
     const informed = mayWait ? session.listener.sentinel.untilInformed() : null
-    return informed?.then(() => (later: ReplyWriter) => write(session, later)) ?? write(session, reply)
+    if (informed === null) return write(session, reply)
+    return informed.then(() => (later: ReplyWriter) => write(session, later))
   }
-  return { arity, serve }
+  return { arity: 2, serve }
+}
+
+/** Creates a subcommand whose one argument is the name of the master. */
+function subcommandWithMasterName(write: WriteReply): Subcommand {
+  const { serve } = subcommand(write)
+  return {
+    arity: 3,
+    serve: (session, args, reply, mayWait) => {
+      checkIsSentinel(session)
+      if (args.text(2) !== MASTER_NAME)
+        throw new ReplyError(`ERR No such master with that name; its name is '${MASTER_NAME}'`)
+      return serve(session, args, reply, mayWait)
+    },
+  }
 }
 
 const SENTINEL: SubcommandTable = {
-  'get-master-addr-by-name': subcommand(3, (session, reply) => {
+  'get-master-addr-by-name': subcommandWithMasterName((session, reply) => {
     const { host, port } = requireMaster(session).address
     reply.texts([host, String(port)])
   }),
-  master: subcommand(3, writeMaster),
-  masters: subcommand(2, (session, reply) => {
+  master: subcommandWithMasterName(writeMaster),
+  masters: subcommand((session, reply) => {
     // redis-py asks the next sentinel after an empty list, but not after an error.
     if (session.listener.sentinel.masterOf(session) === null) return reply.array(0)
     reply.array(1)
     writeMaster(session, reply)
   }),
-  replicas: subcommand(3, writeReplicas),
-  slaves: subcommand(3, writeReplicas),
-  sentinels: subcommand(3, writeSentinels),
+  replicas: subcommandWithMasterName(writeReplicas),
+  slaves: subcommandWithMasterName(writeReplicas),
+  sentinels: subcommandWithMasterName(writeSentinels),
 }
 
 export const SENTINEL_COMMAND: SessionCommand = {

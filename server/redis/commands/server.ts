@@ -1,3 +1,4 @@
+/** Commands about the server itself, such as INFO, CONFIG and ROLE, and stubs for unsupported commands. */
 import { lastBackupUnixSeconds } from '../../../protocol/cluster.ts'
 import {
   type RedisSession,
@@ -44,6 +45,38 @@ export const SET_EVENT_CLASSES: ListenerTask<string, void> = {
   },
 }
 
+/**
+ * Implements CONFIG SET. Only `notify-keyspace-events` can change. Any other setting is accepted if it gets
+ * the value that it already has.
+ */
+const setConfig: SessionCommandHandler = (session, args, reply, mayWait) => {
+  const { settings } = session.listener
+  let classes: string | null = null
+  for (let i = 2; i < args.count; i += 2) {
+    const name = args.lower(i)
+    const value = i + 1 < args.count ? args.text(i + 1) : null
+    if (!settings.has(name))
+      throw new ReplyError(`ERR Unknown option or number of arguments for CONFIG SET - '${args.text(i)}'`)
+    if (name === 'notify-keyspace-events' && value !== null) classes = parseEventClasses(session, value)
+    else if (value !== settings.get(name))
+      throw new ReplyError(
+        `ERR CONFIG SET failed (possibly related to argument '${name}') - can't set immutable config`,
+      )
+  }
+  if (classes === null) return reply.ok()
+  const request = { task: SET_EVENT_CLASSES, input: classes, mayWait }
+  return serveEverywhere(session, request, reply, (_, later) => later.ok())
+}
+
+/** @throws {ReplyError} a class is unknown, or this cluster has no keyspace events. */
+function parseEventClasses({ listener }: RedisSession, text: string): string {
+  const classes = normalizeKeyspaceEventClasses(text)
+  if (classes === null) throw new ReplyError(ERR_INVALID_EVENT_CLASS)
+  const enablesEvents = classes.includes('K') || classes.includes('E')
+  if (enablesEvents && !listener.changes.isSupported) throw new ReplyError(ERR_EVENTS_UNSUPPORTED)
+  return classes
+}
+
 const CONFIG: SubcommandTable = {
   get: {
     arity: -3,
@@ -55,36 +88,7 @@ const CONFIG: SubcommandTable = {
       reply.fields(Object.fromEntries([...listener.settings].filter(([name]) => isWanted(name))))
     },
   },
-  set: {
-    arity: -4,
-    serve: (session, args, reply, mayWait) => {
-      const { listener } = session
-      const { settings } = listener
-      let classes: string | null = null
-      for (let i = 2; i < args.count; i += 2) {
-        const name = args.lower(i)
-        const value = settings.get(name)
-        if (value === undefined)
-          throw new ReplyError(`ERR Unknown option or number of arguments for CONFIG SET - '${args.text(i)}'`)
-        if (name === 'notify-keyspace-events' && i + 1 < args.count) {
-          const wanted = normalizeKeyspaceEventClasses(args.text(i + 1))
-          if (wanted === null) throw new ReplyError(ERR_INVALID_EVENT_CLASS)
-          if (/[KE]/.test(wanted) && !listener.changes.isSupported)
-            throw new ReplyError(ERR_EVENTS_UNSUPPORTED)
-          classes = wanted
-          continue
-        }
-        if (i + 1 >= args.count || value !== args.text(i + 1))
-          throw new ReplyError(
-            `ERR CONFIG SET failed (possibly related to argument '${name}') - can't set immutable config`,
-          )
-      }
-      if (classes === null) return reply.ok()
-      return serveEverywhere(session, { task: SET_EVENT_CLASSES, input: classes, mayWait }, reply, (_, to) =>
-        to.ok(),
-      )
-    },
-  },
+  set: { arity: -4, serve: setConfig },
   resetstat: {
     arity: 2,
     serve: ({ listener }, _, reply) => {
@@ -108,7 +112,7 @@ const LATENCY: SubcommandTable = {
 
 const SLEEP_SECONDS_MAX = 10
 
-/** Runs DEBUG SLEEP, for tests: only this connection sleeps. */
+/** Implements DEBUG, for tests. SLEEP delays only this connection, and JMAP does nothing. */
 async function debug({ listener }: RedisSession, args: RespRequestArguments) {
   const subcommand = args.upper(1)
   if (subcommand === 'SLEEP' && args.count === 3) {

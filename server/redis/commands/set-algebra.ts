@@ -76,8 +76,7 @@ function openOperand(keyspace: ProgramKeyspace, key: Key): Operand | null {
   return root?.type === 'zset' ? new SortedSet(keyspace, key, root) : openPlainSet(keyspace, key)
 }
 
-/** A member's name and its score. */
-type Entry = readonly [string, number]
+type NameAndScore = readonly [name: string, score: number]
 
 /** Computes the union, intersection or difference of the source sets, as a map from member to score. */
 function combine(operation: Operation, sources: readonly Source[], aggregate = sum): Map<string, number> {
@@ -101,7 +100,7 @@ function* intersection(
   sources: readonly Source[],
   aggregate: Aggregate,
   wanted = Infinity,
-): Generator<Entry, void> {
+): Generator<NameAndScore, void> {
   const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
   if (smallest === undefined) return
   for (const { name, score: own } of smallest.members?.inOrder(wanted) ?? []) {
@@ -126,7 +125,7 @@ function countCommon(sources: readonly Source[], limit: number): number {
  * Yields the members that only the first set has, with their scores. Another set is read whole if it is not
  * larger than the first one, and is otherwise asked for each member. So no set costs more than its size.
  */
-function* difference([first, ...others]: readonly Source[]): Generator<Entry, void> {
+function* difference([first, ...others]: readonly Source[]): Generator<NameAndScore, void> {
   if (first === undefined) return
   const larger = others.filter((other) => sizeOf(other) > sizeOf(first))
   const inSmaller = union(
@@ -167,28 +166,34 @@ type OptionName = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
 function parseOptions(
   args: RespRequestArguments,
   at: number,
-  count: number,
+  keyCount: number,
   allowed: readonly OptionName[],
 ): Options {
   let weights: number[] = []
   let aggregate = sum
   let withScores = false
-  let limit = Infinity
+  let limit = 0
   for (let i = at; i < args.count; i++) {
     const option = allowed.find((each) => each === args.upper(i))
     const left = args.count - i - 1
     if (option === 'WITHSCORES') withScores = true
-    else if (option === 'WEIGHTS' && left >= count) {
-      weights = Array.from({ length: count }, (_, at) => parseScoreOrNaN(args.text(i + 1 + at)))
-      if (weights.some(Number.isNaN)) throw new NotFloatError('ERR weight value is not a float')
-      i += count
+    else if (option === 'WEIGHTS' && left >= keyCount) {
+      weights = parseWeights(args, i + 1, keyCount)
+      i += keyCount
     } else if (option === 'AGGREGATE' && left >= 1)
       aggregate = AGGREGATES[args.upper(++i)] ?? throwSyntaxError()
     else if (option === 'LIMIT' && left >= 1)
-      limit = parseCountArgument(args, ++i, "ERR LIMIT can't be negative") || Infinity
+      limit = parseCountArgument(args, ++i, "ERR LIMIT can't be negative")
     else throwSyntaxError()
   }
-  return { weights, aggregate, withScores, limit }
+  // LIMIT 0 means that there is no limit.
+  return { weights, aggregate, withScores, limit: limit === 0 ? Infinity : limit }
+}
+
+function parseWeights(args: RespRequestArguments, first: number, count: number): number[] {
+  const weights = Array.from({ length: count }, (_, i) => parseScoreOrNaN(args.text(first + i)))
+  if (weights.some(Number.isNaN)) throw new NotFloatError('ERR weight value is not a float')
+  return weights
 }
 
 const sortByScore = (scores: ReadonlyMap<string, number>): ScoredMember[] =>
@@ -200,7 +205,7 @@ const COST_PER_RESULT_MEMBER = 2
 /**
  * Opens the sorted or plain sets of a request, and reads its options. Argument `at` is the number of sets.
  */
-function sortedSources(
+function openSortedSources(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   { at, allowed }: { at: number; allowed: readonly OptionName[] },
@@ -211,13 +216,13 @@ function sortedSources(
   return { sources: found.map((members, i) => ({ members, weight: options.weights[i] ?? 1 })), options }
 }
 
-/** Computes the union, intersection or difference of the sets that `sortedSources` opens. */
+/** Computes the union, intersection or difference of the sets that `openSortedSources` opens. */
 function combineSorted(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
   { operation, ...form }: { operation: Operation; at: number; allowed: readonly OptionName[] },
 ): { readonly scores: Map<string, number>; readonly options: Options } {
-  const { sources, options } = sortedSources(keyspace, args, form)
+  const { sources, options } = openSortedSources(keyspace, args, form)
   const scores = combine(operation, sources, options.aggregate)
   keyspace.spend(scores.size * COST_PER_RESULT_MEMBER)
   return { scores, options }
@@ -258,23 +263,23 @@ const sortedSetStoreCommand = (operation: Operation): RedisCommand => ({
   },
 })
 
-const countSorted: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const { sources, options } = sortedSources(keyspace, args, { at: 1, allowed: ['LIMIT'] })
+const zintercard: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const { sources, options } = openSortedSources(keyspace, args, { at: 1, allowed: ['LIMIT'] })
   reply.integer(countCommon(sources, options.limit))
 }
 
-const plainSources = (keyspace: ProgramKeyspace, keys: readonly Key[]): Source[] =>
+const openPlainSources = (keyspace: ProgramKeyspace, keys: readonly Key[]): Source[] =>
   keys.map((key) => ({ members: openPlainSet(keyspace, key), weight: 1 }))
 
 const combinePlain = (
   keyspace: ProgramKeyspace,
   operation: Operation,
   keys: readonly Key[],
-): Map<string, number> => combine(operation, plainSources(keyspace, keys))
+): Map<string, number> => combine(operation, openPlainSources(keyspace, keys))
 
 /** Implements SUNION, SINTER or SDIFF. */
-const plainSetCommand = (name: string, operation: Operation): RedisCommand => ({
-  name,
+const plainSetCommand = (operation: Operation): RedisCommand => ({
+  name: `s${operation}`,
   arity: -2,
   flags: ['readonly'],
   group: 'set',
@@ -312,22 +317,22 @@ function readSintercardKeys(args: RespRequestArguments): Key[] {
   return readKeyArguments(args, 2, count)
 }
 
-const countPlain: KeyspaceCommandHandler = (keyspace, args, reply) => {
+const sintercard: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const keys = readSintercardKeys(args)
   const { limit } = parseOptions(args, 2 + keys.length, 0, ['LIMIT'])
-  reply.integer(countCommon(plainSources(keyspace, keys), limit))
+  reply.integer(countCommon(openPlainSources(keyspace, keys), limit))
 }
 
 const COUNT = { arity: -3, flags: ['readonly'], summary: 'Counts common members.' } as const
 
 export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
-  plainSetCommand('sinter', 'inter'),
-  plainSetCommand('sunion', 'union'),
-  plainSetCommand('sdiff', 'diff'),
+  plainSetCommand('inter'),
+  plainSetCommand('union'),
+  plainSetCommand('diff'),
   plainSetStoreCommand('inter'),
   plainSetStoreCommand('union'),
   plainSetStoreCommand('diff'),
-  { ...COUNT, name: 'sintercard', group: 'set', keysOf: readSintercardKeys, run: countPlain },
+  { ...COUNT, name: 'sintercard', group: 'set', keysOf: readSintercardKeys, run: sintercard },
   sortedSetCommand('inter'),
   sortedSetCommand('union'),
   sortedSetCommand('diff'),
@@ -339,6 +344,6 @@ export const SET_ALGEBRA_COMMANDS: readonly RedisCommand[] = [
     name: 'zintercard',
     group: 'sorted-set',
     keysOf: (args) => readCountedKeys(args, 1),
-    run: countSorted,
+    run: zintercard,
   },
 ]

@@ -10,6 +10,7 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 interface SetOptions {
   readonly condition: WriteCondition | null
   readonly expiry: Expiry
+  /** Whether the reply is the old value (option GET). */
   readonly get: boolean
 }
 
@@ -28,9 +29,17 @@ const EXPIRY_FORMATS: Readonly<Record<string, ExpiryArgumentFormat>> = {
   PXAT: { unitMs: 1, relative: false },
 }
 
+/** The earliest expiry time. It is 1, because 0 means that a key never expires. */
+const EARLIEST_WALL_MS = 1
+
 export const isExpiryOption = (option: string): boolean => option in EXPIRY_FORMATS
 
-/** @throws {ReplyError} an option is unknown, or excluded by another one. */
+/**
+ * Parses the options from argument `first` on. As in Redis, NX or XX may be repeated.
+ *
+ * @param name - the command, for error messages.
+ * @throws {ReplyError} an option is unknown, or excluded by another one.
+ */
 export function parseSetCommandOptions(
   args: RespRequestArguments,
   first: number,
@@ -47,12 +56,11 @@ export function parseSetCommandOptions(
     if (format !== undefined && expiry === null && i + 1 < args.count) {
       i++
       expiry = parsePositiveExpiry(args, i, format, { wallMs, name })
-    } else if ((option === 'NX' || option === 'XX') && condition === null)
-      condition = { type: option === 'NX' ? 'absent' : 'present' }
+    } else if (option === 'NX' && condition?.type !== 'present') condition ??= { type: 'absent' }
+    else if (option === 'XX' && condition?.type !== 'absent') condition ??= { type: 'present' }
     else if (option === 'KEEPTTL' && expiry === null) expiry = EXPIRY_UNCHANGED
     else if (option === 'GET') get = true
-    // Redis lets a client repeat its condition.
-    else if (option !== (condition?.type === 'absent' ? 'NX' : 'XX')) throwSyntaxError()
+    else throwSyntaxError()
   }
   return { condition, expiry: expiry ?? EXPIRY_NEVER, get }
 }
@@ -86,5 +94,5 @@ export function parseExpiryArgument(
   clampExpiryTime(ms, name) // the time alone must fit, too
   const at = clampExpiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
   if (relative && ms > 0n) return { type: 'span', ms: asMillis(Math.min(Number(ms), MILLIS_MAX)) }
-  return { type: 'set', atWallMs: asMillis(relative ? 1 : Math.max(1, at)) }
+  return { type: 'set', atWallMs: asMillis(relative ? EARLIEST_WALL_MS : Math.max(EARLIEST_WALL_MS, at)) }
 }

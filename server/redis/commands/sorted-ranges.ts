@@ -7,9 +7,10 @@ import {
   readSelectedMembers,
   type SortedSetRange,
   type SortedSetRangeType,
+  type SortedSetSelection,
   selectSortedSetRange,
 } from '../collections/sorted/sorted-range.ts'
-import { openSortedSet, replaceKeyWithSortedSet } from '../collections/sorted/sorted-set.ts'
+import { openSortedSet, replaceKeyWithSortedSet, type SortedSet } from '../collections/sorted/sorted-set.ts'
 import {
   KEY_SPEC_FIRST_ARGUMENT,
   KEY_SPEC_FIRST_TWO_ARGUMENTS,
@@ -25,14 +26,12 @@ import { replyWithRankRange, replyWithScoredMembers } from './sorted-sets.ts'
 
 const SORTED = { group: 'sorted-set', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 
-/**
- * The kind of range that a command's name implies. ZRANGE and ZRANGESTORE take it from their options instead.
- */
-interface Form {
+/** The parts of a query that a command's name implies. ZRANGE and ZRANGESTORE take them from options. */
+interface ImpliedOptions {
   readonly type?: SortedSetRangeType
   readonly isReverse?: boolean
-  /** The index of the argument that names the sorted set to read. */
-  readonly source: 1 | 2
+  /** Set for ZRANGESTORE, whose first argument is the destination, and which has no WITHSCORES. */
+  readonly isStore?: true
 }
 
 interface Query extends RangeDirectionAndLimit {
@@ -47,19 +46,21 @@ const RANGE_TYPE_BY_OPTION: Readonly<Record<string, SortedSetRangeType>> = { BYS
  * Parses the arguments after the key.
  * @throws {ReplyError} they are invalid.
  */
-function parseRangeQuery(args: RespRequestArguments, form: Form): Query {
-  let { type, isReverse } = form
+function parseRangeQuery(args: RespRequestArguments, implied: ImpliedOptions): Query {
+  const firstBound = implied.isStore ? 3 : 2
+  const secondBound = firstBound + 1
+  let { type, isReverse } = implied
   let withScores = false
   let offset = 0
   let count = NO_LIMIT
-  for (let i = form.source + 3; i < args.count; i++) {
+  for (let i = secondBound + 1; i < args.count; i++) {
     const option = args.upper(i)
-    if (option === 'WITHSCORES' && form.source === 1) withScores = true
+    if (option === 'WITHSCORES' && !implied.isStore) withScores = true
     else if (option === 'LIMIT' && i + 2 < args.count) {
       offset = parseIntegerArgument(args, i + 1)
       count = parseIntegerArgument(args, i + 2)
       i += 2
-    } else if (option === 'REV' && form.isReverse === undefined) isReverse = true
+    } else if (option === 'REV' && implied.isReverse === undefined) isReverse = true
     else if (RANGE_TYPE_BY_OPTION[option] !== undefined && type === undefined)
       type = RANGE_TYPE_BY_OPTION[option]
     else throwSyntaxError()
@@ -72,19 +73,18 @@ function parseRangeQuery(args: RespRequestArguments, form: Form): Query {
     )
   if (withScores && type === 'name')
     throw new ReplyError('ERR syntax error, WITHSCORES not supported in combination with BYLEX')
-  const first = form.source + 1
-  const second = form.source + 2
+  // A reverse range of scores or names begins with its maximum. Reverse ranks count from the end instead.
   const isSwapped = isReverse && type !== 'rank'
   const range = parseRangeArguments(
     args,
     type,
-    isSwapped ? { min: second, max: first } : { min: first, max: second },
+    isSwapped ? { min: secondBound, max: firstBound } : { min: firstBound, max: secondBound },
   )
   return { range, isReverse, withScores, offset, count }
 }
 
-const store: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const query = parseRangeQuery(args, { source: 2 })
+const storeRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
+  const query = parseRangeQuery(args, { isStore: true })
   const zset = openSortedSet(keyspace, readKeyArgument(args, 2))
   const found =
     zset === null
@@ -97,8 +97,7 @@ const store: KeyspaceCommandHandler = (keyspace, args, reply) => {
 /** The units of work for printing a score. */
 const COST_OF_SCORE = 0.6
 
-function readRangeCommand(name: string, implied: Omit<Form, 'source'> = {}): RedisCommand {
-  const form: Form = { source: 1, ...implied }
+function readRangeCommand(name: string, implied: ImpliedOptions = {}): RedisCommand {
   return {
     ...SORTED,
     name,
@@ -106,7 +105,7 @@ function readRangeCommand(name: string, implied: Omit<Form, 'source'> = {}): Red
     flags: ['readonly'],
     summary: 'Reads a range of members.',
     run: (keyspace, args, reply) => {
-      const query = parseRangeQuery(args, form)
+      const query = parseRangeQuery(args, implied)
       const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
       if (zset === null) return reply.array(0)
       const selection = selectSortedSetRange(zset, query.range, query)
@@ -128,6 +127,8 @@ const countRangeCommand = (name: string, type: SortedSetRangeType): RedisCommand
     const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
+    // A range of names needs a test of each member if the scores differ. Like Redis, count a large set by
+    // ranks anyway.
     const testsEachMember = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
     reply.integer(
       testsEachMember ? readSelectedMembers(zset, selection).length : selection.to - selection.from,
@@ -146,14 +147,22 @@ const removeRangeCommand = (name: string, type: SortedSetRangeType): RedisComman
     const range = parseRangeArguments(args, type, { min: 2, max: 3 })
     const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
-    const selection = selectSortedSetRange(zset, range)
-    const rankCount = selection.to - selection.from
-    const admitted = selection.admits === undefined ? null : readSelectedMembers(zset, selection)
-    if (admitted === null || admitted.length === rankCount) zset.removeRanks(selection)
-    else if (admitted.filter(({ name }) => zset.delete(name)).length > 0) zset.close()
-    reply.integer(admitted?.length ?? rankCount)
+    reply.integer(removeSelected(zset, selectSortedSetRange(zset, range)))
   },
 })
+
+/** Removes the selected members, and returns their number. Removing whole ranks is much faster. */
+function removeSelected(zset: SortedSet, selection: SortedSetSelection): number {
+  const rankCount = selection.to - selection.from
+  const members = selection.admits === undefined ? null : readSelectedMembers(zset, selection)
+  if (members === null || members.length === rankCount) {
+    zset.removeRanks(selection)
+    return rankCount
+  }
+  for (const { name } of members) zset.delete(name)
+  if (members.length > 0) zset.close()
+  return members.length
+}
 
 export const SORTED_RANGE_COMMANDS: readonly RedisCommand[] = [
   readRangeCommand('zrange'),
@@ -175,6 +184,6 @@ export const SORTED_RANGE_COMMANDS: readonly RedisCommand[] = [
     keys: KEY_SPEC_FIRST_TWO_ARGUMENTS,
     summary: 'Stores a range of members under another key.',
     events: eventOrDel('zrangestore'),
-    run: store,
+    run: storeRange,
   },
 ]

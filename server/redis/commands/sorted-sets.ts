@@ -16,7 +16,8 @@ import {
 } from '../command.ts'
 import { changeEvent, eventsPerKey } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
-import { encodeLatin1, formatDouble, parseScoreOrNaN } from '../resp/numbers.ts'
+import { encodeLatin1 } from '../resp/latin1.ts'
+import { formatDouble, parseScoreOrNaN } from '../resp/numbers.ts'
 import { ERR_NOT_FLOAT, NotFloatError, ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
@@ -151,20 +152,23 @@ const pop =
     if (zset === null) return reply.array(0)
     const from = isReverse ? Math.max(0, zset.size - count) : 0
     const ranks = { from, to: Math.min(zset.size, from + count) }
-    replyWithRankRange(zset, ranks, reply, { withScores: true, isReverse }, hasCount && reply.protocol === 3)
+    replyWithRankRange(zset, ranks, reply, { withScores: true, isReverse, isFlat: !hasCount })
     zset.removeRanks(ranks, isReverse)
   }
 
-/**
- * Writes members, each with its score if wanted.
- * @param isNested - each pair is an array of its own.
- */
+interface MemberReplyOptions {
+  readonly withScores: boolean
+  /** Set if names and scores alternate in one array even in RESP3, where each pair is otherwise an array. */
+  readonly isFlat?: boolean
+}
+
+/** Writes members, each with its score if wanted. */
 export function replyWithScoredMembers(
   members: readonly ScoredMember[],
   reply: ReplyWriter,
-  { withScores }: { readonly withScores: boolean },
-  isNested = reply.protocol === 3,
+  { withScores, isFlat }: MemberReplyOptions,
 ): void {
+  const isNested = reply.protocol === 3 && !isFlat
   reply.array(withScores && !isNested ? 2 * members.length : members.length)
   for (const { name, score } of members) {
     if (withScores && isNested) reply.array(2)
@@ -178,9 +182,9 @@ export function replyWithRankRange(
   zset: SortedSet,
   ranks: RankRange,
   reply: ReplyWriter,
-  { withScores, isReverse }: { readonly withScores: boolean; readonly isReverse: boolean },
-  isNested = reply.protocol === 3,
+  { withScores, isFlat, isReverse }: MemberReplyOptions & { readonly isReverse: boolean },
 ): void {
+  const isNested = reply.protocol === 3 && !isFlat
   reply.array((ranks.to - ranks.from) * (withScores && !isNested ? 2 : 1))
   zset.visit(ranks, isReverse, (leaf, first, end) => {
     for (let i = first; i < end; i++) {
@@ -199,16 +203,17 @@ const SORTED_SET_ADAPTER: CollectionTypeAdapter = {
   formatForScan: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
 }
 
-const isIncr = (word: string, i: number, words: readonly string[]): boolean =>
-  /^incr$/i.test(word) && words.slice(0, i).every((option) => /^(nx|xx|gt|lt|ch)$/i.test(option))
-
 /** The name, the key, five options, a score and a member. */
 const INCR_ARGUMENTS_MAX = 9
 
-/** INCR is an option only in a request with one score and one member. */
-const eventsOfAdd = eventsPerKey((_, args) => [
-  args.count <= INCR_ARGUMENTS_MAX && args.texts(2).slice(0, -2).some(isIncr) ? 'zincr' : 'zadd',
-])
+/** Whether a ZADD has the option INCR. The options end at the first score. */
+function hasIncrOption(args: RespRequestArguments): boolean {
+  if (args.count > INCR_ARGUMENTS_MAX) return false
+  for (let i = 2; i < args.count && isOption(args.upper(i)); i++) if (args.upper(i) === 'INCR') return true
+  return false
+}
+
+const eventsOfAdd = eventsPerKey((_, args) => [hasIncrOption(args) ? 'zincr' : 'zadd'])
 
 export const SORTED_SET_COMMANDS: readonly RedisCommand[] = [
   { ...ADD, name: 'zadd', arity: -4, summary: 'Gives members a score.', events: eventsOfAdd, run: add() },

@@ -25,8 +25,9 @@ const STRING = { group: 'string', keys: KEY_SPEC_FIRST_ARGUMENT } as const
 const READ = { ...STRING, flags: ['readonly', 'fast'] } as const
 const RANGE = { ...STRING, flags: ['readonly'], arity: 4, summary: 'Reads a part of a value.' } as const
 const WRITE = { ...STRING, flags: ['write', 'denyoom'] } as const
-const FAST = { ...STRING, flags: ['write', 'denyoom', 'fast'] } as const
-const TAKE = { ...STRING, flags: ['write', 'fast'] } as const
+const FAST_WRITE = { ...STRING, flags: ['write', 'denyoom', 'fast'] } as const
+/** These writes need no more space, so they lack the flag `denyoom`. */
+const READ_AND_CHANGE = { ...STRING, flags: ['write', 'fast'] } as const
 
 const EMPTY = new Uint8Array(0)
 
@@ -58,7 +59,7 @@ const eventsOfSetWithExpiry = eventsPerKey(({ exists }) =>
 )
 
 const eventsOfSet: EventRule = (changed, args) => {
-  const hasExpiry = args.texts(3).some((word) => /^[EP]X(AT)?$/i.test(word))
+  const hasExpiry = args.texts(3).some((word) => isExpiryOption(word.toUpperCase()))
   const rule = hasExpiry ? eventsOfSetWithExpiry : changeEvent('set')
   return rule(changed, args)
 }
@@ -68,7 +69,7 @@ const eventsOfGetEx: EventRule = (changed, args) =>
 
 /** A key that is named twice has two events. */
 const eventsOfSetAll: EventRule = (_, args) =>
-  Array.from({ length: (args.count - 1) / 2 }, (_, i) => [readKeyArgument(args, 1 + 2 * i), ['set']])
+  keyIndexesOfPairs(args).map((i) => [readKeyArgument(args, i), ['set']])
 
 /** Implements SETEX and PSETEX. */
 const setWithTime = (name: string, unitMs: number): RedisCommand => ({
@@ -153,6 +154,7 @@ const setRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(part.length === 0 ? before.length : overwrite(keyspace, key, before, offset, part))
 }
 
+/** Implements GETEX key [PERSIST | EX seconds | ...]. The time is checked only if the key exists. */
 const getWithExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const key = readKeyArgument(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
@@ -168,6 +170,7 @@ const getWithExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
   if (expiry !== null && !isTheSame) keyspace.put(key, old.value, expiry)
 }
 
+/** Implements GETRANGE. Both positions are inclusive, and a negative one counts from the end. */
 const getRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const first = parseIntegerArgument(args, 2)
   const last = parseIntegerArgument(args, 3)
@@ -179,6 +182,7 @@ const getRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.bulk(start > end || length === 0 ? EMPTY : value.subarray(start, end + 1))
 }
 
+/** Implements MGET. A key that holds a collection counts as absent, as in Redis. */
 const getAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.array(args.count - 1)
   for (let i = 1; i < args.count; i++) {
@@ -203,7 +207,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
   { ...RANGE, name: 'substr', run: getRange },
   { ...WRITE, name: 'set', arity: -3, summary: 'Sets a value.', events: eventsOfSet, run: set },
   {
-    ...FAST,
+    ...FAST_WRITE,
     name: 'setnx',
     arity: 3,
     summary: 'Sets a value if there is none.',
@@ -213,7 +217,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
   setWithTime('setex', 1000),
   setWithTime('psetex', 1),
   {
-    ...FAST,
+    ...FAST_WRITE,
     name: 'getset',
     arity: 3,
     summary: 'Sets a value and reads the one before.',
@@ -221,7 +225,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     run: getAndSet,
   },
   {
-    ...TAKE,
+    ...READ_AND_CHANGE,
     name: 'getdel',
     arity: 2,
     summary: 'Reads a value and deletes it.',
@@ -229,7 +233,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     run: getAndDelete,
   },
   {
-    ...TAKE,
+    ...READ_AND_CHANGE,
     name: 'getex',
     arity: -2,
     summary: 'Reads a value, sets its expiry.',
@@ -256,7 +260,7 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     run: setAllIfAbsent,
   },
   {
-    ...FAST,
+    ...FAST_WRITE,
     name: 'append',
     arity: 3,
     summary: 'Adds to the end of a value.',

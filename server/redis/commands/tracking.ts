@@ -28,15 +28,7 @@ function parseTrackingOptions(session: RedisSession, args: RespRequestArguments)
     const value = i + 1 < args.count ? args.text(i + 1) : null
     if (option === 'REDIRECT' && value !== null && redirect === null) {
       redirect = parseIntegerArgument(args, i + 1)
-      const { principal, listener } = session
-      if (
-        ![...listener.sessions].some(
-          (other) => other.id === redirect && other.principal?.name === principal?.name,
-        )
-      )
-        throw new ReplyError(
-          `ERR The client ID you want redirect to does not exist${isProxyWithPeers(listener) ? PROXY_REDIRECT_HINT : ''}`,
-        )
+      checkRedirectTarget(session, redirect)
       i++
     } else if (option === 'PREFIX' && value !== null) {
       prefixes.push(value)
@@ -50,13 +42,25 @@ function parseTrackingOptions(session: RedisSession, args: RespRequestArguments)
   const opt = parseOptMode(given)
   if (opt !== null && broadcast) throw new ReplyError('ERR OPTIN and OPTOUT are not compatible with BCAST')
   const existing = session.tracking?.prefixes ?? []
-  if (existing.length + prefixes.length > PREFIXES_MAX)
-    throw new ReplyError(`ERR a connection has at most ${PREFIXES_MAX} prefixes`)
-  if ([...existing, ...prefixes].reduce((sum, { length }) => sum + length, 0) > PREFIX_BYTES_MAX)
-    throw new ReplyError(`ERR the prefixes of a connection have at most ${PREFIX_BYTES_MAX} bytes`)
+  checkPrefixLimits([...existing, ...prefixes])
   refuseOverlap(prefixes, existing)
   const all = [...new Set([...existing, ...prefixes])].sort()
   return { redirect, broadcast, prefixes: all, opt, noLoop: given.has('NOLOOP') }
+}
+
+/** @throws {ReplyError} the same user has no connection with this id at this server. */
+function checkRedirectTarget({ principal, listener }: RedisSession, id: number): void {
+  for (const other of listener.sessions)
+    if (other.id === id && other.principal?.name === principal?.name) return
+  const hint = isProxyWithPeers(listener) ? PROXY_REDIRECT_HINT : ''
+  throw new ReplyError(`ERR The client ID you want redirect to does not exist${hint}`)
+}
+
+function checkPrefixLimits(prefixes: readonly string[]): void {
+  if (prefixes.length > PREFIXES_MAX)
+    throw new ReplyError(`ERR a connection has at most ${PREFIXES_MAX} prefixes`)
+  if (prefixes.reduce((sum, { length }) => sum + length, 0) > PREFIX_BYTES_MAX)
+    throw new ReplyError(`ERR the prefixes of a connection have at most ${PREFIX_BYTES_MAX} bytes`)
 }
 
 function parseOptMode(given: ReadonlySet<string>): ClientTrackingOptions['opt'] {

@@ -1,3 +1,7 @@
+/**
+ * MULTI, EXEC and WATCH. At EXEC, the queued commands on keys run first, atomically at a replica. Then the
+ * queued messages are published. The commands about the connection or the server run last.
+ */
 import { asSeq, type Key } from '../../../protocol/ids.ts'
 import { COMMAND_KEY_BYTES_MAX, totalKeyCostBytes } from '../../../protocol/limits.ts'
 import type { WatchedVersion } from '../../../protocol/programs.ts'
@@ -34,8 +38,9 @@ const workLimitMessage = (unitsMax: number) =>
 const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 /**
- * Reads the version of each key for WATCH, or 0 for an absent key. They are followed by the commit point and
- * the last slot move, if the replica remembers deletions. This reply is not sent to the client.
+ * Reads the versions of the keys of a WATCH, at a replica. The reply goes to `parseWatchedVersions`, and not
+ * to the client. It has the form `<version> <version> ...[,<commit point>,<last slot move>]`. An absent key
+ * has the version 0. The part in brackets is present if the replica remembers deletions.
  */
 const readVersions: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const versions = readKeyArguments(args, 1).map((key) => keyspace.item(key)?.version ?? 0)
@@ -154,6 +159,20 @@ function exec(session: RedisSession): void {
   // LOAD, but an EVALSHA in the same transaction may already need the script.
   for (const { command, args } of requests)
     if (command.serve !== undefined) command.cacheScript?.(args, session.listener.programServices.scripts)
+  const { messages, refusals } = encodeQueuedMessages(session, requests)
+  session.pipeline.addTransaction({
+    operation: 'exec',
+    requests: requests.filter(({ command }) => command.serve === undefined && command.message === undefined),
+    watched,
+    isTracked: isNextReadCachedByClient(session) || requests.some(mayBeginTracking),
+    messages,
+    writeReply: (result, reply, receivers) =>
+      writeExecReply(session, { requests, refusals, result, receivers }, reply),
+  })
+}
+
+/** Encodes the messages of the queued PUBLISH commands. A refused one fails only its own request. */
+function encodeQueuedMessages(session: RedisSession, requests: readonly RedisRequest<SessionCommand>[]) {
   const messages: Uint8Array[] = []
   const refusals = new Map<RedisRequest, ReplyError>()
   for (const request of requests)
@@ -164,15 +183,7 @@ function exec(session: RedisSession): void {
       if (!(error instanceof ReplyError)) throw error
       refusals.set(request, error)
     }
-  session.pipeline.addTransaction({
-    operation: 'exec',
-    requests: requests.filter(({ command }) => command.serve === undefined && command.message === undefined),
-    watched,
-    isTracked: isNextReadCachedByClient(session) || requests.some(mayBeginTracking),
-    messages,
-    writeReply: (result, reply, receivers) =>
-      writeExecReply(session, { requests, refusals, result, receivers }, reply),
-  })
+  return { messages, refusals }
 }
 
 interface ExecutedTransaction {
@@ -211,10 +222,7 @@ function writeExecReply(
         throw new ReplyError(
           `ERR the replies of a transaction have at most ${REDIS_LISTENER_LIMITS.outputBytesMax} bytes`,
         )
-      meter.spend(
-        (command.flags.includes('fast') && command.name !== 'client' ? 1 : COST_OF_SLOW_COMMAND) +
-          args.count / ARGUMENTS_PER_UNIT,
-      )
+      meter.spend(costOfQueuedCommand(request))
       const before = reply.length
       command.serve(session, args, reply, false)
       meter.units += (reply.length - before) / REPLY_BYTES_PER_UNIT // the next command is refused, not this one
@@ -227,6 +235,12 @@ function writeExecReply(
 /** The units of work for a command such as INFO, and the bytes of its reply that count as one more. */
 const COST_OF_SLOW_COMMAND = 100
 const REPLY_BYTES_PER_UNIT = 32
+
+function costOfQueuedCommand({ command, args }: RedisRequest): number {
+  // Some subcommands of CLIENT, such as LIST, visit every connection.
+  const isFast = command.flags.includes('fast') && command.name !== 'client'
+  return (isFast ? 1 : COST_OF_SLOW_COMMAND) + args.count / ARGUMENTS_PER_UNIT
+}
 
 /**
  * Checks permissions once more, because they may have changed.

@@ -37,6 +37,7 @@ import { answerGets } from './short-reads.ts'
 
 /** The last command of a client that has sent none, as CLIENT LIST shows it. */
 const NO_COMMAND = 'NULL'
+/** After we have ended a connection, the client has this long to close it. */
 const QUIT_GRACE_MS = 500
 /** Among cheap reads, the time slice is checked after this many bytes of requests. */
 const SLICE_CHECK_INTERVAL_BYTES = 4096
@@ -83,6 +84,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /** The next request, while it waits for earlier requests to finish. */
   #waitingRequest: RespRequestArguments | null = null
   #hasAskedForScript = false
+  /** Whether the sentinel counts this connection as one that uses keys or channels. */
   #usesData = false
   #protocolError: string | null = null
   /** Whether the client has closed its sending side. */
@@ -301,39 +303,51 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return this.#awaitsScheduler && !this.pipeline.hasMore && this.#reader.takenBytes === takenBytesBefore
   }
 
+  /** Writes replies and takes requests, until the connection has to wait or its time slice is over. */
   #loop(reply: ReplyWriter): void {
-    for (let checkAtByte = -1, wasAnswered = false; ; ) {
-      if (!this.#advance(reply) || this.#isEnding || !this.#discardSkippedReply(reply)) return
+    let checkAtByte = -1
+    let wasAnsweredAtOnce = false
+    while (this.#advance(reply) && !this.#isEnding && this.#discardSkippedReply(reply)) {
       const isFull = reply.length > REDIS_LISTENER_LIMITS.flushBytes
       if (isFull) this.#flush(reply)
-      // A read that was answered at once, or has only joined a batch, has cost less than these two checks.
-      if (
-        !(wasAnswered || this.pipeline.hasOpenReadBatch) ||
-        isFull ||
-        this.#reader.takenBytes > checkAtByte
-      ) {
+
+      // A read that was answered at once, or has only joined a batch, has cost less than the next two checks.
+      const wasCheap = wasAnsweredAtOnce || this.pipeline.hasOpenReadBatch
+      if (!wasCheap || isFull || this.#reader.takenBytes > checkAtByte) {
         checkAtByte = this.#reader.takenBytes + SLICE_CHECK_INTERVAL_BYTES
         // The loop continues at the socket's `drain` event.
         if (this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes) return
         if (this.queue.isOver) return this.#yieldToOthers()
       }
-      wasAnswered = this.#tryAnswerGets(reply)
-      if (wasAnswered || this.pipeline.hasMore) continue
-      const { shortReadCount } = this.pipeline
-      const args = this.#waitingRequest ?? this.#readNextRequest()
-      if (args !== null && this.#replyMode === 'skip-next') this.#replyMode = 'skip-current'
-      if (args === null) {
-        if (!this.pipeline.closeReadBatch()) return this.#endIfOver(reply)
-      } else if (this.#dispatch(args, reply)) {
-        countRedisRequest(this, args)
-        this.#waitingRequest = null
-        wasAnswered = this.pipeline.shortReadCount > shortReadCount
-        this.#isOnFastPath &&= wasAnswered
-      } else {
-        this.#waitingRequest = args === this.#waitingRequest ? args : args.keep()
-        if (!this.pipeline.closeReadBatch()) return
-      }
+
+      wasAnsweredAtOnce = this.#tryAnswerGets(reply)
+      if (wasAnsweredAtOnce || this.pipeline.hasMore) continue
+      const step = this.#takeNextRequest(reply)
+      wasAnsweredAtOnce = step === 'answered-at-once'
+      if (step === 'answered-at-once' || step === 'taken') continue
+
+      // No further read can join the open batch now. If there is one, the next round sends it.
+      if (this.pipeline.closeReadBatch()) continue
+      if (step === 'no-request') this.#endIfOver(reply)
+      return
     }
+  }
+
+  /** Dispatches the request that has waited, or else the next one of the input. */
+  #takeNextRequest(reply: ReplyWriter): 'no-request' | 'must-wait' | 'taken' | 'answered-at-once' {
+    const { shortReadCount } = this.pipeline
+    const args = this.#waitingRequest ?? this.#readNextRequest()
+    if (args === null) return 'no-request'
+    if (this.#replyMode === 'skip-next') this.#replyMode = 'skip-current'
+    if (!this.#dispatch(args, reply)) {
+      this.#waitingRequest = args === this.#waitingRequest ? args : args.keep()
+      return 'must-wait'
+    }
+    countRedisRequest(this, args)
+    this.#waitingRequest = null
+    if (this.pipeline.shortReadCount > shortReadCount) return 'answered-at-once'
+    this.#isOnFastPath = false
+    return 'taken'
   }
 
   /** Answers the `GET`s that come next, unless a mode of this connection needs the usual path for them. */
@@ -464,28 +478,41 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
           : this.#serve(command.name, command.serve, args, reply)
       if (!done) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
-      return this.#countTakenRequest(command.name === 'client')
+      this.#countTakenRequest(command)
+      return true
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error
-      const { message } = error
-      if (!this.#isIdle)
-        return (
-          hasRespErrorCode(message, 'MOVED') &&
-          this.pipeline.refuseNext(message) &&
-          this.#countTakenRequest(false)
-        )
-      if (isHttpRequest(args)) {
-        this.listener.onProtocolError(
-          this.remote,
-          'it sent an HTTP request, which may be a cross-protocol attack from a web page',
-        )
-        this.kill()
-        return true
-      }
-      const isNeverQueued = admitted !== null && MultiState.isNeverQueued(admitted)
-      this.listener.refuse(reply, isNeverQueued ? message : this.multi.refuse(args, message))
-      return this.#countTakenRequest(false)
+      return this.#refuseRequest(args, admitted, error.message, reply)
     }
+  }
+
+  /**
+   * Answers a request with an error.
+   *
+   * @param admitted - its command, or null if that is unknown or not allowed.
+   * @returns false if it has to wait for earlier requests.
+   */
+  #refuseRequest(
+    args: RespRequestArguments,
+    admitted: RedisCommand | null,
+    error: string,
+    reply: ReplyWriter,
+  ): boolean {
+    if (!this.#isIdle) {
+      if (!hasRespErrorCode(error, 'MOVED') || !this.pipeline.refuseNext(error)) return false
+    } else if (isHttpRequest(args)) {
+      this.listener.onProtocolError(
+        this.remote,
+        'it sent an HTTP request, which may be a cross-protocol attack from a web page',
+      )
+      this.kill()
+      return true
+    } else {
+      const isNeverQueued = admitted !== null && MultiState.isNeverQueued(admitted)
+      this.listener.refuse(reply, isNeverQueued ? error : this.multi.refuse(args, error))
+    }
+    this.#countTakenRequest(null)
+    return true
   }
 
   /** Lets an EVALSHA wait, once, while this proxy asks the other servers for its script. */
@@ -502,12 +529,13 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   /**
    * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
    * only to the next command other than CLIENT, or to the whole next transaction.
+   *
+   * @param command - null if the request was refused.
    */
-  #countTakenRequest(isClientCommand: boolean): true {
+  #countTakenRequest(command: RedisCommand | null): void {
     this.listener.statistics.commands++
     this.#hasAskedForScript = false
-    if (!isClientCommand && !this.multi.isOpen) this.caching = null
-    return true
+    if (command?.name !== 'client' && !this.multi.isOpen) this.caching = null
   }
 
   /**

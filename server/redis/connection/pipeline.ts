@@ -72,6 +72,9 @@ interface Batch extends RequestGroup {
   refusals: string[] | null
 }
 
+/** The `operation` of a transaction that only publishes one message. */
+const PUBLISH_OPERATION = 'publish'
+/** At most this many error replies wait behind one write (see `refuseNext`). */
 const REFUSALS_IN_ROW_MAX = 16
 const NONE = [] as const
 const EMPTY_GROUP: RequestGroup = { requests: [], keys: [], watched: null, isTracked: false }
@@ -179,32 +182,39 @@ export class CommandPipeline {
       return true
     }
     const { chain, isWriter } = this.#route(command, keys)
-    const last = this.#batches.at(-1)
     if (isWriteCommand(command)) {
       if (!this.#mayGoToHead(chain)) return false
       this.#readsInRow = 0
-    } else if (last?.isAtHead) {
+    } else if (this.#batches.at(-1)?.isAtHead) {
       // This read directly follows a write, so the client believes that this server is the head (the Redis
-      // master) for the key. This server is not the head, so redirect the client, which then updates its slot
-      // map.
+      // master) for the key. If it is not, redirect the client, which then updates its slot map.
       if (!isWriter && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
       this.#readsInRow++
     } else {
-      // Mutant: short-read-untracked
-      const isTracked = isNextReadCachedByClient(this.#session)
-      if (
-        isTracked ||
-        !this.allowsShortRead ||
-        !answerShortRead(this.#session, { command, args, keys, chain }, reply)
+      return (
+        this.#tryShortRead(command, args, keys, chain, reply) || this.#addRead(command, args, keys, chain)
       )
-        return this.#addRead(command, args, keys, chain)
-      this.shortReadCount++
-      this.#listener.store.activity.redis.onFastReads(1)
-      return true
     }
-    return this.#start(createBatch(this.#groupWith({ command, args, keys }), chain, true))
+    return this.#start(createBatch(this.#groupWith({ command, args, keys }), chain, 'head'))
+  }
+
+  /** @returns whether the read was answered at once, without a batch. */
+  #tryShortRead(
+    command: RedisCommand,
+    args: RespRequestArguments,
+    keys: Key[],
+    chain: ChainId,
+    reply: ReplyWriter,
+  ): boolean {
+    // Mutant: short-read-untracked
+    const isTracked = isNextReadCachedByClient(this.#session)
+    if (isTracked || !this.allowsShortRead) return false
+    if (!answerShortRead(this.#session, { command, args, keys, chain }, reply)) return false
+    this.shortReadCount++
+    this.#listener.store.activity.redis.onFastReads(1)
+    return true
   }
 
   /**
@@ -218,8 +228,8 @@ export class CommandPipeline {
     const hasRoom =
       this.#batches.length < REDIS_LISTENER_LIMITS.writesMax && !this.#listener.store.peers.broadcast.isBusy
     if (this.#openReadBatch !== null || (last !== undefined && !(isMessage(last) && hasRoom))) return false
-    const batch = createBatch(EMPTY_GROUP, null, false, {
-      operation: 'publish',
+    const batch = createBatch(EMPTY_GROUP, null, 'local', {
+      operation: PUBLISH_OPERATION,
       requests: NONE,
       watched: NO_WATCHED_KEYS,
       isTracked: false,
@@ -284,6 +294,7 @@ export class CommandPipeline {
     if (!first.isSent) this.#send(first)
     if (this.#split !== null)
       return first.outcome !== null && this.#endPart(this.#split, first, first.outcome, reply)
+    // While the oldest batch is in flight, further requests may follow only a plain write or a message.
     if (first.outcome === null) return first.isAtHead ? first.transaction === null : isMessage(first)
     if (shouldRetrySeparately(first, first.outcome)) {
       first.reservation?.release()
@@ -307,10 +318,12 @@ export class CommandPipeline {
     return true
   }
 
+  /** Whether a proxy runs this request in parts. MSET is split only if the operator allows it. */
   #mustSplit({ command, args, keys }: RedisRequestWithKeys): boolean {
     const { proxies, topology, programServices } = this.#listener
-    if (!proxies || !topology.areApart(keys)) return false
-    return command.joins !== 'ok' || (programServices.settings().splitMset === true && args.count % 2 === 1)
+    if (!proxies || !topology.needSeveralRequests(keys)) return false
+    const hasWholePairs = args.count % 2 === 1
+    return command.joins !== 'ok' || (programServices.settings().splitMset === true && hasWholePairs)
   }
 
   /** Queues the next part of a split request, or writes its reply. */
@@ -322,12 +335,12 @@ export class CommandPipeline {
       }
       const part = split.nextPart(this.#listener.topology)
       const { chain } = this.#route(part.command, part.keys)
-      this.#batches.push(
-        createBatch(this.#groupWith(part, split.isTracked), chain, isWriteCommand(part.command)),
-      )
+      const runsAt = isWriteCommand(part.command) ? 'head' : 'any-replica'
+      this.#batches.push(createBatch(this.#groupWith(part, split.isTracked), chain, runsAt))
     })
   }
 
+  /** Takes the outcome of a part, and then retries it, starts the next part, or ends the request. */
   #endPart(split: SplitRequest, part: Batch, outcome: BatchOutcome, reply: ReplyWriter): true {
     this.#batches.shift()
     if (this.#session.tracking !== null) {
@@ -407,11 +420,11 @@ export class CommandPipeline {
       // too.
       const write = group.requests.find(({ command }) => isWriteCommand(command))?.command
       const { chain } = this.#route(write ?? { flags: [] }, group.keys)
-      return this.#start(createBatch(group, chain, write !== undefined, transaction))
+      return this.#start(createBatch(group, chain, write === undefined ? 'any-replica' : 'head', transaction))
     }
     const outcome = runKeylessBatch(group, this.#session)
     if (outcome.type === 'needs-key') return this.#startAlone({ ...group, keys: [outcome.key] }, transaction)
-    return this.#startKeyless(createBatch(group, null, false, transaction), outcome)
+    return this.#startKeyless(createBatch(group, null, 'local', transaction), outcome)
   }
 
   /** Adds a batch that has run at this server. Only its messages are left to publish. */
@@ -557,16 +570,22 @@ export class CommandPipeline {
     const { requests, transaction } = batch
     const replyStart = reply.length
     if (outcome.type === 'refused') this.#refuse(reply, outcome.reason, requests)
-    else if (outcome.type === 'failure')
-      for (const { keys } of transaction === null && requests.length > 1 ? requests : [batch])
-        this.#writeFailure(batch, keys[0] ?? null, outcome, reply)
-    else if (outcome.type === 'changed') reply.nullArray()
+    else if (outcome.type === 'failure') {
+      // Independent reads get one error each. A transaction gets one for all its commands.
+      const failed = transaction === null && requests.length > 1 ? requests : [batch]
+      for (const { keys } of failed) this.#writeFailure(batch, keys[0] ?? null, outcome, reply)
+    } else if (outcome.type === 'changed') reply.nullArray()
     else if (transaction !== null)
       listener.writeReplyOrError(reply, () => transaction.writeReply(outcome, reply, batch.receivers))
     else for (let i = 0; i < outcome.count; i++) this.#writeReply(batch, i, outcome, reply)
     if (batch.reservation === null) return
     batch.reservation.release()
-    if (reply.length - replyStart > REDIS_LISTENER_LIMITS.readBatchBytesTarget)
+    this.#adaptReadBatchSize(reply.length - replyStart)
+  }
+
+  /** Halves the next batch of reads after long replies, and otherwise doubles it up to its limit. */
+  #adaptReadBatchSize(replyBytes: number): void {
+    if (replyBytes > REDIS_LISTENER_LIMITS.readBatchBytesTarget)
       this.#readKeysMax = Math.ceil(this.#readKeysMax / 2)
     else if (this.#readKeysMax < REDIS_LISTENER_LIMITS.readKeysMax) this.#readKeysMax *= 2
   }
@@ -595,7 +614,7 @@ export class CommandPipeline {
 function createBatch(
   { requests, keys, watched, isTracked }: RequestGroup,
   chain: ChainId | null,
-  isAtHead = false,
+  runsAt: 'head' | 'any-replica' | 'local' = 'any-replica',
   transaction: RedisTransaction | null = null,
 ): Batch {
   const isSent = chain === null
@@ -605,7 +624,7 @@ function createBatch(
     watched,
     isTracked,
     chain,
-    isAtHead,
+    isAtHead: runsAt === 'head',
     transaction,
     isSent,
     beganMs: 0,
@@ -618,7 +637,7 @@ function createBatch(
 
 const writeReceiverCount: RedisTransaction['writeReply'] = (_, reply, [count = 0]) => reply.integer(count)
 
-const isMessage = ({ transaction }: Batch): boolean => transaction?.writeReply === writeReceiverCount
+const isMessage = ({ transaction }: Batch): boolean => transaction?.operation === PUBLISH_OPERATION
 
 /** Names a batch for the record of clients. A batch of reads is named after the first that may take long. */
 function describeEndedBatch(batch: Batch, outcome: BatchOutcome) {

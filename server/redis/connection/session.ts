@@ -98,6 +98,7 @@ export interface RedisTransaction {
   writeReply(executed: ExecutedBatchResult, reply: ReplyWriter, receivers: readonly number[]): void
 }
 
+/** One client's connection, as a command sees it. */
 export interface RedisSession extends RedisClientState {
   readonly id: number
   readonly isEncrypted: boolean
@@ -128,6 +129,7 @@ export interface RedisSession extends RedisClientState {
   kill(): void
 }
 
+/** The parts of the listener that all its connections and commands share. */
 export interface RedisListenerServices {
   readonly environment: RedisListenerEnvironment
   readonly programServices: SharedProgramServices

@@ -60,8 +60,8 @@ export class SplitRequest {
   /** Returns the request for the first key that is left, and for all other keys that are now in its chain. */
   nextPart(topology: RedisClusterTopology): RedisRequestWithKeys {
     const { command, args: all, keys } = this.#whole
-    const owners = this.#remainingIndexes.map((index) => topology.ownerOf(keys[index] as Key))
-    this.#currentIndexes = this.#remainingIndexes.filter((_, i) => owners[i] === owners[0])
+    const groups = this.#remainingIndexes.map((index) => topology.requestGroupOf(keys[index] as Key))
+    this.#currentIndexes = this.#remainingIndexes.filter((_, i) => groups[i] === groups[0])
     const step = command.keys?.step ?? 1
     const argumentsForKey = (index: number) =>
       Array.from({ length: step }, (_, i) => all.text(1 + index * step + i))

@@ -13,27 +13,27 @@ const BACKTRACKING_STEPS_MAX = 4096
 
 /** Whether the whole text matches. Long patterns cost at most text length × pattern length / 32. */
 export function matchesGlob(pattern: string, text: string): boolean {
-  let p = 0
-  let t = 0
+  let patternAt = 0
+  let textAt = 0
   // After a mismatch, backtrack to the last `*`, and let it match one more character.
   let star = -1
   let starMatchEnd = 0
   for (let steps = 0; steps < BACKTRACKING_STEPS_MAX; ) {
-    if (pattern[p] === '*') {
-      star = p++
-      starMatchEnd = t
+    if (pattern[patternAt] === '*') {
+      star = patternAt++
+      starMatchEnd = textAt
       continue
     }
-    if (t === text.length && p >= pattern.length) return true
-    const next = t < text.length ? matchOne(pattern, p, text.charCodeAt(t)) : -1
+    if (textAt === text.length && patternAt >= pattern.length) return true
+    const outcome = textAt < text.length ? matchOne(pattern, patternAt, text.charCodeAt(textAt)) : mismatch(0)
     // A character class costs one step for each of its characters.
-    if (star >= 0) steps += Math.max(1, (next < 0 ? ~next : next) - p)
-    if (next >= 0) {
-      p = next
-      t++
+    if (star >= 0) steps += Math.max(1, elementEnd(outcome) - patternAt)
+    if (isMatch(outcome)) {
+      patternAt = outcome
+      textAt++
     } else if (star >= 0 && starMatchEnd < text.length) {
-      p = star + 1
-      t = ++starMatchEnd
+      patternAt = star + 1
+      textAt = ++starMatchEnd
     } else return false
   }
   // The pattern matches up to the last `*` that we reached. More backtracking could take quadratic time, so
@@ -61,11 +61,11 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
   const reached = bitsOf([0])
   const stars = bitsOf(starred)
   const masksByCharacter = new Map<number, Uint32Array>()
-  for (let t = 0; t < text.length; t++) {
-    const code = text.charCodeAt(t)
+  for (let textAt = 0; textAt < text.length; textAt++) {
+    const code = text.charCodeAt(textAt)
     const characterMask =
       masksByCharacter.get(code) ??
-      bitsOf([...starts.keys()].filter((element) => matchOne(pattern, starts[element] ?? 0, code) >= 0))
+      bitsOf([...starts.keys()].filter((element) => isMatch(matchOne(pattern, starts[element] ?? 0, code))))
     masksByCharacter.set(code, characterMask)
     let carried = 0
     for (let i = 0; i < reached.length; i++) {
@@ -92,27 +92,31 @@ function parseElements(pattern: string): { readonly starts: number[]; readonly s
       at++
     } else {
       starts.push(at)
-      const next = matchOne(pattern, at, 0)
-      at = next < 0 ? ~next : next
+      at = elementEnd(matchOne(pattern, at, 0)) // the end is the same for any character
     }
   }
   return { starts, starred }
 }
 
 /**
- * Matches one character against the pattern element at index `at`, which must not be `*`.
- * @returns the index of the next element. If the character does not match, it returns the complement (`~`) of
- * that index, which is negative.
+ * Says whether a character matches a pattern element, and at which index that element ends. It is the index
+ * for a match, and its complement (`~`) otherwise, so that the inner loop allocates nothing.
  */
-function matchOne(pattern: string, at: number, code: number): number {
+type ElementOutcome = number
+const mismatch = (end: number): ElementOutcome => ~end
+const isMatch = (outcome: ElementOutcome): boolean => outcome >= 0
+const elementEnd = (outcome: ElementOutcome): number => (outcome < 0 ? ~outcome : outcome)
+
+/** Matches one character against the pattern element at index `at`, which must not be `*`. */
+function matchOne(pattern: string, at: number, code: number): ElementOutcome {
   const c = pattern[at]
   if (c === '?') return at + 1
   if (c === '[') return matchClass(pattern, at + 1, code)
   const literal = c === '\\' && at + 1 < pattern.length ? at + 1 : at
-  return pattern.charCodeAt(literal) === code ? literal + 1 : ~(literal + 1)
+  return pattern.charCodeAt(literal) === code ? literal + 1 : mismatch(literal + 1)
 }
 
-function matchClass(pattern: string, start: number, code: number): number {
+function matchClass(pattern: string, start: number, code: number): ElementOutcome {
   let at = start
   const negated = pattern[at] === '^'
   if (negated) at++
@@ -129,7 +133,7 @@ function matchClass(pattern: string, start: number, code: number): number {
     } else if (pattern.charCodeAt(at) === code) found = true
   }
   const end = Math.min(at + 1, pattern.length)
-  return found === negated ? ~end : end
+  return found === negated ? mismatch(end) : end
 }
 
 /** Matches the elements that stand for one character each: `a`, `\\*`, and a class such as `[*]`. */

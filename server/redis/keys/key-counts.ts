@@ -30,19 +30,22 @@ export async function countKeysByDatabase(
   const { proxies } = session.listener
   const total = await fetchKeyCount(session, 'all')
   const counts = new Map<string, number>()
+  // Only a proxy has numbered databases.
+  if (total !== null && !proxies) return counts.set('0', total)
   const range = {
     slots: slotsVisibleToSession(session),
     prefix: total === null ? '' : NUMBERED_DATABASE_PREFIX,
   }
   let scanned = 0
-  if (total !== null && !proxies) return counts.set('0', total)
   for await (const { key } of scanKeysOfAllDatabases(session, range)) {
     scanned++
     if (scanned > scannedMax) return null
     const database = proxies ? splitDatabaseKey(key).database : '0'
     counts.set(database, (counts.get(database) ?? 0) + 1)
   }
-  return total === null ? counts : counts.set('0', (counts.get('0') ?? 0) + total - scanned)
+  if (total === null) return counts
+  // The keys that the scan has left out are all in database 0.
+  return counts.set('0', (counts.get('0') ?? 0) + total - scanned)
 }
 
 /**
@@ -86,6 +89,7 @@ export class DatabaseKeyCounts {
     try {
       this.#cachedCounts = await countKeysByDatabase(reader)
     } catch (error) {
+      // A `ReplyError` means that a chain cannot be read now. The last counts then stay in the cache.
       if (!(error instanceof ReplyError)) listener.onBug(error)
     }
     this.#nextFullCountAtMs = timers.nowMs() + CACHE_TIME_FACTOR * (timers.nowMs() - beganMs)

@@ -54,6 +54,8 @@ export const KEYS_PER_SCAN_PAGE = 1000
  * move after this long.
  */
 export const SCAN_RETRY_TIMEOUT_MS = 10_000
+/** Keys are spread evenly, so a scan asks each chain only for its share of them, times this factor. */
+const SHARE_MARGIN = 1.5
 const PAGE_KEYS_MIN = 16
 const EMPTY_PREFIX = asKey('')
 
@@ -116,8 +118,7 @@ export async function* scanKeysOfAllDatabases(
   const { listener, queue } = session
   const { slots, after: from = null, count = KEYS_PER_SCAN_PAGE } = range
   const prefix = asKey(range.prefix ?? '')
-  // Keys are spread evenly, so each chain is asked for a little more than its share.
-  const share = Math.ceil((1.5 * count) / Math.max(1, chainsForSlots(listener, range).length))
+  const share = Math.ceil((SHARE_MARGIN * count) / Math.max(1, chainsForSlots(listener, range).length))
   const limit = Math.min(count, Math.max(PAGE_KEYS_MIN, share))
   const scan = scanAllChains(
     createLiveClusterMapForScan(listener.store, () =>
@@ -179,26 +180,33 @@ export async function fetchKeyCount(
   databases: 'only-0' | 'all' = 'only-0',
 ): Promise<number | null> {
   const { listener } = session
-  const looksForOthers = listener.proxies && databases === 'only-0'
+  const mustCheckOtherDatabases = listener.proxies && databases === 'only-0'
   const countIn = async (config: ChainConfig) => {
-    const pageOf = (prefix: Key, after: Key | null) => {
-      const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastSlotMoveNumber(config) } as const
-      return readPage(listener, config.chain, command).catch((error: unknown) => {
-        if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
-        throw readErrorToReplyError(listener, error)
-      })
-    }
     // A scan that starts after the greatest key returns no keys, but its page has the chain's key count.
-    const [page, numbered] = await Promise.all([
-      pageOf(EMPTY_PREFIX, GREATEST_KEY),
-      looksForOthers ? pageOf(NUMBERED_DATABASE_PREFIX, null) : null,
+    const [countPage, otherDatabasesPage] = await Promise.all([
+      scanOneKey(listener, config, EMPTY_PREFIX, GREATEST_KEY),
+      mustCheckOtherDatabases ? scanOneKey(listener, config, NUMBERED_DATABASE_PREFIX, null) : null,
     ])
-    const hasOthers = looksForOthers && (numbered?.type !== 'page' || nextPageCursor(numbered) !== null)
-    return page?.type !== 'page' || hasOthers ? null : (page.keyCount ?? null)
+    const areOthersEmpty = otherDatabasesPage?.type === 'page' && nextPageCursor(otherDatabasesPage) === null
+    if (mustCheckOtherDatabases && !areOthersEmpty) return null
+    return countPage?.type === 'page' ? (countPage.keyCount ?? null) : null
   }
-  return sumIfAllKnown(
-    await Promise.all(chainsForSlots(listener, { slots: slotsVisibleToSession(session) }).map(countIn)),
-  )
+  const chains = chainsForSlots(listener, { slots: slotsVisibleToSession(session) })
+  return sumIfAllKnown(await Promise.all(chains.map(countIn)))
+}
+
+/** Reads a page of at most one key. Returns null if the chain's slots differ from those in `config`. */
+function scanOneKey(
+  listener: RedisListenerServices,
+  config: ChainConfig,
+  prefix: Key,
+  after: Key | null,
+): Promise<ReadResult | null> {
+  const command = { type: 'scan', prefix, after, limit: 1, lastMove: lastSlotMoveNumber(config) } as const
+  return readPage(listener, config.chain, command).catch((error: unknown) => {
+    if (error instanceof StoreError && error.code === 'WRONG_CHAIN') return null
+    throw readErrorToReplyError(listener, error)
+  })
 }
 
 /**

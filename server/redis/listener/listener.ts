@@ -45,7 +45,7 @@ import { buildRedisConfigValues, REDIS_LISTENER_LIMITS, type RedisConfigValues }
 import { RedisStatistics, RefusedWork } from './statistics.ts'
 import { UnauthenticatedClientLimiter, type UnauthenticatedClientLimits } from './unauthenticated-clients.ts'
 
-/** Matches the other commands that clients send over a connection to a sentinel. */
+/** Matches the commands that are not Sentinel's own, but that clients send over a connection to a sentinel. */
 const SENTINEL_CONNECTION_COMMANDS = /^(ping|p?unsubscribe|client\|set(name|info))$/
 
 export interface RedisListenerCoreOptions {
@@ -328,7 +328,8 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   /** Closes the subscriptions without a login if the cluster's settings no longer allow them. */
   onSettingsChanged(): void {
-    for (const connection of this.hasOpenSentinel ? [] : [...this.#connections.values()])
+    if (this.hasOpenSentinel) return
+    for (const connection of [...this.#connections.values()])
       if (connection.principal === null && connection.isSubscribed) connection.kill()
   }
 
@@ -375,7 +376,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     keys: readonly Key[],
   ): RedisChainRoute {
     const { topology } = this
-    const route = topology.routeOf(keys, !this.proxies)
+    const route = topology.routeOf(keys, this.proxies ? 'chain' : 'slot')
     if (route.isWriter || this.proxies) return route
     if (!isWriteCommand(command) && this.#readsAsReplica(client, route)) return route
     this.statistics.redirections++

@@ -19,7 +19,9 @@ export const REDIS_LISTENER_LIMITS = {
   unauthenticatedMax: 1_000,
   /** The time that a new connection has to log in. */
   loginTimeoutMs: 10_000,
+  /** The maximum size of one argument. */
   bulkBytesMax: VALUE_BYTES_MAX,
+  /** A longer request is a protocol error, and closes its connection. */
   requestBytesMax: 64 * 1024 * 1024,
   /** The memory limit for incomplete and waiting requests, for all connections together. */
   inputBytesMax: 256 * 1024 * 1024,
@@ -33,6 +35,7 @@ export const REDIS_LISTENER_LIMITS = {
    * together.
    */
   pendingReplyBytesMax: 256 * 1024 * 1024,
+  /** The memory limit for remembering which keys the caching clients have read. */
   trackedBytesMax: 256 * 1024 * 1024,
   /** A connection flushes its replies once they reach this size, before it writes more. */
   flushBytes: 64 * 1024,
@@ -72,6 +75,7 @@ export const REDIS_LISTENER_LIMITS = {
   firstReadKeysMax: 16,
   /** If the replies to one batch of reads exceed this size, the connection's next batch gets fewer keys. */
   readBatchBytesTarget: 256 * 1024,
+  /** The maximum size of the commands in one transaction. */
   queuedBytesMax: 16 * 1024 * 1024,
   /** The maximum number of commands in one transaction. */
   queuedMax: 32_768,

@@ -1,3 +1,4 @@
+/** The listener's counters: those for INFO, and those of requests that were too large. */
 import type { Timers } from '../../../protocol/timers.ts'
 
 /** These limits bound the memory of `errorCodes`. */

@@ -93,6 +93,7 @@ function pairs(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard): LuaFunction {
  */
 function ipairs(lua: LuaVm): LuaFunction {
   const { api, main } = lua
+  // Lua does not export the iterator, so get it by calling `ipairs({})`. The registry keeps its wrapper.
   lua.pushText(main, 'ipairs')
   api.lua_rawget(main, LUA_GLOBALS_INDEX)
   api.lua_createtable(main, 0, 0)
@@ -167,8 +168,9 @@ function loadString(lua: LuaVm, thread: number): number {
   return compile(lua, thread, source, name)
 }
 
+/** Returns the compiled function to the script, or nil and the error. */
 function compile(lua: LuaVm, thread: number, source: string, name: string): number {
-  if (lua.compile(thread, source, name) === 0) return 1
+  if (lua.compile(thread, source, name)) return 1
   lua.api.lua_pushnil(thread)
   lua.api.lua_insert(thread, -2)
   return 2

@@ -11,10 +11,12 @@ const INT_MAX = 2 ** 31 - 1
 /** The ways to encode NaN and infinity, in the order of the options `off`, `on` and `null`. */
 const INVALID_NUMBERS = { refuse: 0, asIs: 1, asNull: 2 } as const
 const SWITCH = ['off', 'on']
+const OFF = 0
+const ON = 1
 
 /**
  * The settings that a script can change. They apply to that script only, whereas Redis keeps them for later
- * scripts.
+ * scripts. A switch is stored as its index in `SWITCH`, as lua-cjson does.
  */
 interface JsonSettings {
   /**
@@ -22,39 +24,44 @@ interface JsonSettings {
    * error.
    */
   sparseAsObject: number
+  /** A table is sparse if its largest index exceeds its size times this ratio. 0 means that none is. */
   sparseRatio: number
+  /** A table whose largest index is at most this is never sparse. */
   sparseSafe: number
   encodeDepthMax: number
   decodeDepthMax: number
   precision: number
+  /** Scripts can set and read this switch, but it has no effect here. */
   keepBuffer: number
   /** One of `INVALID_NUMBERS`. */
   encodeInvalid: number
+  /** Whether numbers that JSON does not have, such as `nan`, are decoded. */
   decodeInvalid: number
 }
 type Setting = keyof JsonSettings
 
 const DEFAULTS: JsonSettings = {
-  sparseAsObject: 0,
+  sparseAsObject: OFF,
   sparseRatio: 2,
   sparseSafe: 10,
   encodeDepthMax: 1000,
   decodeDepthMax: 1000,
   precision: 14,
-  keepBuffer: 1,
+  keepBuffer: ON,
   encodeInvalid: INVALID_NUMBERS.refuse,
-  decodeInvalid: 1,
+  decodeInvalid: ON,
 }
 
 export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
-  let chosen = { ...DEFAULTS }
-  let scriptOfChosen = 0
+  // The settings return to their defaults when a new script first uses them.
+  let current = { ...DEFAULTS }
+  let settingsOwner = 0
   const settings = () => {
-    if (scriptOfChosen !== lua.scriptCount) {
-      chosen = { ...DEFAULTS }
-      scriptOfChosen = lua.scriptCount
+    if (settingsOwner !== lua.scriptCount) {
+      current = { ...DEFAULTS }
+      settingsOwner = lua.scriptCount
     }
-    return chosen
+    return current
   }
   const integer =
     (name: Setting, min: number, max: number): LuaFunction =>
@@ -80,7 +87,8 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
     decode: (thread) => {
       if (lua.api.lua_gettop(thread) !== 1) return lua.failArgument(thread, 1, 'expected 1 argument')
       const { decodeDepthMax, decodeInvalid } = settings()
-      new JsonReader(lua, thread, lua.argumentText(thread, 1), decodeDepthMax, decodeInvalid === 1).read()
+      const options = { depthMax: decodeDepthMax, allowsInvalidNumbers: decodeInvalid === ON }
+      new JsonReader(lua, thread, lua.argumentText(thread, 1), options).read()
       return 1
     },
     encode_sparse_array: (thread) => {
@@ -132,6 +140,7 @@ function setInteger(
   return 1
 }
 
+/** Changes a switch if the first argument is given, and pushes the current value. */
 function setOption(
   lua: LuaVm,
   thread: number,
@@ -265,7 +274,7 @@ class JsonWriter {
     }
     if (sparseRatio === 0 || greatest <= Math.imul(count, sparseRatio) || greatest <= sparseSafe)
       return greatest
-    return sparseAsObject === 1 ? null : this.#refuse(-1, 'excessively sparse array')
+    return sparseAsObject === ON ? null : this.#refuse(-1, 'excessively sparse array')
   }
 
   #object(depth: number): string {

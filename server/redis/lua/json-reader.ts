@@ -1,8 +1,21 @@
 /** Parses JSON and pushes the result as a Lua value. The error messages are those of Redis. */
 import type { LuaVm } from './lua-vm.ts'
 
-/** Single-character tokens, and their names in error messages. */
-const PUNCTUATION: Readonly<Record<string, string>> = {
+/** A token by its name in error messages. The name of an invalid token says what is wrong with it. */
+type Token =
+  | `T_${'OBJ' | 'ARR'}_${'BEGIN' | 'END'}`
+  | `T_${'COLON' | 'COMMA' | 'STRING' | 'NUMBER' | 'BOOLEAN' | 'NULL' | 'END'}`
+  | `invalid ${'token' | 'number' | 'escape code' | 'unicode escape code'}`
+  | 'unexpected end of string'
+
+interface JsonReaderOptions {
+  readonly depthMax: number
+  /** Whether to read numbers that JSON does not have, such as `0x1f` and `nan`. */
+  readonly allowsInvalidNumbers: boolean
+}
+
+/** Single-character tokens. */
+const PUNCTUATION: Readonly<Record<string, Token>> = {
   '{': 'T_OBJ_BEGIN',
   '}': 'T_OBJ_END',
   '[': 'T_ARR_BEGIN',
@@ -10,16 +23,17 @@ const PUNCTUATION: Readonly<Record<string, string>> = {
   ':': 'T_COLON',
   ',': 'T_COMMA',
 }
-const WORDS: Readonly<Record<string, string>> = { true: 'T_BOOLEAN', false: 'T_BOOLEAN', null: 'T_NULL' }
 
 /** The units of work for a token or an escape sequence, and the bytes that are matched for one unit. */
 const COST_OF_TOKEN = 0.25
 const MATCHED_BYTES_PER_UNIT = 256
 
+const SPACE = 0x20
 const WHITESPACE = /[ \t\n\r]*/y
 const WORD = /true|false|null/y
 /** Matches what C parses as a number, which is more than JSON allows. */
 const NUMBER = /([+-]?)(0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy
+/** Matches the beginning of a number that JSON allows. */
 const STRICT_NUMBER = /-?(?:0(?![0-9x])|[1-9])/iy
 const PLAIN = /[^"\\\0]*/y
 const SURROGATES = /\\u(d[89ab][0-9a-f]{2})\\u(d[c-f][0-9a-f]{2})/iy
@@ -44,13 +58,17 @@ export class JsonReader {
   #at = 0
   #depth = 0
   /** The latest token: its name, where it begins, and its value. */
-  #token = ''
+  #token: Token = 'T_END'
   #tokenStart = 0
   #string = ''
   #number = 0
 
-  /** If `allowsInvalidNumbers`, it also reads numbers that JSON does not have, such as `0x1f` and `nan`. */
-  constructor(lua: LuaVm, thread: number, text: string, depthMax: number, allowsInvalidNumbers: boolean) {
+  constructor(
+    lua: LuaVm,
+    thread: number,
+    text: string,
+    { depthMax, allowsInvalidNumbers }: JsonReaderOptions,
+  ) {
     this.#lua = lua
     this.#thread = thread
     this.#text = text
@@ -67,7 +85,7 @@ export class JsonReader {
     this.#require('T_END', 'the end')
   }
 
-  #require(token: string, what: string): void {
+  #require(token: Token, what: string): void {
     if (this.#token !== token) this.#failExpecting(what)
   }
 
@@ -86,10 +104,10 @@ export class JsonReader {
     return match
   }
 
-  /** Reads the next token. For an invalid token, the token's name is the error message. */
+  /** Reads the next token. As in C, a zero byte ends the text. */
   #nextToken(): void {
     this.#lua.spend(COST_OF_TOKEN)
-    if (this.#text.charCodeAt(this.#at) <= 32) this.#take(WHITESPACE)
+    if (this.#text.charCodeAt(this.#at) <= SPACE) this.#take(WHITESPACE)
     this.#tokenStart = this.#at
     const first = this.#text[this.#at] ?? '\0'
     const punctuation = PUNCTUATION[first]
@@ -99,18 +117,20 @@ export class JsonReader {
     } else if (first === '\0') this.#token = 'T_END'
     else if (first === '"') this.#readString()
     else if (/[-0-9]/.test(first)) this.#readNumber()
-    else {
-      const [word] = this.#take(WORD) ?? []
-      if (word !== undefined) {
-        this.#token = WORDS[word] ?? ''
-        this.#string = word
-      } else if (
-        /^(?:\+|inf|nan)/i.test(this.#text.slice(this.#at, this.#at + 3)) &&
-        this.#allowsInvalidNumbers
-      )
-        this.#readNumber()
-      else this.#token = 'invalid token'
+    else this.#readWord()
+  }
+
+  /** Reads `true`, `false` or `null`, or a number that begins with a letter or a plus sign. */
+  #readWord(): void {
+    const [word] = this.#take(WORD) ?? []
+    if (word !== undefined) {
+      this.#token = word === 'null' ? 'T_NULL' : 'T_BOOLEAN'
+      this.#string = word
+      return
     }
+    const isNumber = /^(?:\+|inf|nan)/i.test(this.#text.slice(this.#at, this.#at + 3))
+    if (isNumber && this.#allowsInvalidNumbers) this.#readNumber()
+    else this.#token = 'invalid token'
   }
 
   #readNumber(): void {
@@ -151,7 +171,7 @@ export class JsonReader {
     }
   }
 
-  #setInvalidToken(reason: string): void {
+  #setInvalidToken(reason: Token): void {
     this.#token = reason
     this.#tokenStart = this.#at
   }
@@ -228,7 +248,7 @@ export class JsonReader {
   }
 
   /** Reads a comma and the token after it, or the end of the object or array. */
-  #readSeparator(end: string, expected: string): void {
+  #readSeparator(end: Token, expected: string): void {
     this.#nextToken()
     if (this.#token === end) return
     this.#require('T_COMMA', expected)

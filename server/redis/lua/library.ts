@@ -1,5 +1,5 @@
 /** Libraries for scripts, written in JavaScript. */
-import { LUA_GLOBALS_INDEX, type LuaVm } from './lua-vm.ts'
+import { LUA_GLOBALS_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 /** The entries of a library. Null becomes the pointer that represents JSON's `null`. */
@@ -27,6 +27,7 @@ export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<stri
   }
 }
 
+/** The units of work for a call from Lua into JavaScript. */
 const COST_OF_CALL = 0.2
 
 /** Wraps a function so that each call counts as work. Lua's own counter does not cover JavaScript. */
@@ -42,7 +43,7 @@ function pushLibrary(lua: LuaVm, name: string): void {
   const { api, main } = lua
   lua.pushText(main, name)
   api.lua_rawget(main, LUA_GLOBALS_INDEX)
-  if (api.lua_type(main, -1) > 0) return
+  if (api.lua_type(main, -1) !== LUA_TYPE.nil) return
   api.lua_settop(main, -2)
   api.lua_createtable(main, 0, 0)
   lua.pushText(main, name)

@@ -61,7 +61,7 @@ export class LuaToReplyConverter {
         this.#writeBulk()
         break
       case LUA_TYPE.number:
-        this.#reply.integer(truncateToLong(api.lua_tonumber(thread, -1)))
+        this.#reply.integer(toReplyInteger(api.lua_tonumber(thread, -1)))
         break
       case LUA_TYPE.boolean:
         this.#writeBoolean(api.lua_toboolean(thread, -1) === 1)
@@ -74,7 +74,7 @@ export class LuaToReplyConverter {
       default:
         this.#reply.null()
     }
-    api.lua_settop(thread, -2)
+    this.#pop()
   }
 
   #writeBulk(): void {
@@ -98,13 +98,12 @@ export class LuaToReplyConverter {
     api.lua_rawgeti(this.#thread, LUA_REGISTRY_INDEX, this.#names[field])
     api.lua_rawget(this.#thread, -2)
     if (api.lua_type(this.#thread, -1) === type) return true
-    api.lua_settop(this.#thread, -2)
+    this.#pop()
     return false
   }
 
   #writeTable(): void {
-    const { api } = this.#lua
-    if (this.#tryWriteTyped()) api.lua_settop(this.#thread, -2)
+    if (this.#tryWriteTyped()) this.#pop()
     else this.#writeArray()
   }
 
@@ -167,7 +166,7 @@ export class LuaToReplyConverter {
     const thread = this.#thread
     let count = 0
     api.lua_pushnil(thread)
-    for (; api.lua_next(thread, -2) !== 0; count++) api.lua_settop(thread, -2)
+    for (; api.lua_next(thread, -2) !== 0; count++) this.#pop()
     if (type === 'map') this.#reply.map(count)
     else this.#reply.set(count)
     api.lua_pushnil(thread)
@@ -175,7 +174,7 @@ export class LuaToReplyConverter {
       api.lua_pushvalue(thread, -2)
       this.#writeValue()
       if (type === 'map') this.#writeValue()
-      else api.lua_settop(thread, -2)
+      else this.#pop()
     }
   }
 
@@ -199,7 +198,8 @@ export class LuaToReplyConverter {
   }
 }
 
-function truncateToLong(number: number): number | bigint {
+/** Drops the fraction, as Redis does. Only a number beyond the safe integers needs a bigint. */
+function toReplyInteger(number: number): number | bigint {
   const whole = Math.trunc(number)
   return Number.isSafeInteger(whole) ? whole : castToLong(whole)
 }

@@ -208,14 +208,14 @@ export class LuaVm {
    * does not verify it.
    *
    * @param name - the chunk name. It begins with `@`, or with `=` if error messages should show it unchanged.
-   * @returns 0 for success.
+   * @returns whether it has compiled.
    */
-  compile(thread: number, source: string, name: string): number {
+  compile(thread: number, source: string, name: string): boolean {
     // With a leading space, Lua treats bytecode as source text, and reports a syntax error.
     const text = source.startsWith(BYTECODE_SIGNATURE) ? ` ${source}` : source
     const address = this.#reserveScratch(text.length + name.length + 1)
     this.buffer.write(`${text}${name}\0`, address, 'latin1')
-    return this.api.luaL_loadbuffer(thread, address, text.length, address + text.length)
+    return this.api.luaL_loadbuffer(thread, address, text.length, address + text.length) === 0
   }
 
   /**

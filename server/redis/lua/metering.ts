@@ -28,20 +28,20 @@ const MUTABLE = 1
 const NO_RESULT = 0x40
 
 /** The instructions that Lua's module may have: first opcode, last opcode, and number of integer operands. */
-const OPERANDS: readonly (readonly [number, number, number])[] = [
-  [0x00, 0x01, 0],
-  [0x02, 0x04, 1],
-  [0x05, 0x05, 0],
-  [0x0b, 0x0b, 0],
-  [0x0c, 0x0d, 1],
-  [0x0f, 0x0f, 0],
-  [0x10, 0x10, 1],
-  [0x11, 0x11, 2],
-  [0x1a, 0x1b, 0],
-  [0x20, 0x24, 1],
-  [0x28, 0x3e, 2],
-  [0x3f, 0x42, 1],
-  [0x45, 0xc4, 0],
+const OPERANDS: readonly (readonly [first: number, last: number, operands: number])[] = [
+  [0x00, 0x01, 0], // unreachable, nop
+  [0x02, 0x04, 1], // block, loop, if
+  [0x05, 0x05, 0], // else
+  [0x0b, 0x0b, 0], // end
+  [0x0c, 0x0d, 1], // br, br_if
+  [0x0f, 0x0f, 0], // return
+  [0x10, 0x10, 1], // call
+  [0x11, 0x11, 2], // call_indirect
+  [0x1a, 0x1b, 0], // drop, select
+  [0x20, 0x24, 1], // local and global variables
+  [0x28, 0x3e, 2], // loads and stores
+  [0x3f, 0x42, 1], // memory.size, memory.grow, integer constants
+  [0x45, 0xc4, 0], // comparisons, arithmetic and conversions
 ]
 const OPERAND_COUNTS = Array.from(
   { length: 256 },
@@ -58,16 +58,17 @@ const OPERAND_COUNTS = Array.from(
 export function addWasmMetering(module: Uint8Array, host: number): Uint8Array {
   const reader = new Reader(module)
   const parts = [reader.bytes(HEADER_BYTES)]
-  let counter = 0
+  let counterIndex = 0
   while (!reader.isAtEnd) {
     const id = reader.byte()
     const section = new Reader(reader.bytes(reader.integer()))
     let body = section.rest()
     if (id === GLOBAL_SECTION) {
-      counter = section.integer()
+      // The counter is a new last global, so its index is the old number of globals.
+      counterIndex = section.integer()
       const global = Uint8Array.of(I32, MUTABLE, I32_CONST, 1, END)
-      body = Buffer.concat([Uint8Array.from(encodeLeb128(counter + 1)), section.rest(), global])
-    } else if (id === CODE_SECTION) body = meteredFunctions(section, countDown(counter, host))
+      body = Buffer.concat([Uint8Array.from(encodeLeb128(counterIndex + 1)), section.rest(), global])
+    } else if (id === CODE_SECTION) body = meteredFunctions(section, countDown(counterIndex, host))
     parts.push(Uint8Array.of(id, ...encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
@@ -153,6 +154,7 @@ class Reader {
     return this.#bytes.subarray(this.at)
   }
 
+  /** Reads an unsigned integer in LEB128 (see `encodeLeb128`). */
   integer(): number {
     const byte = this.byte()
     return byte < 128 ? byte : byte - 128 + 128 * this.integer()

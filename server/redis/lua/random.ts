@@ -1,22 +1,29 @@
-/** The generator behind `math.random`: the 48-bit one of Redis, which gives the same numbers everywhere. */
+/**
+ * The generator behind `math.random`. Redis uses the linear congruential generator of POSIX's `lrand48`, which
+ * gives the same numbers everywhere. The constants are those of that standard.
+ */
+
 const FACTOR = 0x5deece66dn
 const INCREMENT = 0xbn
 const MASK = (1n << 48n) - 1n
 /** State of the generator when Redis starts. */
 const INITIAL_STATE = 0x1234abcd330en
-const RANGE = 2 ** 31
+/** A seed fills the high 32 bits of the state, and this fills the rest. */
+const SEED_LOW_BITS = 0x330en
+/** The largest number that `lrand48` returns. It consists of the high 31 bits of the state. */
+const RESULT_MAX = 2 ** 31 - 1
 
 export class LuaRandom {
   #state = INITIAL_STATE
 
   /** Restarts the generator from a seed. */
   seed(seed: number): void {
-    this.#state = (BigInt(seed >>> 0) << 16n) | 0x330en
+    this.#state = (BigInt(seed >>> 0) << 16n) | SEED_LOW_BITS
   }
 
   /** Returns a number from 0 up to, but not including, 1. */
   next(): number {
     this.#state = (this.#state * FACTOR + INCREMENT) & MASK
-    return (Number(this.#state >> 17n) % (RANGE - 1)) / (RANGE - 1)
+    return (Number(this.#state >> 17n) % RESULT_MAX) / RESULT_MAX
   }
 }

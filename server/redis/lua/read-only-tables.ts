@@ -39,6 +39,7 @@ export class LuaReadOnlyTableGuard {
   /** Replaces the table on top of the stack by one that cannot be changed. */
   makeReadOnly(): void {
     const { api, main } = this.#lua
+    // In Lua: setmetatable({}, {__index = real, __newindex = refuseWrite})
     api.lua_createtable(main, 0, 0)
     this.#proxies.add(api.lua_topointer(main, -1))
     api.lua_createtable(main, 0, 2)
@@ -59,6 +60,7 @@ export class LuaReadOnlyTableGuard {
   makeGlobalsReadOnly(): void {
     const { api, main } = this.#lua
     const names: string[] = []
+    // Collect the names of the globals that are tables. `_G` is one of them.
     api.lua_pushvalue(main, LUA_GLOBALS_INDEX)
     api.lua_pushnil(main)
     while (api.lua_next(main, -2) !== 0) {
@@ -66,6 +68,7 @@ export class LuaReadOnlyTableGuard {
       api.lua_settop(main, -2)
       if (isLibrary) names.push(this.#lua.text(main, -1))
     }
+    // In Lua: globals[name] = makeReadOnly(globals[name]). Scripts get the proxy of `_G` as their globals.
     for (const name of names) {
       this.#lua.pushText(main, name)
       this.#lua.pushText(main, name)
@@ -77,6 +80,7 @@ export class LuaReadOnlyTableGuard {
       }
       api.lua_rawset(main, -3)
     }
+    // In Lua: setmetatable(globals, {__index = refuseMissingGlobal})
     api.lua_createtable(main, 0, 1)
     this.#lua.pushText(main, '__index')
     api.lua_pushcclosure(main, this.#missingGlobalAddress, 0)

@@ -68,6 +68,7 @@ export class LuaSandbox {
     registerLuaLibraries(lua, createLuaStandardLibraryOverrides(lua, readOnlyGuard))
     registerLuaLibraries(lua, ownLibraries(lua))
     registerLuaLibraries(lua, { string: wrapNativeStringFunctions(lua) })
+    // Fill the stack from `ON_ERROR` to `READ_ONLY_GLOBALS`, in that order.
     api.lua_pushcclosure(main, lua.addFunctions([(thread) => this.#onError(thread)]), 0)
     readOnlyGuard.makeGlobalsReadOnly()
     lua.pushText(main, 'KEYS')
@@ -77,7 +78,7 @@ export class LuaSandbox {
 
   compile(source: string): CompileResult {
     const { api, main } = this.lua
-    if (this.lua.compile(main, withoutShebang(source), '@user_script') === 0)
+    if (this.lua.compile(main, withoutShebang(source), '@user_script'))
       return { type: 'compiled', script: api.luaL_ref(main, LUA_REGISTRY_INDEX) }
     const message = this.lua.line(main, -1)
     api.lua_settop(main, IDLE_STACK_TOP)
@@ -149,7 +150,7 @@ export class LuaSandbox {
   /** Finds the line of the error. For an error in a C function, that is the line of the call. */
   #findLocation(thread: number): string | null {
     const { api } = this.lua
-    const what = this.lua.constantAddress('Sl')
+    const what = this.lua.constantAddress('Sl') // asks `lua_getinfo` for the source and the line
     const field = (offset: number) => this.lua.integerAt(this.#debugAddress + offset)
     for (let level = 1; api.lua_getstack(thread, level, this.#debugAddress) === 1; level++) {
       api.lua_getinfo(thread, what, this.#debugAddress)

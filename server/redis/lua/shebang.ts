@@ -1,8 +1,9 @@
 /**
  * The first line of a script, such as `#!lua flags=no-writes`, in which the script declares what it needs.
  */
+
+import { splitInlineCommand } from '../resp/inline-command.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import { splitInlineCommand } from '../resp/request-reader.ts'
 
 /** A script was refused before it started to run. */
 export class ScriptRefusedError extends ReplyError {}

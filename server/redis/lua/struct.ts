@@ -1,4 +1,11 @@
-/** The library `struct`, which packs values into bytes with the layout of a C struct, and unpacks them. */
+/**
+ * The library `struct`, which packs values into bytes with the layout of a C struct, and unpacks them. The
+ * letters of a format are:
+ * - `b`, `h`, `l` and `i<size>`: signed integers. The capital letters and `T` are unsigned ones;
+ * - `f` and `d`: a float and a double; `x`: a zero byte;
+ * - `c<size>`: a string of that length; `s`: a string that ends with a zero byte;
+ * - `<` and `>`: the byte order of what follows; `!<size>`: its alignment.
+ */
 import { castToLong, castToUnsignedLong, readLuaLongArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import type { LuaVm } from './lua-vm.ts'
@@ -66,6 +73,7 @@ class Format {
         this.#applyOption(letter)
         continue
       }
+      // A number is aligned to its own size, but at most to the alignment that `!` has set.
       const unit = letter === 'c' || letter === 's' ? 0 : Math.min(size, this.#alignment)
       const padding = unit === 0 ? 0 : (unit - (position & (unit - 1))) & (unit - 1)
       return { letter, size, isLittleEndian: this.#isLittleEndian, padding }
@@ -126,6 +134,7 @@ function pack(lua: LuaVm, thread: number): number {
     else if (letter === 'c' || letter === 's') {
       const text = lua.argumentText(thread, argument++)
       const length = size === 0 ? text.length : size
+      // Like Redis, this error names the argument after the faulty one.
       if (text.length < length) lua.failArgument(thread, argument, 'string too short')
       lua.checkSize(result.length + length)
       result += text.slice(0, length) + (letter === 's' ? '\0' : '')
@@ -175,6 +184,7 @@ function unpack(lua: LuaVm, thread: number): number {
     checkBounds(at, size)
     api.luaL_checkstack(thread, 2, lua.constantAddress('too many results'))
     if (letter === 'c' && size === 0) {
+      // `c0` takes its length from the previous result, and replaces that result.
       if (results === 0 || api.lua_isnumber(thread, -1) === 0)
         return lua.fail(thread, "format 'c0' needs a previous size")
       size = Math.trunc(api.lua_tonumber(thread, -1))

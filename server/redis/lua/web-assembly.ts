@@ -122,7 +122,7 @@ const JUMP = new Jump()
 export class LuaPanic extends Error {}
 
 /** The compiled WebAssembly module. It is compiled for the first script. */
-let lua: Module | undefined
+let compiledModule: Module | undefined
 
 /**
  * The imported function through which a running script lets us count its work. metering.ts inserts the
@@ -133,6 +133,7 @@ const COUNTER_IMPORT = '_emscripten_get_now_is_monotonic'
 const STEPS_PER_COUNT = 5000
 const STEPS_PER_UNIT = 100
 const COPIED_BYTES_PER_UNIT = 4096
+const WASM_PAGE_BYTES = 65_536
 /** The units of work for a Lua error, which unwinds the stack with an exception. */
 const COST_OF_ERROR = 10
 
@@ -153,8 +154,8 @@ interface Host {
 
 /** Creates a Lua instance with its own memory. It has no access to files, clocks or anything else outside. */
 export function instantiateLua(host: Host): LuaWasmInstance {
-  lua ??= compile()
-  const module = lua
+  compiledModule ??= compile()
+  const module = compiledModule
   const imports: Record<string, Record<string, unknown>> = { env: {}, wasi_snapshot_preview1: {} }
   for (const { module: from, name } of WebAssembly.Module.imports(module)) {
     const functions = imports[from] ?? {}
@@ -193,7 +194,7 @@ export function instantiateLua(host: Host): LuaWasmInstance {
     emscripten_resize_heap(bytes: number): number {
       // The size is an unsigned 32-bit integer.
       if (bytes >>> 0 > host.memoryBytesMax) return 0
-      memory.grow((bytes - memory.buffer.byteLength + 65_535) >>> 16)
+      memory.grow(Math.ceil((bytes - memory.buffer.byteLength) / WASM_PAGE_BYTES))
       host.hasGrown()
       return 1
     },
@@ -212,36 +213,40 @@ export function instantiateLua(host: Host): LuaWasmInstance {
 /** Every module begins with `\0asm` and the version 1. */
 const WASM_PREAMBLE = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0]
 const SECTION_IDS = { type: 1, import: 2, export: 7 } as const
+/** The codes of WebAssembly's binary format. */
+const FUNCTION_TYPE = 0x60
+const I32 = 0x7f
+const FUNCTION_KIND = 0
+/** The signature `(i32) -> i32` of a `LuaFunction`. It is the only type of the module, so its index is 0. */
+const LUA_FUNCTION_SIGNATURE = [FUNCTION_TYPE, 1, I32, 1, I32]
+const IMPORT_MODULE = 'js'
 
 /**
  * Adds JavaScript functions to Lua's function table. The table accepts only WebAssembly functions, so this
- * builds a small module that imports the functions and exports them again.
+ * builds a small module that imports the functions and exports them again. Each is named after its index.
+ *
+ * @returns the index of the first function in the table.
  */
 export function addToFunctionTable(table: Table, functions: readonly LuaFunction[]): number {
-  // The functions are named `aa`, `ab` and so on, in the module `j`. Each name begins with its length.
-  const names = functions.map((_, index) => [2, 97 + Math.floor(index / 26), 97 + (index % 26)])
+  const names = functions.map((_, i) => encodeName(String(i)))
+  const importEntries = names.map((name) => [...encodeName(IMPORT_MODULE), ...name, FUNCTION_KIND, 0])
+  const exportEntries = names.map((name, i) => [...name, FUNCTION_KIND, ...encodeLeb128(i)])
   const module = new WebAssembly.Module(
     Uint8Array.from([
       ...WASM_PREAMBLE,
-      // The one type has one parameter and one result, which are integers of 32 bits.
-      ...section(SECTION_IDS.type, [[0x60, 1, 0x7f, 1, 0x7f]]),
-      ...section(
-        SECTION_IDS.import,
-        names.map((name) => [1, 0x6a, ...name, 0, 0]),
-      ),
-      ...section(
-        SECTION_IDS.export,
-        names.map((name, index) => [...name, 0, ...encodeLeb128(index)]),
-      ),
+      ...section(SECTION_IDS.type, [LUA_FUNCTION_SIGNATURE]),
+      ...section(SECTION_IDS.import, importEntries),
+      ...section(SECTION_IDS.export, exportEntries),
     ]),
   )
-  const nameAt = (index: number) => String.fromCharCode(...(names[index] ?? []).slice(1))
-  const imports = Object.fromEntries(functions.map((func, index) => [nameAt(index), func]))
-  const { exports } = new WebAssembly.Instance(module, { j: imports })
+  const imports = { [IMPORT_MODULE]: Object.fromEntries(functions.entries()) }
+  const { exports } = new WebAssembly.Instance(module, imports)
   const first = table.grow(functions.length)
-  for (let i = 0; i < functions.length; i++) table.set(first + i, exports[nameAt(i)])
+  for (let i = 0; i < functions.length; i++) table.set(first + i, exports[i])
   return first
 }
+
+const encodeName = (name: string): number[] => [...encodeLeb128(name.length), ...Buffer.from(name, 'latin1')]
 
 function section(id: number, items: readonly (readonly number[])[]): number[] {
   const body = [...encodeLeb128(items.length), ...items.flat()]

@@ -15,7 +15,10 @@ import { PeersSilentError } from './peer-requests.ts'
 /** The part of a command that each listener does. Its input and its output are plain data. */
 export interface ListenerTask<Input, Output> {
   readonly name: string
-  /** Set if it changes something. Its output must then be short. */
+  /**
+   * Set if it changes something. Its output must then be short, because only a short answer is cached, and
+   * that cache keeps a repeated request from running twice.
+   */
   readonly changes?: true
   /** @param asker - the client's connection, or null if that is at another server. */
   run(listener: RedisListenerServices, input: Input, meter: WorkMeter, asker: RedisSession | null): Output
@@ -52,11 +55,14 @@ export function serveEverywhere<Input, Output>(
   writeReply: (outputs: Output[], reply: ReplyWriter) => void,
 ): Promise<AsyncReply> | undefined {
   const { listener } = session
-  const finish = (others: unknown[]) => (to: ReplyWriter) =>
-    writeReply([runTaskHere(listener, task, input, session), ...(others as Output[])], to)
-  if (!isProxyWithPeers(listener)) return void finish([])(reply)
+  if (!isProxyWithPeers(listener)) {
+    writeReply([runTaskHere(listener, task, input, session)], reply)
+    return undefined
+  }
   if (!mayWait) throw new ReplyError('ERR this command has to ask the other nodes, so send it outside MULTI')
-  return listener.peerRequests.ask(task.name, input).then(finish, (error: unknown) => {
+  const finish = (others: unknown[]) => (later: ReplyWriter) =>
+    writeReply([runTaskHere(listener, task, input, session), ...(others as Output[])], later)
+  return listener.peerRequests.ask(task.name, input, 'all').then(finish, (error: unknown) => {
     if (!(error instanceof PeersSilentError)) throw error
     throw new ReplyError(`${task.changes ? 'UNCERTAIN' : 'TRYAGAIN'} ${error.message}`)
   })
@@ -71,8 +77,11 @@ export function askOthersIfPossible<Input, Output>(
   task: ListenerTask<Input, Output>,
   input: Input,
 ): Promise<Output[]> {
-  return listener.peerRequests.ask(task.name, input, true).then(
+  return listener.peerRequests.ask(task.name, input, 'ready').then(
     (outputs) => outputs as Output[],
-    () => [],
+    (error: unknown) => {
+      if (error instanceof PeersSilentError || error instanceof ReplyError) return []
+      throw error
+    },
   )
 }

@@ -23,11 +23,14 @@ const CACHED_ANSWER_BYTES_MAX = 100
 /** Some listeners have not answered in time. */
 export class PeersSilentError extends Error {}
 
+/** The listeners whose answers a request needs: all, or only those that have not fallen silent. */
+type AwaitedPeers = 'all' | 'ready'
+
 interface PendingRequest {
   readonly payload: Uint8Array
   readonly waitsFor: Set<ServerId>
   readonly outputs: unknown[]
-  readonly skipsSilent: boolean
+  readonly awaited: AwaitedPeers
   waitedMs: number
   readonly resolve: (outputs: unknown[]) => void
   readonly reject: (error: Error) => void
@@ -41,10 +44,11 @@ export class PeerRequests {
   readonly #pending = new Map<number, PendingRequest>()
   #pendingBytes = 0
   /**
-   * Recent short answers, so that a repeated request is not carried out again. New answers go into the first
-   * map. Every `DEADLINE_MS`, that map replaces the second one.
+   * Recent short answers, so that a repeated request is not carried out again. Every `DEADLINE_MS`, the
+   * newer ones replace the older ones.
    */
-  #answerCaches = [new Map<string, Uint8Array>(), new Map<string, Uint8Array>()] as const
+  #newerAnswers = new Map<string, Uint8Array>()
+  #olderAnswers = new Map<string, Uint8Array>()
   #cacheAgeMs = 0
   #lastId: number
 
@@ -62,13 +66,12 @@ export class PeerRequests {
   /**
    * Sends a request to all other listeners, and repeats it until they answer.
    *
-   * @param skipsSilent - whether the answers of the ready listeners are enough.
    * @throws {PeersSilentError | ReplyError} some have not answered, or one has refused.
    */
-  ask(name: string, input: unknown, skipsSilent = false): Promise<unknown[]> {
+  ask(name: string, input: unknown, awaited: AwaitedPeers): Promise<unknown[]> {
     const id = ++this.#lastId
     const payload = encodeListenerMessage({ type: 'request', id, name, input })
-    const waitsFor = this.#peersToAwait({ skipsSilent })
+    const waitsFor = this.#peersToAwait(awaited)
     if (waitsFor.size === 0) return Promise.resolve([])
     if (payload.length > REQUEST_BYTES_MAX)
       return Promise.reject(
@@ -79,7 +82,7 @@ export class PeerRequests {
     this.#pendingBytes += payload.length
     this.#store.peers.tell(payload, [...waitsFor])
     return new Promise((resolve, reject) =>
-      this.#pending.set(id, { payload, waitsFor, outputs: [], skipsSilent, waitedMs: 0, resolve, reject }),
+      this.#pending.set(id, { payload, waitsFor, outputs: [], awaited, waitedMs: 0, resolve, reject }),
     )
   }
 
@@ -91,8 +94,8 @@ export class PeerRequests {
     this.#store.peers.tell(payload, toServerIds(proxies))
   }
 
-  #peersToAwait({ skipsSilent }: { skipsSilent: boolean }): Set<ServerId> {
-    const peers = this.#store.peers.list().filter(({ isReady }) => isReady || !skipsSilent)
+  #peersToAwait(awaited: AwaitedPeers): Set<ServerId> {
+    const peers = this.#store.peers.list().filter(({ isReady }) => isReady || awaited === 'all')
     return new Set(peers.map(({ server }) => server))
   }
 
@@ -100,8 +103,9 @@ export class PeerRequests {
     this.#queue.add(() => {
       if (id === NO_ANSWER_WANTED) return void this.#runAndEncodeAnswer(id, name, input)
       const key = `${from} ${id}`
-      const [newer, older] = this.#answerCaches
-      const answer = newer.get(key) ?? older.get(key) ?? this.#runAndEncodeAnswer(id, name, input)
+      const newer = this.#newerAnswers
+      const answer =
+        newer.get(key) ?? this.#olderAnswers.get(key) ?? this.#runAndEncodeAnswer(id, name, input)
       if (answer.length <= CACHED_ANSWER_BYTES_MAX && newer.size < CACHED_ANSWERS_MAX)
         newer.set(key, new Uint8Array(answer))
       this.#store.peers.tell(answer, [from])
@@ -132,19 +136,19 @@ export class PeerRequests {
   onTick(stepMs: number): void {
     this.#cacheAgeMs += stepMs
     if (this.#cacheAgeMs >= DEADLINE_MS) {
-      this.#answerCaches = [new Map(), this.#answerCaches[0]]
+      this.#olderAnswers = this.#newerAnswers
+      this.#newerAnswers = new Map()
       this.#cacheAgeMs = 0
     }
     if (this.#pending.size === 0) return
-    const present = this.#peersToAwait({ skipsSilent: false })
-    const ready = this.#peersToAwait({ skipsSilent: true })
+    const peers = { all: this.#peersToAwait('all'), ready: this.#peersToAwait('ready') }
     for (const [id, pending] of this.#pending) {
       const { waitsFor, payload } = pending
       const isResendDue =
         Math.floor((pending.waitedMs + stepMs) / RESEND_MS) > Math.floor(pending.waitedMs / RESEND_MS)
       pending.waitedMs += stepMs
       for (const server of waitsFor)
-        if (!(pending.skipsSilent ? ready : present).has(server)) waitsFor.delete(server)
+        if (!peers[pending.awaited].has(server)) waitsFor.delete(server)
         else if (isResendDue) this.#store.peers.tell(payload, [server])
       if (waitsFor.size === 0) this.#end(id, pending, null)
       else if (pending.waitedMs >= DEADLINE_MS || this.#store.cutOff !== null)

@@ -1,22 +1,36 @@
 /** The channels on which Redis Sentinel reports events. Clients act on these, so nobody may forge them. */
 import type { SubscriptionKind } from '../connection/client-state.ts'
 
-const EVENTS_WITH_BOTH_SIGNS = 'sdown odown tilt'
-const EVENTS_WITH_PLUS_SIGN = `switch-master slave sentinel slave-reconf-done replica-reconf-done role-change convert-to-slave
-  fix-slave-config reboot reset-master promoted-slave elected-leader failover-end failover-end-for-timeout monitor
-  sentinel-address-switch sentinel-address-update`
-
 const CHANNELS: ReadonlySet<string> = new Set([
-  ...EVENTS_WITH_BOTH_SIGNS.split(' ').flatMap((name) => [`+${name}`, `-${name}`]),
-  ...EVENTS_WITH_PLUS_SIGN.split(/\s+/).map((name) => `+${name}`),
-  ...[
-    '-role-change',
-    '-monitor',
-    '-dup-sentinel',
-    'switch-master',
-    'failover-end',
-    'failover-end-for-timeout',
-  ],
+  '+sdown',
+  '-sdown',
+  '+odown',
+  '-odown',
+  '+tilt',
+  '-tilt',
+  '+switch-master',
+  '+slave',
+  '+sentinel',
+  '+slave-reconf-done',
+  '+replica-reconf-done',
+  '+role-change',
+  '+convert-to-slave',
+  '+fix-slave-config',
+  '+reboot',
+  '+reset-master',
+  '+promoted-slave',
+  '+elected-leader',
+  '+failover-end',
+  '+failover-end-for-timeout',
+  '+monitor',
+  '+sentinel-address-switch',
+  '+sentinel-address-update',
+  '-role-change',
+  '-monitor',
+  '-dup-sentinel',
+  'switch-master',
+  'failover-end',
+  'failover-end-for-timeout',
 ])
 
 /** Whether only the server may publish on this channel. */

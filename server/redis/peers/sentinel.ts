@@ -15,7 +15,7 @@ import type { Address } from '../../../protocol/transport.ts'
 import type { RedisClientState } from '../connection/client-state.ts'
 import { sha1 } from '../programs/sha1.ts'
 import type { PubSubChannels } from '../pubsub/channels.ts'
-import { encodeLatin1 } from '../resp/numbers.ts'
+import { encodeLatin1 } from '../resp/latin1.ts'
 import type { RedisPeer, RedisStore } from '../routing/redis-store.ts'
 import { encodeListenerMessage, type SentinelReport } from './messages.ts'
 
@@ -38,12 +38,12 @@ type Client = Pick<RedisClientState, 'remote'>
 export type SentinelNode = Pick<RedisPeer, 'server' | 'address'>
 
 /** The times since which a proxy has been ready, and each address has had data connections there. */
-interface Tenure {
+interface ProxyState {
   readonly readySinceMs: number
   readonly addresses: ReadonlyMap<string, { readonly sinceMs: number }>
 }
 
-type ReadyNode = SentinelNode & Tenure
+type ReadyNode = SentinelNode & ProxyState
 
 export class Sentinel {
   readonly #store: RedisStore
@@ -51,7 +51,7 @@ export class Sentinel {
   readonly #timers: Pick<Timers, 'nowMs'>
   readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
   /** The last report of each other proxy. Null if it has said that it is not ready. */
-  readonly #reports = new Map<ServerId, Tenure | null>()
+  readonly #reports = new Map<ServerId, ProxyState | null>()
   /**
    * When the last known failure of each proxy ended, this one included. It counts as ready only since then.
    */
@@ -107,14 +107,14 @@ export class Sentinel {
     this.#noticePause()
     const nowMs = this.#timers.nowMs()
     const before = this.#reports.get(from)?.addresses
-    const tenures = addresses.map(([host, ageMs]) => {
-      // Reports are delayed by varying times. That must not change which of two tenures is the longer one.
+    const hosts = addresses.map(([host, ageMs]) => {
+      // Reports are delayed by varying times. That must not change which proxy has had an address the longest.
       const known = before?.get(host)
       const sinceMs = nowMs - ageMs
       return [host, known && Math.abs(known.sinceMs - sinceMs) < PAUSE_MS ? known : { sinceMs }] as const
     })
-    const tenure = readyMs === null ? null : { readySinceMs: nowMs - readyMs, addresses: new Map(tenures) }
-    this.#reports.set(from, tenure)
+    const state = readyMs === null ? null : { readySinceMs: nowMs - readyMs, addresses: new Map(hosts) }
+    this.#reports.set(from, state)
     this.#isReportOutdated ||= wantsReport
     this.#endWaiting()
   }
@@ -132,11 +132,9 @@ export class Sentinel {
     const returned = ready.filter((node) => !isAmong(before, node))
     this.#readyAtLastTick = ready
     for (const { server } of failed) this.#reports.delete(server)
-    for (const { server } of [
-      ...failed,
-      ...returned.filter(({ server }) => this.#failureEndedAtMs.has(server)),
-    ])
-      this.#failureEndedAtMs.set(server, nowMs)
+    // A proxy that appears for the first time has not failed, so the time in its own report counts.
+    const recovered = returned.filter(({ server }) => this.#failureEndedAtMs.has(server))
+    for (const { server } of [...failed, ...recovered]) this.#failureEndedAtMs.set(server, nowMs)
     if (failed.length + returned.length > 0) this.#announce(before, failed, returned)
     this.#report(ready.find(({ server }) => server === this.#store.id))
     this.#endWaiting()
@@ -167,13 +165,18 @@ export class Sentinel {
   get #readyNodes(): ReadyNode[] {
     const { id, view, cutOff } = this.#store
     const address = cutOff === null ? view.redisAddress(id) : null
+    // A proxy counts as ready unless its last report says otherwise.
     const others = this.others.filter(({ server, isReady }) => isReady && this.#reports.get(server) !== null)
-    return [...(address === null ? [] : [{ server: id, address }]), ...others].map(({ server, address }) => {
-      const { readySinceMs = -Infinity, addresses = server === id ? this.#addresses : new Map() } =
-        this.#reports.get(server) ?? {}
-      const failedAtMs = this.#failureEndedAtMs.get(server) ?? -Infinity
-      return { server, address, addresses, readySinceMs: Math.max(readySinceMs, failedAtMs) }
-    })
+    const nodes = address === null ? others : [{ server: id, address }, ...others]
+    return nodes.map((node) => this.#withState(node))
+  }
+
+  #withState({ server, address }: SentinelNode): ReadyNode {
+    const report = this.#reports.get(server)
+    const addresses = server === this.#store.id ? this.#addresses : (report?.addresses ?? new Map())
+    const failureEndedAtMs = this.#failureEndedAtMs.get(server) ?? -Infinity
+    const readySinceMs = Math.max(report?.readySinceMs ?? -Infinity, failureEndedAtMs)
+    return { server, address, addresses, readySinceMs }
   }
 
   #report(self: ReadyNode | undefined): void {
@@ -192,6 +195,7 @@ export class Sentinel {
     this.#store.peers.tell(report, toServerIds(others))
   }
 
+  /** Tells each subscriber of the failed and returned proxies, and of its new master if it needs one. */
   #announce(
     before: readonly ReadyNode[],
     failed: readonly ReadyNode[],
@@ -228,6 +232,7 @@ const formatHostAndPort = ({ address }: Pick<SentinelNode, 'address'>): string =
 /** A listener on an IPv6 socket sees an IPv4 client as `[::ffff:10.0.0.1]:port`. */
 const hostOf = ({ remote }: Client): string => remote.replace(/^\[?(?:::ffff:)?(.*?)\]?:\d+$/, '$1')
 
+/** Applies rules 1 and 2 from the top of this file. */
 function chooseMaster(nodes: readonly ReadyNode[], host: string, nowMs: number): ReadyNode | null {
   const sinceMsAt = ({ addresses, readySinceMs }: ReadyNode) =>
     Math.max(addresses.get(host)?.sinceMs ?? Infinity, readySinceMs)
@@ -237,7 +242,7 @@ function chooseMaster(nodes: readonly ReadyNode[], host: string, nowMs: number):
   if (longestUsed !== undefined) return longestUsed
   const settled = nodes.filter(({ readySinceMs }) => nowMs - readySinceMs >= SETTLED_MS)
   let best: ReadyNode | null = null
-  let bestScore: string = ''
+  let bestScore = ''
   for (const node of settled.length > 0 ? settled : nodes) {
     const score = sha1(`${host} ${node.server}`)
     if (score > bestScore) [best, bestScore] = [node, score]

@@ -26,6 +26,8 @@ const SHA1_HEX_LENGTH = 40
 const shortName = (kind: SubscriptionKind, name: string): string =>
   kind === 'patterns' || name.length < SHA1_HEX_LENGTH ? name : sha1(name)
 
+type SubscribedName = readonly [kind: SubscriptionKind, name: string]
+
 /** The subscribers at this server. */
 type Subscribers = Readonly<Record<SubscriptionKind, ReadonlyMap<string, { readonly size: number }>>>
 
@@ -33,9 +35,10 @@ export class SubscriberCountSender {
   readonly #subscribers: Subscribers
   readonly #peers: RedisPeerLinks
   readonly #loop: EventLoop
-  #changed: (readonly [SubscriptionKind, string])[] = []
+  #changed: SubscribedName[] = []
   #sweep: number
-  #remainingNames: Iterator<readonly [SubscriptionKind, string]> | null = null
+  /** The names that the current sweep has not sent yet, or null between two sweeps. */
+  #remainingNames: Iterator<SubscribedName> | null = null
   #sinceSweepMs = 0
 
   /** @param firstSweep - a random number, which tells this process's sweeps from those of an earlier one. */
@@ -51,35 +54,33 @@ export class SubscriberCountSender {
     if (this.#changed.length === COUNTS_PER_MESSAGE) return
     this.#changed.push([kind, name])
     if (this.#changed.length > 1) return // the first change has already scheduled the message
-    this.#loop.nextIteration(() => this.#send(this.#changed.splice(0), false))
+    this.#loop.nextIteration(() => this.#send(this.#changed.splice(0), { endsSweep: false }))
   }
 
   onTick(stepMs: number): void {
     this.#sinceSweepMs += stepMs
     if (this.#sinceSweepMs < SWEEP_EVERY_MS) return
     this.#sinceSweepMs = 0
-    if (
-      this.#remainingNames === null &&
-      SUBSCRIPTION_KINDS.every((kind) => this.#subscribers[kind].size === 0)
-    )
-      return
-    if (this.#remainingNames === null) this.#sweep++
+    if (this.#remainingNames === null) {
+      if (SUBSCRIPTION_KINDS.every((kind) => this.#subscribers[kind].size === 0)) return
+      this.#sweep++
+    }
     const rest = this.#remainingNames ?? this.#names()
-    const names: (readonly [SubscriptionKind, string])[] = []
+    const names: SubscribedName[] = []
     for (let next = rest.next(); !next.done; next = rest.next()) {
       names.push(next.value)
       if (names.length >= COUNTS_PER_MESSAGE) break
     }
     this.#remainingNames = names.length < COUNTS_PER_MESSAGE ? null : rest
-    this.#send(names, this.#remainingNames === null)
+    this.#send(names, { endsSweep: this.#remainingNames === null })
   }
 
-  *#names(): Generator<readonly [SubscriptionKind, string], void> {
+  *#names(): Generator<SubscribedName, void> {
     for (const kind of SUBSCRIPTION_KINDS)
       for (const name of this.#subscribers[kind].keys()) yield [kind, name]
   }
 
-  #send(names: readonly (readonly [SubscriptionKind, string])[], endsSweep: boolean): void {
+  #send(names: readonly SubscribedName[], { endsSweep }: { endsSweep: boolean }): void {
     const proxies = this.#peers.list().filter(({ isProxy, isReady }) => isProxy && isReady)
     if (proxies.length === 0) return
     const counts = names.map(
@@ -115,7 +116,8 @@ export class RemoteSubscriberCounts {
     for (const [kind, name, count] of counts)
       if (count === 0) known[kind].delete(name)
       else if (known[kind].size < NAMES_MAX || known[kind].has(name)) known[kind].set(name, { count, sweep })
-    for (const kind of endsSweep ? SUBSCRIPTION_KINDS : [])
+    if (!endsSweep) return
+    for (const kind of SUBSCRIPTION_KINDS)
       for (const [name, reported] of known[kind]) if (reported.sweep !== sweep) known[kind].delete(name)
   }
 
@@ -133,8 +135,9 @@ export class RemoteSubscriberCounts {
     let receivers = 0
     for (const known of this.#servers.values()) {
       receivers += known[kind].get(name)?.count ?? 0
+      if (kind === 'shardChannels') continue // patterns never match these
       let comparisons = 0
-      for (const [pattern, { count }] of kind === 'channels' ? known.patterns : []) {
+      for (const [pattern, { count }] of known.patterns) {
         comparisons += (pattern.length + 1) * (channel.length + 1)
         if (comparisons > COMPARISONS_MAX) break
         if (matchesGlob(pattern, channel)) receivers += count

@@ -27,8 +27,8 @@ interface Change {
 
 /**
  * The changes that a batch of Redis commands has made so far, and that become the writes of one entry. For a
- * member of a collection, what is stored can differ from what watchers are shown (see the hints in
- * `protocol/collections.ts`).
+ * member of a collection, what is stored can differ from what watchers (the readers of the change feed) are
+ * shown. The entry then has a hint, which is a write that only the feed reads (`protocol/collections.ts`).
  */
 export class PendingKeyChanges {
   /** The changes, in the order in which watchers are shown them. */
@@ -55,7 +55,8 @@ export class PendingKeyChanges {
   write(key: Key, item: VersionedValue | null): void {
     const before = this.#byKey.get(key)
     // A part that was written without being shown holds a member that was stored elsewhere until then.
-    const existed = before?.shown === undefined && before?.item != null ? true : before?.existed
+    const wasWrittenSilently = before?.shown === undefined && before?.item != null
+    const existed = wasWrittenSilently ? true : before?.existed
     this.#change(key, before, { item, shown: item?.value ?? null, existed })
   }
 
@@ -129,24 +130,34 @@ export class PendingKeyChanges {
    */
   mutations(isStored: (key: Key) => boolean): Mutation[] {
     const mutations: Mutation[] = []
-    for (const [key, { item, shown, existed }] of this.#byKey) {
+    for (const [key, change] of this.#byKey) {
+      const { item } = change
       const isWritten = item !== undefined && (item !== null || !isReservedKey(key) || isStored(key))
       if (isWritten) mutations.push(mutationOf(key, item?.value ?? null, item?.expiresAtWallMs))
-      // Watchers are shown a new value always, but a removal only if they knew the member before the batch.
-      const isShown =
-        shown !== undefined && (shown !== null || (existed ?? (item === null ? isWritten : isStored(key))))
-      // Only a member of a collection needs a hint, and only if what is shown differs from what is written.
-      if (isShown && isWritten && isSame(shown, item?.value ?? null)) continue
-      if ((!isShown && !isWritten) || decodeCollectionPartKey(key)?.type == null) continue
-      mutations.push(
-        isShown
-          ? mutationOf(changefeedHintKey(key), shown)
-          : mutationOf(hideFromChangefeedHintKey(key), null),
-      )
+      const hint = hintFor(key, change, isWritten, isStored)
+      if (hint !== null) mutations.push(hint)
     }
     return mutations
   }
 }
+
+/** Returns the hint that a member of a collection needs if what is shown differs from what is written. */
+function hintFor(
+  key: Key,
+  { item, shown, existed }: Change,
+  isWritten: boolean,
+  isStored: (key: Key) => boolean,
+): Mutation | null {
+  // Watchers are shown a removal only if they knew the member before the batch. If this change deletes the
+  // part, `isWritten` already says whether the store has it.
+  const isUnknownRemoval = shown === null && !(existed ?? (item === null ? isWritten : isStored(key)))
+  if (shown === undefined || isUnknownRemoval)
+    return isWritten && isMemberKey(key) ? mutationOf(hideFromChangefeedHintKey(key), null) : null
+  if (isWritten && isSame(shown, item?.value ?? null)) return null
+  return isMemberKey(key) ? mutationOf(changefeedHintKey(key), shown) : null
+}
+
+const isMemberKey = (key: Key): boolean => decodeCollectionPartKey(key)?.type != null
 
 const mutationOf = (key: Key, value: Uint8Array | null, atWallMs = asMillis(0)): Mutation =>
   value === null ? { type: 'delete', key } : { type: 'put', key, value, expiry: { type: 'set', atWallMs } }

@@ -18,9 +18,9 @@ import type { KeyEvent } from '../../../protocol/key-events.ts'
 import { MILLIS_MAX, MULTI_GET_BYTES_MAX, SCRIPT_WORK_UNITS } from '../../../protocol/limits.ts'
 import type { UndeclaredKeyPolicy } from '../access/script-key-guard.ts'
 import { callMarkingErrorsFatal } from '../listener/fatal-errors.ts'
-import { mixBits } from '../resp/numbers.ts'
 import { BatchAbortedError, ERR_WRONG_TYPE, ReplyError } from '../resp/reply-error.ts'
 import { type ChangedKey, PendingKeyChanges } from './key-changes.ts'
+import { mixBits } from './mix-bits.ts'
 import type { SharedProgramServices } from './program-services.ts'
 import { BYTES_PER_UNIT, tooMuchLua, tooMuchWork, WorkMeter } from './work-meter.ts'
 
@@ -52,6 +52,9 @@ const COST_OF_MESSAGE = 12
 /** The units of work for a key that a listing skips. */
 const COST_PER_SKIPPED_KEY = 1 / 8
 
+/** 2^32 divided by the golden ratio. Multiplying by it spreads consecutive numbers over all 32 bits. */
+const GOLDEN_RATIO_32 = 0x9e3779b1
+
 /** Parts of a collection that stay decoded in memory, so that a batch of commands writes each only once. */
 interface PartBuffer {
   /** Writes the changed parts. */
@@ -61,8 +64,9 @@ interface PartBuffer {
 type Item = VersionedValue & { readonly key: Key }
 
 /**
- * The keys as one program sees them: the replica's state, plus the changes that
- * the batch has made so far.
+ * The keys as one program (an atomic batch of commands) sees them: the replica's state, plus the changes that
+ * the batch has made so far. A collection is stored as a root under its own key, and parts under reserved
+ * keys (`protocol/collections.ts`). Every access counts toward the program's work limit.
  */
 export class ProgramKeyspace {
   #view: ProgramStoreView
@@ -155,7 +159,7 @@ export class ProgramKeyspace {
    * under quorum replication, where every replica runs the command and must get the same number.
    */
   random(): number {
-    const draw = Math.imul(++this.#draws, 0x9e3779b1)
+    const draw = Math.imul(++this.#draws, GOLDEN_RATIO_32)
     return mixBits(this.#seed ^ this.#view.seq ^ Math.floor(this.wallMs) ^ draw) / 2 ** 32
   }
 
@@ -294,12 +298,14 @@ export class ProgramKeyspace {
   }
 
   #replace(key: Key, before: VersionedValue | null, newItem: Omit<VersionedValue, 'version'> | null): void {
-    const isPast = newItem !== null && newItem.expiresAtWallMs !== 0 && newItem.expiresAtWallMs <= this.wallMs
+    const isPast =
+      newItem !== null && newItem.expiresAtWallMs !== NO_EXPIRY && newItem.expiresAtWallMs <= this.wallMs
     const next =
       newItem === null || isPast
         ? null
         : { value: newItem.value, version: this.#view.seq, expiresAtWallMs: newItem.expiresAtWallMs }
     const root = before === null ? null : decodeCollectionRoot(before.value)
+    // If this batch has created the collection and now replaces it, its parts need never be stored.
     if (
       root?.born === this.#view.seq &&
       (next === null || decodeCollectionRoot(next.value)?.born !== root.born)

@@ -61,6 +61,7 @@ interface ProgramOptions extends Pick<ProgramFlags, 'reportsKeys' | 'mayEndEarly
 }
 
 const NOTHING_WATCHED: WatchedKeyVersions = new Map()
+const NO_BYTES = new Uint8Array(0)
 
 /**
  * A program made of requests whose keys all belong to one chain. It is encoded only if it is sent to another
@@ -95,6 +96,9 @@ export class RedisProgram implements ProgramCall {
     return encodeProgram(requests, { keys, watched, grants: user?.grants, ...flags }).payload
   }
 }
+
+/** The part of a program that its payload encodes. */
+type ProgramContent = Omit<RedisProgram, keyof ProgramCall>
 
 const keysOfAll = (requests: readonly RedisRequest[]): readonly Key[] =>
   requests.flatMap(({ command, args }) => extractCommandKeys(command, args))
@@ -162,10 +166,11 @@ export function runProgram(
   programServices: SharedProgramServices,
 ): ProgramOutcome {
   try {
+    // With a trim budget, the call has no requests: it deletes members that were trimmed from its collections.
     if (view.trimBudget !== undefined)
       return {
         writes: computeTrimCleanupMutations(call.keys, view, view.trimBudget),
-        reply: new Uint8Array(0),
+        reply: NO_BYTES,
       }
     programServices.onWork(call.keys.length)
     const program = call instanceof RedisProgram ? call : decodeProgram(call, view)
@@ -212,7 +217,7 @@ const userWith = (grants: readonly AccessGrant[]): Principal => ({
  */
 function undeclaredKeyPolicyFor(
   call: ProgramCall,
-  { user, flags: { isOfProxy = false } }: Omit<RedisProgram, keyof ProgramCall>,
+  { user, flags: { isOfProxy = false } }: ProgramContent,
   { undeclared }: ProgramStoreView,
 ): UndeclaredKeyPolicy | null {
   const sender = call instanceof RedisProgram ? user : call.senderGrants && userWith(call.senderGrants)
@@ -232,10 +237,7 @@ const PROGRAM_LIMITS = {
 const PROGRAM_BYTES_MAX = 2 * REDIS_LISTENER_LIMITS.queuedBytesMax + PAYLOAD_BYTES_MAX
 
 /** @throws {CodecError | ReplyError} the program is malformed, or may not run here. */
-function decodeProgram(
-  { keys, payload }: ProgramCall,
-  view: ProgramStoreView,
-): Omit<RedisProgram, keyof ProgramCall> {
+function decodeProgram({ keys, payload }: ProgramCall, view: ProgramStoreView): ProgramContent {
   if (payload.length > PROGRAM_BYTES_MAX) throw new CodecError(`more than ${PROGRAM_BYTES_MAX} bytes`)
   const reader = new FieldReader(payload)
   reader.limit(PROGRAM_LIMITS)
@@ -287,7 +289,7 @@ const sharedReplies = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
  * @throws {ReplyError} the whole batch is refused.
  */
 function runRequests(
-  { requests, flags, user }: Omit<RedisProgram, keyof ProgramCall>,
+  { requests, flags, user }: ProgramContent,
   view: ProgramStoreView,
   programServices: SharedProgramServices,
   undeclaredKeyPolicy: UndeclaredKeyPolicy | null,
@@ -295,12 +297,8 @@ function runRequests(
   // Whether the reply may become part of a log entry. That can happen even if the batch only reads, because a
   // client can send read-only commands to the head as a write.
   const isLogged = view.isRepeated || requests.some(({ command }) => isWriteCommand(command))
-  const keyspace = new ProgramKeyspace(
-    view,
-    isLogged ? 0 : Math.floor(programServices.environment.rng.next() * 2 ** 32),
-    user,
-    programServices,
-  )
+  const seed = isLogged ? 0 : Math.floor(programServices.environment.rng.next() * 2 ** 32)
+  const keyspace = new ProgramKeyspace(view, seed, user, programServices)
   keyspace.undeclaredKeyPolicy = undeclaredKeyPolicy
   if (flags.reportsKeys) keyspace.trackedKeys = new Set()
   sharedReplies.reset(false)
@@ -384,5 +382,3 @@ class PausedRead implements PausedProgram {
     this.#written.push(Buffer.from(sharedReplies.written))
   }
 }
-
-const NO_BYTES = new Uint8Array(0)

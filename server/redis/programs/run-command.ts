@@ -57,6 +57,7 @@ export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, until
   return false
 }
 
+/** The units of work for a failed command, and the bytes of a bad number that count as one more. */
 const COST_OF_ERROR = 3
 const PARSED_BYTES_PER_UNIT = 256
 

@@ -54,7 +54,8 @@ export type BatchOutcome =
   | Failure
 
 const NONE = [] as const
-const NO_ARGUMENTS = new RespRequestArguments()
+/** Stands for the arguments of a GET that `copyReadRequest` has not copied. Its key says everything. */
+const UNCOPIED_GET_ARGUMENTS = new RespRequestArguments()
 
 /**
  * Copies a read request so that it can be sent later. A GET needs only its key, so its arguments are not
@@ -65,21 +66,22 @@ export function copyReadRequest(
   given: RespRequestArguments,
   keys: readonly Key[],
 ): RedisRequestWithKeys {
-  if (command.name === 'get') return { command, args: NO_ARGUMENTS, keys }
+  if (command.name === 'get') return { command, args: UNCOPIED_GET_ARGUMENTS, keys }
   const args = given.share()
   if (keysAreLeadingArguments(command)) args.leadingKeys = keys
   return { command, args, keys }
 }
 
 export function batchToStoreReadCommand(batch: AtomicRequestBatch, session: RedisSession): ReadCommand {
-  const onlyGets = batch.watched === null && batch.requests.every(({ args }) => args === NO_ARGUMENTS)
+  const onlyGets =
+    batch.watched === null && batch.requests.every(({ args }) => args === UNCOPIED_GET_ARGUMENTS)
   return onlyGets
     ? { type: 'get', keys: batch.keys }
     : programOf(batch, batch.requests.map(withArguments), session)
 }
 
 const withArguments = (request: RedisRequestWithKeys): RedisRequest =>
-  request.args === NO_ARGUMENTS
+  request.args === UNCOPIED_GET_ARGUMENTS
     ? { command: request.command, args: RespRequestArguments.of(['get', ...request.keys]) }
     : request
 
@@ -150,6 +152,7 @@ export function storeResultToBatchOutcome(
     return { type: 'refused', reason: `${prefix} ${result.message}` }
   }
   const at = commitPointOf(result)
+  // The condition of a SET with NX or XX did not hold.
   if (result.type === 'unmatched')
     return { type: 'done', count: 1, at, messages: NONE, read: NONE, changed: NONE, writeReply: writeNull }
   if (command.type === 'put')

@@ -282,7 +282,8 @@ export class PubSubChannels implements BroadcastSubscribers {
     }
     if (kind === 'shardChannels') return count
     for (const [pattern, clients] of [...this.#subscribers.patterns]) {
-      for (const client of matchesGlob(pattern, channel) ? [...clients] : []) {
+      const receivers = matchesGlob(pattern, channel) ? [...clients] : []
+      for (const client of receivers) {
         if (!clients.has(client)) continue
         client.sendMessage((reply) => writeMessage(reply, ['pmessage', pattern, channel], payload))
         count++

@@ -16,7 +16,7 @@ import { decodeKeyEvents, KEY_EVENTS_CHANGE_KEY, type KeyEvent } from '../../../
 import { rangesContainRanges } from '../../../protocol/slots.ts'
 import type { RedisListenerServices } from '../connection/session.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
-import { encodeLatin1 } from '../resp/numbers.ts'
+import { encodeLatin1 } from '../resp/latin1.ts'
 import { ownedSlotRanges } from '../routing/client-adapter.ts'
 import type { KeyChangeListener } from './change-follower.ts'
 
@@ -52,16 +52,17 @@ interface RecordedEvents {
 }
 
 /** The events for a new member of a collection, and for a deleted one. */
-const MEMBER_EVENTS: Readonly<Record<CollectionType, readonly [string, string]>> = {
-  hash: ['hset', 'hdel'],
-  set: ['sadd', 'srem'],
-  zset: ['zadd', 'zrem'],
-  list: ['rpush', 'lpop'],
-}
+const MEMBER_EVENTS: Readonly<Record<CollectionType, { readonly added: string; readonly removed: string }>> =
+  {
+    hash: { added: 'hset', removed: 'hdel' },
+    set: { added: 'sadd', removed: 'srem' },
+    zset: { added: 'zadd', removed: 'zrem' },
+    list: { added: 'rpush', removed: 'lpop' },
+  }
 
 function eventsOf({ field, type, value, expiresAtWallMs }: DecodedChange): readonly string[] {
   if (field !== null && type !== null && type !== 'string')
-    return [MEMBER_EVENTS[type][value === null ? 1 : 0]]
+    return [MEMBER_EVENTS[type][value === null ? 'removed' : 'added']]
   if (value === null) return [expiresAtWallMs === 0 ? 'del' : 'expired']
   if (isCollectionRoot(value)) return [expiresAtWallMs === 0 ? 'persist' : 'expire']
   return expiresAtWallMs === 0 ? ['set'] : ['set', 'expire']
@@ -82,7 +83,10 @@ type EventsListener = Pick<
 >
 
 export class KeyspaceEventPublisher implements KeyChangeListener {
-  /** The value of `notify-keyspace-events`. */
+  /**
+   * The value of `notify-keyspace-events`. `K` and `E` enable the keyspace and the keyevent channels. Each
+   * other letter enables a class of events.
+   */
   classes: string
   readonly #listener: EventsListener
   /** The chains whose events this server was sending at the last tick. */
@@ -127,16 +131,20 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
         change.key === KEY_EVENTS_CHANGE_KEY
           ? this.#readRecordedEvents(chain, change)
           : this.#inferEvents(chain, change)
-      if (reported?.some((config) => config.chain === chain) ?? true)
-        for (const event of events) this.#publishEvent(event)
+      const isReported = reported === null || reported.some((config) => config.chain === chain)
+      if (isReported) for (const event of events) this.#publishEvent(event)
     }
   }
 
   #readRecordedEvents(chain: ChainId, { value, seq }: DecodedChange): readonly KeyEvent[] {
     const events = value === null ? [] : decodeKeyEvents(value)
-    const keysOf = (isExpired: boolean) =>
-      new Set(events.filter(({ name }) => (name === 'expired') === isExpired).map(({ key }) => key))
-    this.#recorded.set(chain, { seq, described: keysOf(false), expired: keysOf(true) })
+    const described = new Set<Key>()
+    const expired = new Set<Key>()
+    for (const { key, name } of events) {
+      if (name === 'expired') expired.add(key)
+      else described.add(key)
+    }
+    this.#recorded.set(chain, { seq, described, expired })
     return events
   }
 

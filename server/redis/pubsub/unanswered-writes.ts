@@ -30,7 +30,7 @@ export class UnansweredWrites {
   }
 
   /**
-   * Holds a change if one of the writes may have made it.
+   * Holds a change if one of the writes may have made it. Each write accounts for at most one change.
    * @returns whether it is held.
    */
   hold(key: Key, seq: number, clock: { nowMs(): number }): boolean {
@@ -54,6 +54,8 @@ export class UnansweredWrites {
     written.writeCount--
     if (written.writeCount === 0) this.#keys.delete(key)
     const { held, writeCount } = written
+    // Drop the changes that none of the remaining writes can have made: those up to this write's seq, and the
+    // oldest ones while more changes are held than writes remain.
     let isReleased = false
     while (held[0] !== undefined && (held[0].seq <= (ownSeq ?? 0) || held.length > writeCount)) {
       const oldest = held.shift()

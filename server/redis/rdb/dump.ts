@@ -1,6 +1,7 @@
 /** Payloads of DUMP and RESTORE: a type, a value, the version of the format, and a checksum. */
 import type { CollectionType } from '../../../protocol/collections.ts'
-import { decodeLatin1, parseInt64OrNull } from '../resp/numbers.ts'
+import { decodeLatin1 } from '../resp/latin1.ts'
+import { parseInt64OrNull } from '../resp/numbers.ts'
 import { Crc64 } from './crc64.ts'
 import { dialectForVersion } from './dialect.ts'
 import { BufferByteSource, RdbPrimitiveReader } from './primitive-reader.ts'

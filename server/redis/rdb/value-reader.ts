@@ -29,6 +29,8 @@ const collection =
   (type: CollectionType, members: (reader: RdbPrimitiveReader) => Iterable<RdbMember>): ReadValue =>
   (reader) => ({ type, members: members(reader) })
 
+// These four create the reader of a collection from a function that yields its strings in stored order.
+
 const list = (items: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('list', function* (reader) {
     for (const item of items(reader)) yield [NO_BYTES, item]
@@ -201,35 +203,38 @@ export const HASH_FIELD_EXPIRY_ERROR_TEXT = 'fields of a hash cannot expire in t
 
 type ReadersByType = Readonly<Record<number, ReadValue>>
 
-/** The readers for the RDB value types that Redis and Valkey have in common, by type number. */
+/**
+ * The readers for the value types that Redis and Valkey have in common, by type number. The comments give the
+ * names that follow `RDB_TYPE_` in Redis's `rdb.h`.
+ */
 const COMMON_READERS: ReadersByType = {
-  0: (reader) => ({ type: 'string', value: reader.string() }),
-  1: list(strings()),
-  2: set(strings()),
-  3: collection('zset', withScoresAsText),
-  4: hash(strings(2)),
-  5: collection('zset', withBinaryScores),
-  7: unsupported(MODULE_REASON, skipRdbModuleValue),
-  9: hash(packedInString(zipmapEntries)),
-  10: list(packedInString(ziplistEntries)),
-  11: set(packedInString(intsetEntries)),
-  12: zset(packedInString(ziplistEntries)),
-  13: hash(packedInString(ziplistEntries)),
-  14: list(ziplists),
-  15: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 1)),
-  16: hash(packedInString(listpackEntries)),
-  17: zset(packedInString(listpackEntries)),
-  18: list(itemsOfNodes),
-  19: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 2)),
-  20: set(packedInString(listpackEntries)),
-  21: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 3)),
+  0: (reader) => ({ type: 'string', value: reader.string() }), // STRING
+  1: list(strings()), // LIST
+  2: set(strings()), // SET
+  3: collection('zset', withScoresAsText), // ZSET
+  4: hash(strings(2)), // HASH
+  5: collection('zset', withBinaryScores), // ZSET_2
+  7: unsupported(MODULE_REASON, skipRdbModuleValue), // MODULE_2
+  9: hash(packedInString(zipmapEntries)), // HASH_ZIPMAP
+  10: list(packedInString(ziplistEntries)), // LIST_ZIPLIST
+  11: set(packedInString(intsetEntries)), // SET_INTSET
+  12: zset(packedInString(ziplistEntries)), // ZSET_ZIPLIST
+  13: hash(packedInString(ziplistEntries)), // HASH_ZIPLIST
+  14: list(ziplists), // LIST_QUICKLIST
+  15: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 1)), // STREAM_LISTPACKS
+  16: hash(packedInString(listpackEntries)), // HASH_LISTPACK
+  17: zset(packedInString(listpackEntries)), // ZSET_LISTPACK
+  18: list(itemsOfNodes), // LIST_QUICKLIST_2
+  19: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 2)), // STREAM_LISTPACKS_2
+  20: set(packedInString(listpackEntries)), // SET_LISTPACK
+  21: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 3)), // STREAM_LISTPACKS_3
 }
 
 const READERS_BY_DIALECT: Readonly<Record<RdbDialect, ReadersByType>> = {
   redis: {
     ...COMMON_READERS,
-    24: collection('hash', fieldsWithOffsets),
-    25: collection('hash', fieldsInListpack),
+    24: collection('hash', fieldsWithOffsets), // HASH_METADATA
+    25: collection('hash', fieldsInListpack), // HASH_LISTPACK_EX
     26: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 4)),
     27: unsupported(STREAM_REASON, (reader) => skipRdbStreamValue(reader, 5)),
     28: unsupported('this store has no arrays', skipRdbArrayValue),

@@ -1,6 +1,7 @@
 /** Numbers as Redis reads and writes them. */
 
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
+import { decodeLatin1 } from './latin1.ts'
 import { ERR_NOT_FLOAT, ERR_NOT_INTEGER, NotFloatError, ReplyError } from './reply-error.ts'
 import type { RespRequestArguments } from './request-reader.ts'
 import { parseShortIntegerOrNull, SAFE_INTEGER_DIGITS } from './short-integer.ts'
@@ -65,6 +66,7 @@ export function parseFloatOrNaN(text: string): number {
  */
 export function parseScoreOrNaN(text: string): number {
   const number = parseFloatOrNaN(text)
+  // A text with a digit other than 0 that parses as 0 has underflowed.
   if (number === 0) return /^[^e]*[1-9]/i.test(text) ? Number.NaN : number
   return Number.isFinite(number) || /inf/i.test(text) ? number : Number.NaN
 }
@@ -113,6 +115,7 @@ export function addDecimals(a: string, b: string): string | null {
 /** Redis prints at most this many digits after the decimal point. */
 const DECIMALS_MAX = 17
 
+/** Parses a number as `units / 10^decimals`. Returns null if it has too many digits, or another form. */
 function parseExactDecimal(text: string): { units: bigint; decimals: number } | null {
   const match = /^([+-]?)(\d{0,20})\.?(\d{0,17})(?:e([+-]?\d\d?))?$/i.exec(text)
   const [, sign, whole = '', rest = '', exponent = '0'] = match ?? []
@@ -134,24 +137,14 @@ function formatWithoutExponent(number: number): string {
   const text = String(number)
   if (!/e/.test(text)) return text
   if (Math.abs(number) >= 1e21) return BigInt(number).toString()
-  return number.toFixed(17).replace(/\.?0*$/, '')
+  return number.toFixed(DECIMALS_MAX).replace(/\.?0*$/, '')
 }
-
-/** Converts a text to bytes, one byte for each character. */
-export function encodeLatin1(text: string): Uint8Array {
-  const bytes = new Uint8Array(text.length)
-  for (let i = 0; i < bytes.length; i++) bytes[i] = text.charCodeAt(i)
-  return bytes
-}
-
-export const decodeLatin1 = (bytes: Uint8Array): string =>
-  Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1', 0, bytes.length)
 
 /** Prints a number as `%.17g` does, for instance `3`, `0.10000000000000001` or `1e+20`. */
 export function formatDouble(number: number, precision = 17): string {
   if (Object.is(number, -0)) return '-0'
   if (precision >= SAFE_INTEGER_DIGITS && isShort(number)) return String(number)
-  return printFixed(number, precision) ?? printAny(number, precision)
+  return formatFixed(number, precision) ?? formatGeneral(number, precision)
 }
 
 /** Whether a number has at most 15 digits when it is written out exactly, as 1500 and 0.25 have. */
@@ -161,7 +154,7 @@ const isShort = (number: number): boolean =>
     : Number.isInteger(number * 256) && Math.abs(number) < 1e7
 
 /** Prints most numbers quickly. Returns null if the number needs an exponent, or its rounding is a tie. */
-function printFixed(number: number, precision: number): string | null {
+function formatFixed(number: number, precision: number): string | null {
   if (!Number.isFinite(number) || Math.abs(number) < 1e-4) return null
   const text = number.toPrecision(precision)
   if (text.includes('e')) return null
@@ -175,7 +168,8 @@ function printFixed(number: number, precision: number): string | null {
   return text.slice(0, end === point + 1 ? point : end)
 }
 
-function printAny(number: number, precision: number): string {
+/** Prints any number as `%g` does. That uses an exponent below 1e-4, and from 10^precision on. */
+function formatGeneral(number: number, precision: number): string {
   if (number === 0) return '0'
   // A NaN that the CPU produces has its sign bit set, so C prints `-nan`.
   if (Number.isNaN(number)) return '-nan'
@@ -205,15 +199,4 @@ function roundAsC(number: number, precision: number): { digits: string; exponent
   const isEven = Number(kept.at(-1)) % 2 === 0
   if (isTie && isEven) return { digits: kept, exponent: Number(exact.split('e')[1]) }
   return { digits: up.replace('.', ''), exponent: Number(power) }
-}
-
-/**
- * Mixes the bits of a number, so that similar inputs give very different results.
- * @returns 0 to 2^32 - 1.
- */
-export function mixBits(number: number): number {
-  let bits = number
-  bits = Math.imul(bits ^ (bits >>> 16), 0x85ebca6b)
-  bits = Math.imul(bits ^ (bits >>> 13), 0xc2b2ae35)
-  return (bits ^ (bits >>> 16)) >>> 0
 }

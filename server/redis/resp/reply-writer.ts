@@ -1,8 +1,11 @@
 /** Writes replies in RESP2 or RESP3 into one buffer. */
-import { decodeLatin1, formatDouble } from './numbers.ts'
+
+import { decodeLatin1 } from './latin1.ts'
+import { formatDouble } from './numbers.ts'
 import { ReplyError, ReplyTooLongError } from './reply-error.ts'
 
-const FIRST_BYTES = 64 * 1024
+const INITIAL_BUFFER_BYTES = 64 * 1024
+/** A buffer that has grown beyond this size is replaced at the next `reset`. */
 const KEPT_BYTES_MAX = 1024 * 1024
 /** The maximum length of an error message, which may quote the client's input. */
 const ERROR_BYTES_MAX = 128 * 1024
@@ -34,7 +37,7 @@ export class ReplyWriter {
   readonly #bytesMax: number
 
   /** Writing more than `bytesMax` throws `ReplyTooLongError`. Default: no limit. */
-  constructor(bytes = FIRST_BYTES, bytesMax = Number.POSITIVE_INFINITY) {
+  constructor(bytes = INITIAL_BUFFER_BYTES, bytesMax = Number.POSITIVE_INFINITY) {
     this.#buffer = Buffer.allocUnsafeSlow(bytes)
     this.#bytesMax = bytesMax
   }
@@ -71,7 +74,8 @@ export class ReplyWriter {
    * @param isInUse - true if the socket still needs the written bytes. A new buffer is then allocated.
    */
   reset(isInUse: boolean): void {
-    if (isInUse || this.#buffer.length > KEPT_BYTES_MAX) this.#buffer = Buffer.allocUnsafeSlow(FIRST_BYTES)
+    if (isInUse || this.#buffer.length > KEPT_BYTES_MAX)
+      this.#buffer = Buffer.allocUnsafeSlow(INITIAL_BUFFER_BYTES)
     this.#length = 0
   }
 
@@ -262,6 +266,7 @@ export class ReplyWriter {
 
 function writeHeader(to: Buffer, at: number, typeByte: number, number: number): number {
   to[at] = typeByte
+  // Most numbers have up to three digits, which are written without creating a string.
   if (number < 0 || number > 999) return endLine(to, copyText(to, at + 1, String(number)))
   let next = at + 1
   if (number > 99) to[next++] = ZERO + ((number / 100) | 0)

@@ -7,6 +7,7 @@
 import { latin1 } from '../../../protocol/codec/field-reader.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import { SlabAllocator } from '../../../protocol/slab.ts'
+import { splitInlineCommand } from './inline-command.ts'
 import { RespProtocolError } from './reply-error.ts'
 import { parseShortIntegerOrNull } from './short-integer.ts'
 
@@ -150,6 +151,7 @@ export class RespRequestArguments {
     return this.count === 0 ? [0, 0] : [this.starts[0] ?? 0, this.ends[this.count - 1] ?? 0]
   }
 
+  /** Corrects the positions after the bytes have moved toward the start of a buffer. */
   shift(by: number): void {
     for (let i = 0; i < this.count; i++) {
       this.starts[i] = (this.starts[i] ?? 0) - by
@@ -355,7 +357,10 @@ export class RespRequestReader {
     return true
   }
 
-  /** Finds the CR at the end of the line; -1 while the line is incomplete. */
+  /**
+   * Finds the CR at the end of the line; -1 while the line is incomplete.
+   * @param tooLong - the protocol error for a line that exceeds its limit.
+   */
   #lineEnd(tooLong: string): number {
     const buffer = this.#buffer
     // Most lines are short, and then a loop is faster than `indexOf`.
@@ -396,75 +401,6 @@ const textOf = (buffer: Buffer, start: number, end: number): string =>
   end - start <= SHORT_TEXT_BYTES ? latin1(buffer, start, end) : buffer.toString('latin1', start, end)
 
 const printable = (byte: number) => (byte >= 32 && byte < 127 ? String.fromCharCode(byte) : '?')
-
-const ESCAPES: Readonly<Record<string, string>> = { n: '\n', r: '\r', t: '\t', b: '\b', a: '\x07' }
-const isBlank = (c: string | undefined) =>
-  c === ' ' || c === '\n' || c === '\r' || c === '\t' || c === '\v' || c === '\f' || c === '\0'
-
-/**
- * Splits an inline command into arguments. `"a b\x00\n"` and `'a b'` are one argument each. Returns null if
- * the quotes are unbalanced.
- */
-export function splitInlineCommand(line: string): string[] | null {
-  const words: string[] = []
-  let at = 0
-  for (;;) {
-    while (at < line.length && isBlank(line[at])) at++
-    if (at >= line.length) return words
-    let word = ''
-    while (at < line.length && !isBlank(line[at])) {
-      const quote = line[at]
-      if (quote !== '"' && quote !== "'") {
-        word += quote
-        at++
-        continue
-      }
-      const quoted = quote === '"' ? doubleQuoted(line, at + 1) : singleQuoted(line, at + 1)
-      if (quoted === null || (quoted.end < line.length && !isBlank(line[quoted.end]))) return null
-      word += quoted.text
-      at = quoted.end
-      break
-    }
-    words.push(word)
-  }
-}
-
-interface QuotedArgument {
-  readonly text: string
-  /** Index after the closing quote. */
-  readonly end: number
-}
-
-function doubleQuoted(line: string, start: number): QuotedArgument | null {
-  let text = ''
-  for (let at = start; at < line.length; at++) {
-    const c = line[at] ?? ''
-    if (c === '"') return { text, end: at + 1 }
-    if (c !== '\\' || at + 1 >= line.length) {
-      text += c
-      continue
-    }
-    const hex = /^x([0-9a-f]{2})/i.exec(line.slice(at + 1, at + 4))
-    if (hex?.[1] !== undefined) {
-      text += String.fromCharCode(Number.parseInt(hex[1], 16))
-      at += 3
-      continue
-    }
-    at++
-    text += ESCAPES[line[at] ?? ''] ?? line[at] ?? ''
-  }
-  return null
-}
-
-function singleQuoted(line: string, start: number): QuotedArgument | null {
-  let text = ''
-  for (let at = start; at < line.length; at++) {
-    if (line[at] === "'") return { text, end: at + 1 }
-    if (line[at] === '\\' && line[at + 1] === "'") at++
-    text += line[at]
-  }
-  return null
-}
 
 /** Recognizes an HTTP request. A malicious web page can make a browser send one to this port. */
 export const isHttpRequest = (args: RespRequestArguments): boolean =>

@@ -25,6 +25,7 @@ import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import { commandBytes } from '../../../protocol/message-bytes.ts'
 import { SLOT_COUNT, slotOfKey } from '../../../protocol/slots.ts'
 import type { Address, Transport, TransportEvents } from '../../../protocol/transport.ts'
+import { asError } from '../../../runtime/as-error.ts'
 import type { ClientActivity } from '../../data/activity/activity.ts'
 import { LOCAL_REQUEST_DEADLINE_MS, tryAgainFailure } from '../../data/clients/local-calls.ts'
 import { uncertainWriteFailure } from '../../data/clients/pending-calls.ts'
@@ -72,11 +73,12 @@ export class ProxyRedisStore implements RedisStore {
   /** The number and total size of the forwarded writes that are still in flight. */
   readonly #forwarded = { count: 0, bytes: 0 }
   #closed = false
-  #nextLane = SLOT_COUNT
-  /** The same client, once it has started and knows the cluster. */
+  /** The native client, once it has started and knows the cluster. */
   #startedClient: ClientEngine | null = null
   /** The last cluster map that this server has passed to that client. */
   #sharedMap: ClusterMap | null = null
+  /** The number of the next connection's lane. The client uses the lower numbers for the hash slots. */
+  #nextLane = SLOT_COUNT
 
   constructor(options: ProxyStoreOptions) {
     this.#local = options.local
@@ -261,8 +263,7 @@ export class ProxyRedisStore implements RedisStore {
     this.#client ??= this.#open()
     this.#client.then(use, (error: unknown) => {
       this.#client = null
-      const reason = error instanceof Error ? error.message : String(error)
-      done(tryAgainFailure(`no other server can be reached: ${reason}`))
+      done(tryAgainFailure(`no other server can be reached: ${asError(error).message}`))
     })
   }
 

@@ -3,6 +3,7 @@
  */
 
 import type { ChainConfig, Member } from '../../../protocol/chain-config.ts'
+import type { ClusterMap } from '../../../protocol/cluster.ts'
 import type { ChainId, Key, ServerId } from '../../../protocol/ids.ts'
 import {
   countSlots,
@@ -52,7 +53,8 @@ const serves = (member: Member) => member.serving && !member.leaving
 
 export class RedisClusterTopology {
   readonly #store: RedisStore
-  #map: unknown = null
+  /** The cluster map from which the fields below were computed. */
+  #map: ClusterMap | null = null
   /** The route of the only chain, if that has all slots. `#routeBySlot` is then empty. */
   #onlyRoute: RedisChainRoute | null = null
   #routeBySlot: (RedisChainRoute | null)[] = []
@@ -127,42 +129,42 @@ export class RedisClusterTopology {
   }
 
   /**
-   * Returns the same value for keys that one request can use together. Keys that are moving are kept apart
-   * from those that stay, because the move may end before the request arrives.
+   * Returns the same object for keys that one request can use together: their slot move, or else their route.
+   * Keys that are moving are kept apart from those that stay, because the move may end before the request
+   * arrives.
    */
-  ownerOf(key: Key): unknown {
+  requestGroupOf(key: Key): RedisChainRoute | ChainConfig['moving'] | null {
     const route = this.routeOfKey(key)
     const move = route?.config.moving
     return move !== undefined && rangesContainSlot(move.slots, slotOfKey(key)) ? move : route
   }
 
   /** Whether these keys need several requests. */
-  areApart(keys: readonly Key[]): boolean {
+  needSeveralRequests(keys: readonly Key[]): boolean {
     this.#refresh()
     if (keys.length < 2 || (this.#onlyRoute !== null && this.#onlyRoute.config.moving === undefined))
       return false
-    const owner = this.ownerOf(keys[0] as Key)
-    return keys.some((key) => this.ownerOf(key) !== owner)
+    const group = this.requestGroupOf(keys[0] as Key)
+    return keys.some((key) => this.requestGroupOf(key) !== group)
   }
 
   /**
    * Finds the chain that has all these keys.
    *
-   * @param oneSlot - whether all keys must have the same slot, as in Redis Cluster. Otherwise the same chain
-   * is enough.
+   * @param mustShare - what all keys must have in common. In Redis Cluster, that is the slot.
    * @throws {ReplyError} the keys are in different slots or chains, or no server has them.
    */
-  routeOf(keys: readonly Key[], oneSlot: boolean): RedisChainRoute {
+  routeOf(keys: readonly Key[], mustShare: 'slot' | 'chain'): RedisChainRoute {
     this.#refresh()
     const [first] = keys
-    if (this.#onlyRoute !== null && (keys.length < 2 || !oneSlot)) return this.#onlyRoute
+    if (this.#onlyRoute !== null && (keys.length < 2 || mustShare === 'chain')) return this.#onlyRoute
     const slot = slotOfKey(first as Key)
     const route = this.#incomingRoute(slot) ?? this.#onlyRoute ?? this.#routeBySlot[slot] ?? null
     if (route === null) throw new ReplyError(ERR_SLOT_NOT_SERVED)
     for (let i = 1; i < keys.length; i++) {
       const other = slotOfKey(keys[i] as Key)
       if (other === slot) continue
-      if (oneSlot || (this.#incomingRoute(other) ?? this.#routeBySlot[other]) !== route)
+      if (mustShare === 'slot' || (this.#incomingRoute(other) ?? this.#routeBySlot[other]) !== route)
         throw new ReplyError(ERR_CROSS_SLOT)
     }
     return route

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from 'vitest'
 import { type AccessGrant, grantFromText, type Principal } from '../../../protocol/access.ts'
 import type { RedisAuthenticator } from '../../../server/redis/access/authenticator.ts'
-import { splitInlineCommand } from '../../../server/redis/resp/request-reader.ts'
+import { splitInlineCommand } from '../../../server/redis/resp/inline-command.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 

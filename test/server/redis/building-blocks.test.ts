@@ -8,13 +8,10 @@ import { WritesInFlight } from '../../../server/redis/connection/writes-in-fligh
 import { matchesGlob } from '../../../server/redis/keys/glob.ts'
 import { RedisProgram } from '../../../server/redis/programs/program.ts'
 import { lookUpCommand } from '../../../server/redis/registry.ts'
+import { splitInlineCommand } from '../../../server/redis/resp/inline-command.ts'
 import { addDecimals, parseInt64OrNull } from '../../../server/redis/resp/numbers.ts'
 import { ReplyWriter } from '../../../server/redis/resp/reply-writer.ts'
-import {
-  RespRequestArguments,
-  RespRequestReader,
-  splitInlineCommand,
-} from '../../../server/redis/resp/request-reader.ts'
+import { RespRequestArguments, RespRequestReader } from '../../../server/redis/resp/request-reader.ts'
 import { programServices } from '../../support/program-host.ts'
 import { encodeRequest } from '../../support/redis-wire.ts'
 

@@ -25,7 +25,7 @@ import {
   treeNodeKeySuffix,
 } from '../../../../protocol/sorted-set-layout.ts'
 import type { ProgramKeyspace } from '../../programs/program-keyspace.ts'
-import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
+import { decodeLatin1, encodeLatin1 } from '../../resp/latin1.ts'
 import { ReplyError } from '../../resp/reply-error.ts'
 import { fitsCompactEncoding } from '../encodings.ts'
 import type { DrawMode } from '../hash-or-set.ts'

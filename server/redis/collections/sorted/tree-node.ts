@@ -10,7 +10,7 @@ import {
   SUBTREE_SIZE_BYTES,
   TREE_NODE_ID_BYTES,
 } from '../../../../protocol/sorted-set-layout.ts'
-import { decodeLatin1, encodeLatin1 } from '../../resp/numbers.ts'
+import { decodeLatin1, encodeLatin1 } from '../../resp/latin1.ts'
 
 /**
  * An entry of an inner node. Its score and name are a *separator*: all members of earlier children are less
