@@ -25,6 +25,7 @@ export function throwIfAborted(call: string, signal: AbortSignal | undefined): v
   if (signal?.aborted) throw abortedStoreCallError(call, signal)
 }
 
+/** Starts operations at the engine, and groups them by signal, so that one abort ends all of its operations. */
 export class AbortableCalls {
   readonly #engine: ClientEngine
   readonly #groups = new ShortLivedMap<AbortSignal, Group>()
@@ -44,7 +45,8 @@ export class AbortableCalls {
       return callbacks.failed(abortedStoreCallError(describeOperationForError(operation), signal))
     const call = new AbortableCall(operation.id, callbacks)
     call.join(this.#groupOf(signal))
-    this.#engine.submit(operation, call, true)
+    const isAbortable = true
+    this.#engine.submit(operation, call, isAbortable)
   }
 
   /**

@@ -138,6 +138,7 @@ export class ChainFeed {
   #collections: CollectionChange[] = []
   /** Iterator over the members of the first of `#collections`. */
   #members: AsyncIterator<Member, void> | null = null
+  /** Whether a `fill` is under way. `ChangeFeed` sets it, so that only one runs at a time. */
   isFilling = false
   /** Whether the chain has been removed, and all of its changes have been read. */
   hasEnded = false
@@ -151,6 +152,7 @@ export class ChainFeed {
    * yet. Null if it is not known yet.
    */
   position: number | null
+  /** Entries that this feed has read. Requests name them, so that a chain that was set back is noticed. */
   readonly seen: SeenPositions
 
   constructor({ chain, fromSeq, seen, snapshot }: ChainFeedStartPosition, source: ChainFeedSource) {
@@ -281,6 +283,7 @@ export class ChainFeed {
     this.seen.advanceTo(next)
     if (this.#snapshotRanges.every(({ at }) => at <= next.seq)) this.#snapshotRanges = []
     if (move === undefined) return
+    // A move without `upTo` has taken keys away from this chain. Otherwise keys have arrived.
     if (move.upTo === null) this.#source.onSlotsLeft(this.chain, move.chain)
     else this.#awaitedMove = move
   }

@@ -113,12 +113,8 @@ export class ChangeFeed {
     while (!this.#closed && this.#error === null) {
       const reached = await Promise.all(this.#feeds.map(hasReached))
       const hasAllChains = this.#source.map.chains.every((chain) => this.has(chain))
-      if (
-        reached.every(Boolean) &&
-        reached.length === this.#feeds.length &&
-        hasAllChains &&
-        !this.#isHandling
-      )
+      const haveFeedsChanged = reached.length !== this.#feeds.length // a chain was added or removed while we asked
+      if (reached.every(Boolean) && !haveFeedsChanged && hasAllChains && !this.#isHandling)
         return !this.#closed
       await this.#source.pause()
     }
@@ -126,6 +122,7 @@ export class ChangeFeed {
     return false
   }
 
+  /** The positions from which a later watch can resume, in the form that `fromSeq` takes. */
   get positions(): Readonly<Record<string, number>> {
     const known = this.#feeds.flatMap(({ chain, position, seen }) =>
       position === null ? [] : toSavedFields(chain, position, seen.all),
