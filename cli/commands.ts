@@ -26,12 +26,16 @@ export function asksForHelpOverview(words: readonly string[]): boolean {
  * option such as Consul's `-http-addr`, which yargs reads letter by letter.
  */
 export function hasFalseHelpFlag(words: readonly string[]): boolean {
-  return wordsBeforeDashes(words).some((word, i) => {
-    if (word !== '-h') return word !== '-help' && /^-(?!-)[\w-]*h/.test(word)
-    const next = words[i + 1] ?? '-'
-    return !next.startsWith('-') && findCommandLoader(next, COMMANDS) === undefined
-  })
+  return wordsBeforeDashes(words).some((word, i) =>
+    word === '-h' ? looksLikeValue(words[i + 1]) : isSingleDashWordWithH(word),
+  )
 }
+
+const looksLikeValue = (word: string | undefined): boolean =>
+  word !== undefined && !word.startsWith('-') && findCommandLoader(word, COMMANDS) === undefined
+
+/** `-help` does not count, because its user does want the help. */
+const isSingleDashWordWithH = (word: string): boolean => word !== '-help' && /^-(?!-)[\w-]*h/.test(word)
 
 /** Loads the command that the first word of a command line names. If it names none, loads all commands. */
 export async function loadCommands(first: string): Promise<Command[]> {

@@ -36,14 +36,14 @@ export function formatVerdictLines(
   const failedOrUnknown = parts.filter(
     (part) => part.conclusion !== 'linearizable' && part.reason !== SKIPPED_PARTITION_REASON,
   )
-  const violationsFirst = [...failedOrUnknown].sort((a, b) => rank(a) - rank(b))
+  const violationsFirst = [...failedOrUnknown].sort((a, b) => Number(isViolation(b)) - Number(isViolation(a)))
   const lines = [`${name}: ${CONCLUSIONS[conclusion]} (${size})`]
   if (nilReads !== null) lines.push(`  ${describeNilReads(nilReads)}`)
   for (const part of violationsFirst.slice(0, PARTS_MAX))
     lines.push(
       '',
-      truncateLongWords(`  ${shownName(part, model)}: ${part.reason ?? CONCLUSIONS[part.conclusion]}`),
-      ...partLines(part),
+      truncateLongWords(`  ${formatPartName(part, model)}: ${part.reason ?? CONCLUSIONS[part.conclusion]}`),
+      ...formatPartDetails(part),
     )
   if (failedOrUnknown.length > PARTS_MAX)
     lines.push('', `  and ${failedOrUnknown.length - PARTS_MAX} more like these`)
@@ -75,31 +75,32 @@ function describeNilReads({ count, taken }: NonNullable<ParsedHistory['nilReads'
   return `${formatCount(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
 }
 
-const rank = ({ conclusion }: HistoryPartitionVerdict) => (conclusion === 'not-linearizable' ? 0 : 1)
+const isViolation = ({ conclusion }: HistoryPartitionVerdict) => conclusion === 'not-linearizable'
 
-function partLines(part: HistoryPartitionVerdict): readonly string[] {
-  const lines = []
+function formatPartDetails(part: HistoryPartitionVerdict): readonly string[] {
   const explained = `the longest order found has ${part.longestPrefix.length} of ${formatCount(part.operations.length, 'operation')}`
   const state = truncateLongWords(part.stateAfter)
   const shortened = state.length > STATE_CHARS_MAX ? `${state.slice(0, STATE_CHARS_MAX)}…` : state
-  lines.push(`  ${explained}; after it: ${shortened}`)
+  const lines = [`  ${explained}; after it: ${shortened}`]
+  // This is the smallest set of operations that the checker has found to be not linearizable by itself.
   const { smallest } = part
   if (smallest === null) return lines
   const shown = smallest.slice(0, OPERATIONS_MAX)
   lines.push(
     `  ${formatCount(smallest.length, 'operation')} alone that cannot be explained:`,
-    ...operationLines(shown),
+    ...formatOperationTable(shown),
   )
   if (smallest.length > shown.length) lines.push(`    … and ${smallest.length - shown.length} more`)
   return lines
 }
 
-function shownName({ name }: HistoryPartitionVerdict, model: CheckerModelName): string {
+function formatPartName({ name }: HistoryPartitionVerdict, model: CheckerModelName): string {
+  // The checker names its only part `all` if it has not split the history.
   if (name === 'all') return 'all together'
   return `${model === 'znodes' ? 'below' : 'key'} ${JSON.stringify(name)}`
 }
 
-function operationLines(operations: readonly HistoryOperation[]): readonly string[] {
+function formatOperationTable(operations: readonly HistoryOperation[]): readonly string[] {
   const rows = operations.map((operation) => ({
     from: formatTime(operation.call),
     to: operation.return === Number.POSITIVE_INFINITY ? 'open' : formatTime(operation.return),

@@ -1,5 +1,6 @@
 /** Follows an ordered scrub through the statuses of the servers, for `catenary scrub`. */
 import type { ServerStatus } from '../../client/index.ts'
+import type { HostedReplicaStatus } from '../../protocol/status.ts'
 import {
   describeDamagedRows,
   describeDamageMark,
@@ -9,6 +10,7 @@ import {
 import { collectReportedChains, type ReportedChain, statusesOfAnsweringServers } from './cluster-status.ts'
 
 interface ScrubFollowerOptions {
+  /** The id of the order to scrub. Replicas report it, which tells this scrub from earlier ones. */
   readonly order: string
   readonly chains: readonly string[]
   /** The statuses from before the order. */
@@ -18,20 +20,37 @@ interface ScrubFollowerOptions {
 }
 
 interface ChainScrub {
+  readonly chain: string
+  /** The rows that the slowest member has read, and its share of the chain from 0 to 1. */
   rows: number
   share: number
-  /** The sum of the rows and bytes that the replicas have read, and when that number last changed. */
+  /** The sum of the rows and bytes that the replicas have read. Only its changes matter: they show progress. */
   work: number
+  /** When `work` last changed, or null before the first statuses. */
   progressAtMs: number | null
   /** The findings of the scrub, apart from damaged members. It is null while the scrub runs. */
   findings: string[] | null
+}
+
+/** A replica that takes part in a scrub. */
+interface Participant {
+  readonly server: string
+  /** Its progress with our order, or null if it has not begun. */
+  readonly state: NonNullable<HostedReplicaStatus['scrub']> | null
+}
+
+interface Participants {
+  /** The serving members, which are compared with each other. */
+  readonly members: readonly Participant[]
+  /** The other replicas that hold data. Each checks only its own rows. */
+  readonly nonMembers: readonly Participant[]
 }
 
 const COMPARED_LATER_TEXT = 'it is compared with the members when it returns'
 
 export class ScrubFollower {
   readonly #options: ScrubFollowerOptions
-  readonly #scrubsByChain: ReadonlyMap<string, ChainScrub>
+  readonly #scrubs: readonly ChainScrub[]
   /** The newest sentence about each damaged replica, by server and chain. */
   readonly #damageFindings = new Map<string, string>()
   /** Holds one sentence for each server or replica that was not compared with the members of its chain. */
@@ -39,87 +58,56 @@ export class ScrubFollower {
 
   constructor(options: ScrubFollowerOptions) {
     this.#options = options
-    this.#scrubsByChain = new Map(
-      options.chains.map((chain) => [
-        chain,
-        { rows: 0, share: 0, work: 0, progressAtMs: null, findings: null },
-      ]),
-    )
+    this.#scrubs = options.chains.map((chain) => ({
+      chain,
+      rows: 0,
+      share: 0,
+      work: 0,
+      progressAtMs: null,
+      findings: null,
+    }))
   }
 
   onStatuses(servers: readonly ServerStatus[], nowMs: number): void {
     const reported = collectReportedChains(servers)
     this.#noteDamage(servers, reported)
     const configs = statusesOfAnsweringServers(servers).flatMap(({ configurations }) => configurations)
-    for (const [name, scrub] of this.#scrubsByChain) {
-      if (configs.some(({ chain, removed }) => chain === name && removed)) scrub.findings ??= []
-      const reportedChain = reported.find(({ chain }) => chain === name)
-      if (scrub.findings === null)
-        scrub.findings = this.#follow({ name, scrub, reportedChain }, servers, nowMs)
+    for (const scrub of this.#scrubs) {
+      if (configs.some(({ chain, removed }) => chain === scrub.chain && removed)) scrub.findings ??= []
+      const reportedChain = reported.find(({ chain }) => chain === scrub.chain)
+      scrub.findings ??= this.#follow(scrub, reportedChain, servers, nowMs)
       if (scrub.findings !== null) scrub.share = 1
     }
   }
 
   /** Returns null while the chain's scrub runs, and then its findings. */
   #follow(
-    {
-      name,
-      scrub,
-      reportedChain,
-    }: { name: string; scrub: ChainScrub; reportedChain: ReportedChain | undefined },
+    scrub: ChainScrub,
+    reportedChain: ReportedChain | undefined,
     servers: readonly ServerStatus[],
     nowMs: number,
   ): string[] | null {
     const { order, stallTimeoutMs } = this.#options
-    const serving =
-      reportedChain?.members.filter((member) => member.serving).map(({ server }): string => server) ?? []
-    const isDamaged = (member: string) =>
-      servers.some(
-        ({ server, status }) =>
-          server === member && status?.damage?.marks.some(({ chain }) => chain === name),
-      )
-    const stateAt = (server: string) => {
-      const state = reportedChain?.rows.find((row) => row.server === server)?.replica.scrub
-      return state?.order === order ? state : null
-    }
-    const isRunningAt = (server: string) => stateAt(server)?.isRunning !== false
+    const { members, nonMembers } = listParticipants(reportedChain, servers, order)
+    recordProgress(scrub, { members, nonMembers }, nowMs)
 
-    const members = serving.filter((server) => !isDamaged(server))
-    // A replica that is out of its chain checks its own rows.
-    const nonMembers = (reportedChain?.rows ?? [])
-      .filter(({ server, replica }) => replica.holdsData && !serving.includes(server) && !isDamaged(server))
-      .map(({ server }) => server)
+    const running = members.filter(isUnfinished).map(({ server }) => server)
+    const isServed = reportedChain?.members.some(({ serving }) => serving) === true
+    const hasEnded = isServed && running.length === 0
+    const isStalled = nowMs - (scrub.progressAtMs ?? nowMs) >= stallTimeoutMs
+    if (!isStalled && (!hasEnded || nonMembers.some(isUnfinished))) return null
 
-    const begun = members.flatMap((server) => stateAt(server) ?? [])
-    if (begun.length > 0) {
-      scrub.rows = Math.min(...begun.map((state) => state.rows))
-      scrub.share = Math.min(...begun.map((state) => state.share))
-    }
-    let work = nonMembers.reduce((sum, server) => sum + (stateAt(server)?.rows ?? 0), scrub.rows)
-    for (const server of [...members, ...nonMembers]) work += stateAt(server)?.deviceBytes ?? 0
-    if (work !== scrub.work || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
-    scrub.work = work
-
-    const running = members.filter(isRunningAt)
-    const hasEnded = reportedChain !== undefined && serving.length > 0 && running.length === 0
-    const hasRecentProgress = nowMs - scrub.progressAtMs < stallTimeoutMs
-    if (hasRecentProgress && (!hasEnded || nonMembers.some(isRunningAt))) return null
-
-    this.#noteSkippedNonMembers(name, nonMembers, isRunningAt)
+    this.#noteSkippedNonMembers(scrub.chain, nonMembers)
     this.#noteSilentServers(servers)
     if (hasEnded) return describeDifferences(reportedChain)
     const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
-    return [`the scrub of ${name} makes no progress${where}, and did not end: see \`catenary health\``]
+    return [`the scrub of ${scrub.chain} makes no progress${where}, and did not end: see \`catenary health\``]
   }
 
-  #noteSkippedNonMembers(
-    name: string,
-    nonMembers: readonly string[],
-    isRunningAt: (server: string) => boolean,
-  ): void {
-    for (const server of nonMembers) {
-      const what = isRunningAt(server) ? 'was skipped' : 'has checked only its own rows'
-      this.#skipped.add(`${server} is out of ${name}, and ${what}: ${COMPARED_LATER_TEXT}`)
+  #noteSkippedNonMembers(chain: string, nonMembers: readonly Participant[]): void {
+    for (const participant of nonMembers) {
+      const what = isUnfinished(participant) ? 'was skipped' : 'has checked only its own rows'
+      this.#skipped.add(`${participant.server} is out of ${chain}, and ${what}: ${COMPARED_LATER_TEXT}`)
     }
   }
 
@@ -149,20 +137,17 @@ export class ScrubFollower {
   }
 
   get isOver(): boolean {
-    return [...this.#scrubsByChain.values()].every(({ findings }) => findings !== null)
+    return this.#scrubs.every(({ findings }) => findings !== null)
   }
 
   /** The share of the scrub that is done, from 0 to 1. Each chain counts the same. */
   get share(): number {
-    return [...this.#scrubsByChain.values()].reduce(
-      (sum, { share }) => sum + share / this.#scrubsByChain.size,
-      0,
-    )
+    return this.#scrubs.reduce((sum, { share }) => sum + share / this.#scrubs.length, 0)
   }
 
   /** The rows that were read. A row counts once, however many members have it. */
   get rows(): number {
-    return [...this.#scrubsByChain.values()].reduce((sum, { rows }) => sum + rows, 0)
+    return this.#scrubs.reduce((sum, { rows }) => sum + rows, 0)
   }
 
   get skipped(): string[] {
@@ -171,9 +156,47 @@ export class ScrubFollower {
 
   /** Returns one sentence for each thing that was found. */
   get findings(): string[] {
-    return [
-      ...this.#damageFindings.values(),
-      ...[...this.#scrubsByChain.values()].flatMap(({ findings }) => findings ?? []),
-    ]
+    return [...this.#damageFindings.values(), ...this.#scrubs.flatMap(({ findings }) => findings ?? [])]
   }
+}
+
+const isUnfinished = ({ state }: Participant): boolean => state === null || state.isRunning
+
+/** Lists the replicas that the scrub waits for. A replica that is marked as damaged is not among them. */
+function listParticipants(
+  reportedChain: ReportedChain | undefined,
+  servers: readonly ServerStatus[],
+  order: string,
+): Participants {
+  if (reportedChain === undefined) return { members: [], nonMembers: [] }
+  const { chain, members, rows } = reportedChain
+  const damaged = servers
+    .filter(({ status }) => status?.damage?.marks.some((mark) => mark.chain === chain))
+    .map(({ server }) => server)
+  const toParticipant = (server: string): Participant => {
+    const state = rows.find((row) => row.server === server)?.replica.scrub
+    return { server, state: state?.order === order ? state : null }
+  }
+  const serving: string[] = members.filter((member) => member.serving).map(({ server }) => server)
+  const others = rows
+    .filter(({ server, replica }) => replica.holdsData && !serving.includes(server))
+    .map(({ server }) => server)
+  const isSound = (server: string) => !damaged.includes(server)
+  return {
+    members: serving.filter(isSound).map(toParticipant),
+    nonMembers: others.filter(isSound).map(toParticipant),
+  }
+}
+
+function recordProgress(scrub: ChainScrub, { members, nonMembers }: Participants, nowMs: number): void {
+  const begun = members.flatMap(({ state }) => state ?? [])
+  if (begun.length > 0) {
+    scrub.rows = Math.min(...begun.map(({ rows }) => rows))
+    scrub.share = Math.min(...begun.map(({ share }) => share))
+  }
+  let work = scrub.rows
+  for (const { state } of nonMembers) work += state?.rows ?? 0
+  for (const { state } of [...members, ...nonMembers]) work += state?.deviceBytes ?? 0
+  if (work !== scrub.work || scrub.progressAtMs === null) scrub.progressAtMs = nowMs
+  scrub.work = work
 }

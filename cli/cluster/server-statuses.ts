@@ -10,15 +10,18 @@ import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import { withStoreClientForTarget } from '../connection/connect-store.ts'
 import { discoverCluster } from '../connection/discover-cluster.ts'
 import { type ClusterTarget, RefusedError, toConnectOptions } from '../connection/target.ts'
+import { UsageError } from '../options/parse-values.ts'
 import { collectReportedChains, formatChainStatusNotes } from './cluster-status.ts'
 
 /** @throws if no server answers, or {@link RefusedError} if they do not accept the login. */
 export async function fetchServerStatuses(given: ClusterTarget): Promise<readonly ServerStatus[]> {
   const target = await completeTargetWithDataServers(given)
-  const statuses = await withStoreClientForTarget(target, (client) => client.status()).catch(
-    (error: Error) => error,
-  )
-  if (statuses instanceof Error) return askServersDirectly(target, statuses)
+  let statuses: ServerStatus[]
+  try {
+    statuses = await withStoreClientForTarget(target, (client) => client.status())
+  } catch (error) {
+    return askServersDirectly(target, error as Error)
+  }
   // A server that has started without coordinators knows the members of its chains, but not their addresses.
   const ids = statuses.map(({ server }) => server)
   const members = collectReportedChains(statuses).flatMap((chain) => chain.members)
@@ -27,7 +30,10 @@ export async function fetchServerStatuses(given: ClusterTarget): Promise<readonl
   return [...statuses, ...askedDirectly.filter(({ server }) => !ids.includes(server))]
 }
 
-/** Servers remember every address until they restart. Only the coordinators know which nodes were removed. */
+/**
+ * Leaves out the silent servers whose nodes were removed. Servers remember every address until they restart,
+ * so only the coordinators know about a removal.
+ */
 export async function withoutRemovedNodes(servers: readonly ServerStatus[], target: ClusterTarget) {
   const members = collectReportedChains(servers).flatMap((chain) => chain.members)
   const mayBeRemoved = ({ server, error }: ServerStatus) =>
@@ -42,8 +48,8 @@ export async function withoutRemovedNodes(servers: readonly ServerStatus[], targ
 }
 
 /** Whether a second try would fail in the same way. */
-export const isPermanentError = (error: Error & { code?: unknown }): boolean =>
-  error.name === 'UsageError' || error.code === 'BAD_ARGUMENT'
+export const isPermanentError = (error: Error): boolean =>
+  error instanceof UsageError || (error instanceof StoreError && error.code === 'BAD_ARGUMENT')
 
 /** Completes a target that names only coordinators with the data servers that are registered there. */
 export async function completeTargetWithDataServers(target: ClusterTarget): Promise<ClusterTarget> {
@@ -76,12 +82,8 @@ async function askServersDirectly(target: ClusterTarget, failure: Error): Promis
   const askedOthers = await askServersForStatus(toConnectOptions({ ...target, servers: others }))
   if (askedOthers.some(({ status }) => status !== null)) return toServerStatuses(askedOthers)
   if (metadata.notes.length === 0) throw failure
-  throw new Error(
-    [failure.message, 'The manager says:', ...formatChainStatusNotes(metadata.notes)].join('\n'),
-    {
-      cause: failure,
-    },
-  )
+  const lines = [failure.message, 'The manager says:', ...formatChainStatusNotes(metadata.notes)]
+  throw new Error(lines.join('\n'), { cause: failure })
 }
 
 /** Lists each server once, under its id if any server knows that. A server may have several addresses. */

@@ -80,12 +80,14 @@ export const parseGrants = (texts: readonly string[]): AccessGrant[] =>
     )
   })
 
-const isSame = (one: AccessGrant) => (other: AccessGrant) => grantToText(one) === grantToText(other)
+const matchesGrant = (one: AccessGrant) => (other: AccessGrant) => grantToText(one) === grantToText(other)
 
 /** Returns a user's grants with `added` appended, without duplicates. */
 export const withGrants = (current: readonly AccessGrant[], added: readonly AccessGrant[]): AccessGrant[] => [
   ...current,
-  ...added.filter((grant, i) => !current.some(isSame(grant)) && added.findIndex(isSame(grant)) === i),
+  ...added.filter(
+    (grant, i) => !current.some(matchesGrant(grant)) && added.findIndex(matchesGrant(grant)) === i,
+  ),
 ]
 
 /**
@@ -96,12 +98,12 @@ export function withoutGrants(
   current: readonly AccessGrant[],
   removed: readonly AccessGrant[],
 ): AccessGrant[] {
-  const unknown = removed.find((grant) => !current.some(isSame(grant)))
+  const unknown = removed.find((grant) => !current.some(matchesGrant(grant)))
   if (unknown !== undefined)
     throw new UsageError(
       `there is no grant ${grantToText(unknown)}: there ${current.length === 0 ? 'is none' : `are ${formatGrants(current)}`}`,
     )
-  return current.filter((grant) => !removed.some(isSame(grant)))
+  return current.filter((grant) => !removed.some(matchesGrant(grant)))
 }
 
 export const formatGrants = (grants: readonly AccessGrant[]): string =>
@@ -130,7 +132,7 @@ export async function listUsers(client: CoordinatorClient): Promise<readonly Lis
 export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.users)
   try {
-    await client.create(userZnodePath(name), jsonOf(znode))
+    await client.create(userZnodePath(name), toValidatedJson(znode))
   } catch (error) {
     if (!isCoordinatorError(error, 'NODE_EXISTS')) throw error
     throw new Error(
@@ -161,7 +163,7 @@ export async function changeUser(
       )
     const next = await change(znode)
     try {
-      await client.setData(userZnodePath(name), jsonOf(next), stat.version)
+      await client.setData(userZnodePath(name), toValidatedJson(next), stat.version)
       return next
     } catch (error) {
       if (!isCoordinatorError(error, 'BAD_VERSION')) throw error
@@ -205,7 +207,7 @@ export async function removeUser(client: CoordinatorClient, name: string): Promi
 }
 
 /** @throws {UsageError} servers would not accept this user. */
-function jsonOf(znode: UserZnode): string {
+function toValidatedJson(znode: UserZnode): string {
   const json = userToJson(znode)
   if (userFromJson(json) !== null) return json
   throw new UsageError(

@@ -69,7 +69,7 @@ export const compactCommand = defineCommand({
     withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client) => {
       const timeoutMs = Math.max(parseDurationMs(args.timeout, '--timeout'), REPORT_TIMEOUT_MS_MIN)
       const stores = selectStores(await readClusterMetadata(client), args)
-      const run = await runUntilInterrupt(() => compactAll(client, stores, timeoutMs, args.json))
+      const run = await runUntilInterrupt(() => compactAll(client, stores, { timeoutMs, isQuiet: args.json }))
       if (run.type === 'finished')
         return args.json ? printJson({ stores: run.result }) : printToStdout(formatSummary(run.result))
       printToStderr('cancelled: a store that was not finished keeps its file')
@@ -79,7 +79,11 @@ export const compactCommand = defineCommand({
 })
 
 /** Compacts the stores one after another. It prints each failure, and each success unless `isQuiet`. */
-async function compactAll(client: CoordinatorClient, stores: Store[], timeoutMs: number, isQuiet: boolean) {
+async function compactAll(
+  client: CoordinatorClient,
+  stores: readonly Store[],
+  { timeoutMs, isQuiet }: { readonly timeoutMs: number; readonly isQuiet: boolean },
+) {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.compactionOrders)
   const results: (Store & Outcome)[] = []
   for (const store of stores) {
@@ -137,27 +141,26 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
     ephemeral: true,
     sequential: true,
   })
+  const deleteOrder = () => client.delete(path).catch(() => {}) // the order also ends with our session
   let lastPrinted = ''
   let lastReportAtMs = performance.now()
   for (;;) {
     const report = await readReport(client, path, registration)
-    if (report === null) {
-      if (performance.now() - lastReportAtMs < timeoutMs) {
-        await sleep(POLL_EVERY_MS)
-        continue
+    if (report !== null) {
+      lastReportAtMs = performance.now()
+      if (report.state === 'done' || report.state === 'failed') {
+        await deleteOrder()
+        return report
       }
+      const progress = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
+      if (progress !== lastPrinted)
+        printToStderr(`${new Date().toISOString()}  ${nameOf(store)}: ${progress}`)
+      lastPrinted = progress
+    } else if (performance.now() - lastReportAtMs >= timeoutMs) {
       const who = client.state === 'connected' ? store.server : 'a majority of the coordinators'
-      void client.delete(path).catch(() => {}) // the order also ends with our session
+      void deleteOrder() // do not wait, because the coordinators may be down
       return { state: 'failed', reason: `${who} has not answered in ${formatShortDuration(timeoutMs)}` }
     }
-    lastReportAtMs = performance.now()
-    if (report.state === 'done' || report.state === 'failed') {
-      await client.delete(path).catch(() => {}) // the order also ends with our session
-      return report
-    }
-    const progress = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
-    if (progress !== lastPrinted) printToStderr(`${new Date().toISOString()}  ${nameOf(store)}: ${progress}`)
-    lastPrinted = progress
     await sleep(POLL_EVERY_MS)
   }
 }

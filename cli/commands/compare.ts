@@ -1,3 +1,4 @@
+import type { InferredOptionTypes } from 'yargs'
 import { quoteForShell } from '../../runtime/shell-word.ts'
 import {
   DURABILITY_LEVELS,
@@ -103,33 +104,33 @@ const EXISTING_CLUSTER_OPTIONS = {
   },
 }
 
+const options = {
+  ...MEASUREMENT_OPTIONS,
+  ...CONDITION_OPTIONS,
+  ...inHelpGroup('Output:', {
+    out: stringOptionWithDefault(
+      'catenary-comparison',
+      'Folder for the charts, the tables and the raw results',
+    ),
+    data: stringOption('Folder for the data of all systems, on the disk to measure. Default: that of --out'),
+    list: flagOption('List the protocols, experiments, workloads and regions that come with Catenary'),
+    redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
+  }),
+  ...inHelpGroup('Other machines:', {
+    host: repeatableOption(
+      "A machine for one replica: its address, and how to run a program there, as '10.0.0.1=ssh m1'",
+    ),
+  }),
+  ...EXISTING_CLUSTER_OPTIONS,
+}
+
 export const compareCommand = defineCommand({
   command: 'compare [experiments..]',
   describe: 'Compare chain and quorum replication on your own workload, or with other stores',
   positionals: {
     experiments: { type: 'string', array: true, describe: 'JSON files, or names that --list shows' },
   },
-  options: {
-    ...MEASUREMENT_OPTIONS,
-    ...CONDITION_OPTIONS,
-    ...inHelpGroup('Output:', {
-      out: stringOptionWithDefault(
-        'catenary-comparison',
-        'Folder for the charts, the tables and the raw results',
-      ),
-      data: stringOption(
-        'Folder for the data of all systems, on the disk to measure. Default: that of --out',
-      ),
-      list: flagOption('List the protocols, experiments, workloads and regions that come with Catenary'),
-      redraw: flagOption('Make charts and tables again from .results.json files; measure nothing'),
-    }),
-    ...inHelpGroup('Other machines:', {
-      host: repeatableOption(
-        "A machine for one replica: its address, and how to run a program there, as '10.0.0.1=ssh m1'",
-      ),
-    }),
-    ...EXISTING_CLUSTER_OPTIONS,
-  },
+  options,
   examples: {
     '$0 compare': 'chain or quorum?',
     '$0 compare --simulate --rate 5000 --reads 95 --skew 1.2 --regions us-east-1,eu-west-1,ap-northeast-1':
@@ -160,40 +161,44 @@ export const compareCommand = defineCommand({
     if (usesExistingCluster) refuseOptionsIfGiven(['simulate', 'host'], `cannot be combined with --${named}`)
     else refuseOptionsIfGiven(Object.keys(EXISTING_CLUSTER_OPTIONS), 'needs --servers or --url')
 
-    const {
-      'warm-up': warmUp,
-      'write-skew': writeSkew,
-      ...settings
-    } = pick(args, { ...MEASUREMENT_OPTIONS, ...CONDITION_OPTIONS })
-    const flags = {
-      ...settings,
-      warmUp,
-      writeSkew,
-      regions: args.regions === undefined ? undefined : splitCommaList(args.regions),
-      protocols: args.protocols === undefined ? undefined : splitCommaList(args.protocols),
-      show: args.show === undefined ? undefined : splitCommaList(args.show),
-      ycsb: args.ycsb?.toUpperCase(),
-    }
     const isCustomExperiment =
-      given.length > 0 || usesExistingCluster || Object.keys(pick(args, CONDITION_OPTIONS)).length > 0
+      given.length > 0 || usesExistingCluster || Object.keys(givenValues(args, CONDITION_OPTIONS)).length > 0
     const status = await runComparisonExperiments({
       files: isCustomExperiment ? given : [DEFAULT_EXPERIMENT],
-      flags,
+      flags: descriptionFieldsFromFlags(args),
       cluster: usesExistingCluster
         ? toConnectOptions(resolveClusterTarget({ ...args, timeout: clusterTargetOptions.timeout.default }))
         : null,
       hosts: args.host ?? [],
       out,
       data: args.data ?? out,
-      command: ['catenary', ...process.argv.slice(2)].map(quoted).join(' '),
+      command: ['catenary', ...process.argv.slice(2)].map(quoteWithoutLogin).join(' '),
     })
     process.exit(status)
   },
 })
 
+/** Returns the fields of an experiment's description that the command line sets. */
+function descriptionFieldsFromFlags(args: InferredOptionTypes<typeof options>): Record<string, unknown> {
+  const {
+    'warm-up': warmUp,
+    'write-skew': writeSkew,
+    ...settings
+  } = givenValues(args, { ...MEASUREMENT_OPTIONS, ...CONDITION_OPTIONS })
+  return {
+    ...settings,
+    warmUp,
+    writeSkew,
+    regions: args.regions === undefined ? undefined : splitCommaList(args.regions),
+    protocols: args.protocols === undefined ? undefined : splitCommaList(args.protocols),
+    show: args.show === undefined ? undefined : splitCommaList(args.show),
+    ycsb: args.ycsb?.toUpperCase(),
+  }
+}
+
 /** Returns the values of those options that were given. */
-const pick = (args: Readonly<Record<string, unknown>>, options: object) =>
-  Object.fromEntries(Object.entries(args).filter(([name, value]) => name in options && value !== undefined))
+const givenValues = (args: Readonly<Record<string, unknown>>, table: object) =>
+  Object.fromEntries(Object.entries(args).filter(([name, value]) => name in table && value !== undefined))
 
 /** Quotes a word for a shell, and hides the login in a URL. */
-const quoted = (word: string): string => quoteForShell(word.replace(/\/\/[^/]*@/g, '//'))
+const quoteWithoutLogin = (word: string): string => quoteForShell(word.replace(/\/\/[^/]*@/g, '//'))

@@ -5,11 +5,11 @@ import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { jsonOption } from '../connection/connect-store.ts'
 import { type ClusterTarget, resolveClusterTarget } from '../connection/target.ts'
+import type { CollectedClusterState } from '../health/cluster-state.ts'
 import { collectClusterState } from '../health/collect-state.ts'
 import { describeRepairsAndScrubs } from '../health/damage.ts'
 import { describePlainTraffic } from '../health/plain-traffic.ts'
 import {
-  type CollectedClusterState,
   describeHealthProblems,
   describeOngoingClusterChanges,
   describeSingleMachine,

@@ -4,7 +4,7 @@ import { DATABASE_COUNT } from '../../server/redis/keys/databases.ts'
 import { hasRdbSignature, RDB_HEADER_BYTES } from '../../server/redis/rdb/items.ts'
 import { defineCommand } from '../command.ts'
 import { withStoreClient } from '../connection/connect-store.ts'
-import { clusterTargetOptions } from '../connection/options.ts'
+import { type ClusterTargetArguments, clusterTargetOptions } from '../connection/options.ts'
 import { checkRdbAndReportImportPlan, importRdb } from '../migration/import-rdb.ts'
 import {
   flagOption,
@@ -40,6 +40,7 @@ export const importCommand = defineCommand({
     db: stringOption(
       'For an RDB file: import only this database. Default: all, each into the database with the same number',
     ),
+    // It is declared only so that `refuseLiveImport` can say what to do instead.
     follow: { type: 'boolean', hidden: true },
     ...clusterTargetOptions,
   },
@@ -66,26 +67,35 @@ export const importCommand = defineCommand({
     const input = await openImportInput(args.file, RDB_HEADER_BYTES)
     const run = { input, outstandingMax, fromLine, skipBad: args['skip-bad'] }
     try {
-      if (input.first.subarray(0, BACKUP_MAGIC_BYTES.length).equals(BACKUP_MAGIC_BYTES))
-        throw new UsageError(
-          `${input.name} is a backup: use \`catenary restore\`, with --prefix for some keys`,
-        )
-      // Also check the file name. An RDB file that was cut off within its first bytes has no recognizable
-      // header, and would otherwise be read as an empty text file.
-      if (hasRdbSignature(input.first) || args.file.endsWith('.rdb')) {
-        const { name } = input
-        const fd = input.file?.fd ?? (await spoolToTempFile(input.chunks))
-        // Check the file before connecting. The check may block this process for minutes, and during that
-        // time an open connection could not answer the servers.
-        const reader = checkRdbAndReportImportPlan({ fd, name }, { database, fromKey: fromLine })
-        await withStoreClient(args, (client) => importRdb(client, reader, { name, ...run }))
-      } else if (database === null) await withStoreClient(args, (client) => importAll(client, run))
-      else throw new UsageError(`--db is for RDB files, and ${input.name} is not one`)
+      await importByFormat(args, run, database)
     } finally {
       input.close()
     }
   },
 })
+
+/** @param database - the only database of an RDB file to import, or null for all of them. */
+async function importByFormat(
+  args: ClusterTargetArguments & { readonly file: string },
+  run: ImportRun,
+  database: number | null,
+): Promise<void> {
+  const { input, fromLine } = run
+  if (input.first.subarray(0, BACKUP_MAGIC_BYTES.length).equals(BACKUP_MAGIC_BYTES))
+    throw new UsageError(`${input.name} is a backup: use \`catenary restore\`, with --prefix for some keys`)
+  // Also check the file name. An RDB file that was cut off within its first bytes has no recognizable
+  // header, and would otherwise be read as an empty text file.
+  if (hasRdbSignature(input.first) || args.file.endsWith('.rdb')) {
+    const { name } = input
+    const fd = input.file?.fd ?? (await spoolToTempFile(input.chunks))
+    // Check the file before connecting. The check may block this process for minutes, and during that
+    // time an open connection could not answer the servers.
+    const reader = checkRdbAndReportImportPlan({ fd, name }, { database, fromKey: fromLine })
+    return withStoreClient(args, (client) => importRdb(client, reader, { name, ...run }))
+  }
+  if (database !== null) throw new UsageError(`--db is for RDB files, and ${input.name} is not one`)
+  await withStoreClient(args, (client) => importJsonLines(client, run))
+}
 
 function parseDatabase(given: string): number {
   const database = parseWholeNumber(given, '--db', 0)
@@ -111,7 +121,7 @@ interface ImportRun {
   readonly skipBad: boolean
 }
 
-async function importAll(client: Client, run: ImportRun): Promise<void> {
+async function importJsonLines(client: Client, run: ImportRun): Promise<void> {
   const { input, outstandingMax } = run
   const progress = new ProgressIndicator('importing', input.file?.bytes ?? null)
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax })

@@ -61,20 +61,21 @@ async function writeSite(directory: string, { connect }: Arguments): Promise<voi
 }
 
 async function serve(args: Arguments): Promise<void> {
-  // An empty `connect` means --connect without a value, which shows the cluster that other commands use.
-  // --url implies it.
-  const { port, connect = optionsOnCommandLine().includes('url') ? '' : undefined } = args
-  if (connect === undefined) {
+  const { port, connect } = args
+  // --url implies --connect.
+  if (connect === undefined && !optionsOnCommandLine().includes('url')) {
     refuseOptionsExcept(['port'], 'needs --connect')
     return serveLabPageUntilInterrupt({ port })
   }
-  if (connect !== '')
-    refuseOptionsIfGiven(['url', 'servers'], 'and --connect both name a store: give one of them')
-  if (connect !== '' && !connect.includes('://')) return serveForAddresses(args, splitCommaList(connect))
-  const given =
-    connect === ''
-      ? resolveClusterTarget(args)
-      : resolveClusterTarget(args, connectionSettingsFromUrl(args, connect))
+  // Without a value, --connect shows the cluster that other commands use.
+  if (connect === undefined || connect === '') return serveForCluster(port, resolveClusterTarget(args))
+  refuseOptionsIfGiven(['url', 'servers'], 'and --connect both name a store: give one of them')
+  if (!connect.includes('://')) return serveForAddresses(args, splitCommaList(connect))
+  return serveForCluster(port, resolveClusterTarget(args, connectionSettingsFromUrl(args, connect)))
+}
+
+/** Shows a cluster whose processes are found through one of its data servers. */
+async function serveForCluster(port: number | undefined, given: ClusterTarget): Promise<void> {
   const target = await discoverCluster(given)
   const watch = statusPollerOptions(
     target,

@@ -129,6 +129,7 @@ export const restoreCommand = defineCommand({
   },
 })
 
+/** Restores the coordinators' tree (users, settings and znodes), and before it the keys unless `--tree`. */
 async function restoreWithTree(restore: Restore): Promise<void> {
   const { args, backup, saved } = restore
   const missing = describeMissingParts(saved.header)
@@ -136,6 +137,7 @@ async function restoreWithTree(restore: Restore): Promise<void> {
   if (missing !== null) printToStderr(`warning: ${backup.name} ${missing}`)
   await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, target) => {
     await warnOfUnfinishedRestores(session)
+    // A whole restore always replaces the settings and users. With --tree, that needs --overwrite.
     const replaces = args.overwrite || !args.tree
     const treeStep: Step = {
       part: { type: 'tree', replaces },
@@ -187,7 +189,10 @@ async function withKeysStep(
   })
 }
 
-/** Records all steps before the first one runs, so that no moment between two steps looks like the end. */
+/**
+ * Runs the steps in order. With a session, it first records all of them as unfinished at the coordinators, so
+ * that `catenary health` does not take a moment between two steps for the end of the restore.
+ */
 async function runSteps(
   restore: Restore,
   session: CoordinatorClient | null,
@@ -198,11 +203,12 @@ async function runSteps(
   const recorded = []
   for (const { part, run } of steps) {
     const record = { backup: restore.backup.name, takenAt, part }
-    recorded.push({ run, finish: session && (await recordRestore(session, record, unfinishedRestores)) })
+    const recordEnd = session === null ? null : await recordRestore(session, record, unfinishedRestores)
+    recorded.push({ run, recordEnd })
   }
-  for (const { run, finish } of recorded) {
+  for (const { run, recordEnd } of recorded) {
     await run()
-    await finish?.()
+    await recordEnd?.()
     restore.partsLeft = restore.partsLeft.slice(1)
   }
 }

@@ -1,3 +1,4 @@
+import type { InferredOptionTypes } from 'yargs'
 import { underfilledSites } from '../../coordinator/manager/choose/sites.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { toServerIds } from '../../protocol/chain-config.ts'
@@ -33,64 +34,64 @@ import {
 } from '../options/weaker-durability.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
 
+const ON_OR_OFF = ['on', 'off'] as const
+
+const options = {
+  durability: {
+    choices: DURABILITY_MODES,
+    describe: 'Where a write has to be at each member before it is acknowledged',
+  },
+  'session-timeout': numberOption('Milliseconds after which a server that reaches no coordinator leaves'),
+  'silence-timeout': numberOption('Milliseconds after which a member that does not answer the others leaves'),
+  'alone-after': stringOption(
+    'Milliseconds after which the only member that has returned to a chain continues alone, or "never"',
+  ),
+  'late-after': numberOption(
+    'Milliseconds for which a mirror or cache may keep a write waiting. One that often takes longer is paused',
+  ),
+  placement: stringOption(
+    'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
+  ),
+  'auto-balance': {
+    choices: ON_OR_OFF,
+    describe: 'Whether members move by themselves to even out the work',
+  },
+  'demote-slow': {
+    choices: ON_OR_OFF,
+    describe:
+      'Whether a member that makes its chain slow is replaced. Dead, cut-off and hung ones always are',
+  },
+  'auto-compact': {
+    choices: ON_OR_OFF,
+    describe: 'Whether a server compacts a store by itself when most of its file is free',
+  },
+  'plain-redis': {
+    choices: ON_OR_OFF,
+    describe: 'Whether the Redis port of a node also takes connections without TLS',
+  },
+  'open-sentinel': {
+    choices: ON_OR_OFF,
+    describe: 'Whether Redis clients may ask the sentinels without a login',
+  },
+  'split-mset': {
+    choices: ON_OR_OFF,
+    describe: 'Whether MSET takes keys of several chains, although it is then not atomic',
+  },
+  'script-work': numberOption('Units of work, of about a microsecond, for the commands of one Redis script'),
+  'zookeeper-apps': {
+    choices: ZOOKEEPER_APPS,
+    describe:
+      'Which applications the ZooKeeper port of a node serves: none, those with TLS, or also plain ones',
+  },
+  ...confirmWeakerDurabilityOption,
+  ...jsonOption,
+  ...coordinatorConnectionOptions,
+} as const
+
 export const settingsCommand = defineCommand({
   command: 'settings',
   describe: 'Show the settings of the cluster, or change them while it serves',
-  options: {
-    durability: {
-      choices: DURABILITY_MODES,
-      describe: 'Where a write has to be at each member before it is acknowledged',
-    },
-    'session-timeout': numberOption('Milliseconds after which a server that reaches no coordinator leaves'),
-    'silence-timeout': numberOption(
-      'Milliseconds after which a member that does not answer the others leaves',
-    ),
-    'alone-after': stringOption(
-      'Milliseconds after which the only member that has returned to a chain continues alone, or "never"',
-    ),
-    'late-after': numberOption(
-      'Milliseconds for which a mirror or cache may keep a write waiting. One that often takes longer is paused',
-    ),
-    placement: stringOption(
-      'Members of a chain in each site, such as a:2,b:1, or none. The head is in the first site',
-    ),
-    'auto-balance': {
-      choices: ['on', 'off'] as const,
-      describe: 'Whether members move by themselves to even out the work',
-    },
-    'demote-slow': {
-      choices: ['on', 'off'] as const,
-      describe:
-        'Whether a member that makes its chain slow is replaced. Dead, cut-off and hung ones always are',
-    },
-    'auto-compact': {
-      choices: ['on', 'off'] as const,
-      describe: 'Whether a server compacts a store by itself when most of its file is free',
-    },
-    'plain-redis': {
-      choices: ['on', 'off'] as const,
-      describe: 'Whether the Redis port of a node also takes connections without TLS',
-    },
-    'open-sentinel': {
-      choices: ['on', 'off'] as const,
-      describe: 'Whether Redis clients may ask the sentinels without a login',
-    },
-    'split-mset': {
-      choices: ['on', 'off'] as const,
-      describe: 'Whether MSET takes keys of several chains, although it is then not atomic',
-    },
-    'script-work': numberOption(
-      'Units of work, of about a microsecond, for the commands of one Redis script',
-    ),
-    'zookeeper-apps': {
-      choices: ZOOKEEPER_APPS,
-      describe:
-        'Which applications the ZooKeeper port of a node serves: none, those with TLS, or also plain ones',
-    },
-    ...confirmWeakerDurabilityOption,
-    ...jsonOption,
-    ...coordinatorConnectionOptions,
-  },
+  options,
   examples: {
     '$0 settings': 'each setting, and since when or where it applies',
     '$0 settings --durability sync': 'returns when every server syncs each write before it counts',
@@ -106,41 +107,16 @@ export const settingsCommand = defineCommand({
     'A change that makes acknowledged writes less safe needs --yes.',
   ].join('\n'),
   handler: async (args) => {
-    const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
-    const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
-    const aloneAfterMs = args['alone-after'] === undefined ? undefined : parseAloneAfter(args['alone-after'])
-    const scriptWork = args['script-work']
-    if (scriptWork !== undefined && (scriptWork < SCRIPT_WORK_UNITS || scriptWork > SCRIPT_WORK_UNITS_MAX))
-      throw new UsageError(
-        `--script-work needs a number from ${SCRIPT_WORK_UNITS} to ${SCRIPT_WORK_UNITS_MAX}, not ${scriptWork}`,
-      )
-
+    const change = parseSettingsChange(args)
     await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (client, { tls }) => {
       const before = await readClusterMetadata(client)
       const hasNodes = (await client.exists(CLUSTER_ZNODE_PATHS.nodes)) !== null
-      const change: Partial<ClusterOptions> = {
-        ...(durability !== undefined && { durability }),
-        ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
-        ...(args['silence-timeout'] !== undefined && { silenceMs: args['silence-timeout'] }),
-        ...(aloneAfterMs !== undefined && { aloneAfterMs }),
-        ...(args['late-after'] !== undefined && { lateAfterMs: args['late-after'] }),
-        ...(placement !== undefined && { placement }),
-        ...(balance !== undefined && { autoBalance: balance === 'on' }),
-        ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
-        ...(args['auto-compact'] !== undefined && { autoCompact: args['auto-compact'] === 'on' }),
-        ...(args['plain-redis'] !== undefined && { plainRedis: args['plain-redis'] === 'on' }),
-        ...(args['open-sentinel'] !== undefined && { openSentinel: args['open-sentinel'] === 'on' }),
-        ...(args['split-mset'] !== undefined && { splitMset: args['split-mset'] === 'on' }),
-        ...(scriptWork !== undefined && { scriptWork }),
-        ...(args['zookeeper-apps'] !== undefined && { zookeeperApps: args['zookeeper-apps'] }),
-      }
-
       if (Object.keys(change).length > 0) {
         checkChange(before, change)
         checkPortChange(change, { hasNodes, usesTls: tls !== null })
         refuseUnconfirmedWeakerDurability(before.options, { ...before.options, ...change }, args.yes)
         await changeClusterOptions(client, () => change)
-        if (durability !== undefined)
+        if (change.durability !== undefined)
           await waitForClusterState(
             client,
             describePendingDurabilityChange,
@@ -154,6 +130,35 @@ export const settingsCommand = defineCommand({
     })
   },
 })
+
+/** Returns the settings that the command line changes. */
+function parseSettingsChange(args: InferredOptionTypes<typeof options>): Partial<ClusterOptions> {
+  const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
+  const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
+  const aloneAfterMs = args['alone-after'] === undefined ? undefined : parseAloneAfter(args['alone-after'])
+  const scriptWork = args['script-work']
+  if (scriptWork !== undefined && (scriptWork < SCRIPT_WORK_UNITS || scriptWork > SCRIPT_WORK_UNITS_MAX))
+    throw new UsageError(
+      `--script-work needs a number from ${SCRIPT_WORK_UNITS} to ${SCRIPT_WORK_UNITS_MAX}, not ${scriptWork}`,
+    )
+
+  return {
+    ...(durability !== undefined && { durability }),
+    ...(sessionTimeoutMs !== undefined && { sessionTimeoutMs }),
+    ...(args['silence-timeout'] !== undefined && { silenceMs: args['silence-timeout'] }),
+    ...(aloneAfterMs !== undefined && { aloneAfterMs }),
+    ...(args['late-after'] !== undefined && { lateAfterMs: args['late-after'] }),
+    ...(placement !== undefined && { placement }),
+    ...(balance !== undefined && { autoBalance: balance === 'on' }),
+    ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
+    ...(args['auto-compact'] !== undefined && { autoCompact: args['auto-compact'] === 'on' }),
+    ...(args['plain-redis'] !== undefined && { plainRedis: args['plain-redis'] === 'on' }),
+    ...(args['open-sentinel'] !== undefined && { openSentinel: args['open-sentinel'] === 'on' }),
+    ...(args['split-mset'] !== undefined && { splitMset: args['split-mset'] === 'on' }),
+    ...(scriptWork !== undefined && { scriptWork }),
+    ...(args['zookeeper-apps'] !== undefined && { zookeeperApps: args['zookeeper-apps'] }),
+  }
+}
 
 function parseAloneAfter(text: string): number | 'never' {
   if (text === 'never') return text

@@ -70,7 +70,7 @@ export const simCommand = defineCommand({
   epilogue: 'Exit status 0: no failure. 1: a seed failed, and is named. 2: wrong options.',
   handler: async (argv) => {
     const commandOptions = parseSimOptions(argv)
-    refuseRedisWithoutChecks(commandOptions.options)
+    refuseUncheckableRedis(commandOptions.options)
     // Load the simulator only when it is needed, because data servers are started with the same `catenary`
     // program and do not need it.
     if (argv.seed === undefined) {
@@ -128,15 +128,16 @@ function parseRunOptions(argv: SimArguments): SimCommandOptions['options'] {
 const readPlan = (path: string) =>
   withUsageError(() => planFromJson(readFileSync(path, 'utf8')), `--plan ${path}: `)
 
-function refuseRedisWithoutChecks({
+/** Refuses `--redis` in a run in which the answers to Redis clients could not be checked. */
+function refuseUncheckableRedis({
   redis,
   replication = 'craq',
   faults,
   plan,
 }: SimCommandOptions['options']): void {
-  const untoleratedFault = (plan?.kinds ?? faults)?.find((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))
   if (redis !== true) return
   if (replication !== 'craq') throw new UsageError('--redis needs --replication craq')
+  const untoleratedFault = (plan?.kinds ?? faults)?.find((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))
   if (untoleratedFault !== undefined)
     throw new UsageError(`--redis cannot check anything under the fault ${untoleratedFault}`)
 }

@@ -1,22 +1,22 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
+import { listClusterAlarms } from '../cluster/cluster-alarms.ts'
 import {
-  clusterStatusToJson,
   collectReportedChains,
   formatChainStatusLine,
   formatChainStatusNotes,
-  formatReplicaTable,
   formatUnreachableServer,
-  listClusterAlarms,
   newestChainStatusNotes,
 } from '../cluster/cluster-status.ts'
+import { formatReplicaTable } from '../cluster/replica-table.ts'
 import { fetchServerStatuses, isPermanentError, withoutRemovedNodes } from '../cluster/server-statuses.ts'
+import { clusterStatusToJson } from '../cluster/status-json.ts'
 import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
 import { jsonOption } from '../connection/connect-store.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { flagOption } from '../options/option-kinds.ts'
-import { clearTerminal, printToStderr, printToStdout, waitForInterrupt } from '../output/print.ts'
+import { clearTerminal, printToStderr, printToStdout, runUntilInterrupt } from '../output/print.ts'
 
 const options = {
   watch: flagOption('Show it again every second until Ctrl-C'),
@@ -46,27 +46,26 @@ export const statusCommand = defineCommand({
     '! before a line: what a chain or a server waits for, or lacks.',
     'Servers that do not answer are listed. If none answers, the exit status is 1, and the coordinators are asked, if they are known.',
   ].join('\n'),
-  handler: async (args) => (args.watch ? watch(args) : printToStdout(await statusText(args))),
+  handler: async (args) => {
+    if (!args.watch) return printToStdout(await statusText(args))
+    await runUntilInterrupt(() => refreshForever(args))
+    process.exit(0) // do not wait for a pending status request
+  },
 })
 
 /** Shows the status repeatedly. It reconnects each time, as a new client would. */
-async function watch(args: Arguments): Promise<void> {
-  const onTerminal = process.stdout.isTTY && !args.json
-  let isInterrupted = false
-  const interrupted = waitForInterrupt().then(() => {
-    isInterrupted = true
-  })
-  while (!isInterrupted) {
-    const textOrError = await Promise.race([interrupted, statusText(args).catch((error: Error) => error)])
-    if (textOrError instanceof Error && isPermanentError(textOrError)) throw textOrError
-    if (textOrError instanceof Error) printToStderr(`catenary: ${textOrError.message}`)
-    else if (textOrError !== undefined) {
-      if (onTerminal) clearTerminal()
-      printToStdout(args.json ? textOrError : `${new Date().toISOString()}\n${textOrError}`)
+async function refreshForever(args: Arguments): Promise<never> {
+  for (;;) {
+    try {
+      const text = await statusText(args)
+      if (process.stdout.isTTY && !args.json) clearTerminal()
+      printToStdout(args.json ? text : `${new Date().toISOString()}\n${text}`)
+    } catch (error) {
+      if (!(error instanceof Error) || isPermanentError(error)) throw error
+      printToStderr(`catenary: ${error.message}`)
     }
-    await Promise.race([interrupted, sleep(REFRESH_EVERY_MS)])
+    await sleep(REFRESH_EVERY_MS)
   }
-  process.exit(0) // do not wait for a pending status request
 }
 
 async function statusText(args: Arguments): Promise<string> {

@@ -90,14 +90,7 @@ type RunOptions = CompareOptions & { readonly remote: RemoteHosts | null }
 export async function runComparisonExperiments(options: CompareOptions): Promise<number> {
   const flags = await withUsageError(null, () => parseExperimentDescription(options.flags))
   const hosts = await withUsageError(null, () => parseRemoteHosts(options.hosts))
-  const planned = new Map<string, Experiment>()
-  for (const file of options.files.length > 0 ? options.files : [null]) {
-    const name = file === null ? 'experiment' : experimentOutputFilePrefix(file)
-    if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
-    const experiment = await withUsageError(file, () => experimentFrom(file, flags, options.cluster))
-    if (hosts.length > 0) await withUsageError(file, () => checkExperimentFitsHosts(experiment, hosts))
-    planned.set(name, experiment)
-  }
+  const planned = await planExperiments(options, flags, hosts)
   if (options.cluster === null) for (const experiment of planned.values()) printEstimates(experiment)
 
   const remote = hosts.length === 0 ? null : { list: hosts, folder: resolve(options.data) }
@@ -111,19 +104,45 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
       runExperiment(experiment, { ...options, remote }, signal),
     )
     const results = remote === null ? measured : { ...measured, hosts: hostDescriptions }
-    // The report is made from the saved text, so that --redraw makes the same one.
-    const path = join(options.out, `${name}.results.json`)
-    const text = serializeResults(results)
-    if (results.slices.length > 0) {
-      writeOutputFile(path, text, { content: 'the results' })
-      printToStdout(`\nRaw results: ${path}`)
-      printAndSaveReport(parseResults(text), { name, out: options.out })
-    } else printToStderr('Nothing was measured.')
+    if (results.slices.length > 0) saveResultsAndReport(results, { name, out: options.out })
+    else printToStderr('Nothing was measured.')
     if (signal.aborted) return EXIT_CODE_INTERRUPTED
     if (results.problems.length > 0) status = 1
   }
   return status
 }
+
+/** Builds and checks the experiments. Returns them by the beginning of the names of their output files. */
+async function planExperiments(
+  options: CompareOptions,
+  flags: ExperimentDescription,
+  hosts: RemoteHosts['list'],
+): Promise<Map<string, Experiment>> {
+  const planned = new Map<string, Experiment>()
+  for (const file of options.files.length > 0 ? options.files : [null]) {
+    const name = file === null ? 'experiment' : experimentOutputFilePrefix(file)
+    if (planned.has(name)) throw new UsageError(`two experiments would write the files ${name}.*`)
+    const experiment = await withUsageError(file, () => experimentFrom(file, flags, options.cluster))
+    if (hosts.length > 0) await withUsageError(file, () => checkExperimentFitsHosts(experiment, hosts))
+    planned.set(name, experiment)
+  }
+  return planned
+}
+
+function saveResultsAndReport(
+  results: ExperimentResults,
+  { name, out }: { name: string; out: string },
+): void {
+  const path = join(out, `${name}.results.json`)
+  const text = serializeResults(results)
+  writeOutputFile(path, text, { content: 'the results' })
+  printToStdout(`\nRaw results: ${path}`)
+  // The report is made from the saved text, so that --redraw makes the same one.
+  printAndSaveReport(parseResults(text), { name, out })
+}
+
+/** Only simulated machines have costs. */
+const runsOnRealProcesses = ({ costs }: Experiment): boolean => costs === null
 
 async function experimentFrom(
   file: string | null,
@@ -145,7 +164,7 @@ async function inspectMachines(
   planned: ReadonlyMap<string, Experiment>,
   { remote, cluster }: RunOptions,
 ): Promise<HostDescription[]> {
-  const measured = [...planned].filter(([, { costs }]) => costs === null)
+  const measured = [...planned].filter(([, experiment]) => runsOnRealProcesses(experiment))
   if (measured.length === 0) return []
   const cores = cpus().length
   const warnings = warningsOfBusyMachine({ name: 'this machine', cores, busyCores: await measureBusyCores() })
@@ -185,7 +204,7 @@ async function runExperiment(
   }
   let directory: string | null = null
   try {
-    if (experiment.costs === null) {
+    if (runsOnRealProcesses(experiment)) {
       mkdirSync(data, { recursive: true })
       // The path is absolute, because other stores run in working directories of their own.
       directory = mkdtempSync(resolve(data, 'data-'))
@@ -193,6 +212,7 @@ async function runExperiment(
       await measureExperiment(experiment, { directory, recorder, signal, cluster, hosts: remote })
     } else await simulateExperiment(experiment, { recorder, signal })
   } catch (error) {
+    // Keep what was measured. An interrupt is recorded below.
     if (!signal.aborted && slices.length === 0) throw error
     if (!signal.aborted) recorder.problem({ contender: 'all', what: `the run ended early: ${error}` })
   } finally {

@@ -54,7 +54,7 @@ export async function withCoordinatorSession<Result>(
   { auth, endless = false }: CoordinatorSessionOptions,
   work: Work<Result>,
 ): Promise<Result> {
-  const { timeoutMs, tls, ticket } = target
+  const { timeoutMs, ticket } = target
   const addresses = requireCoordinatorAddresses(target)
   const access = chooseCoordinatorLoginAndAcl(target)
   if (target.areCoordinatorsClosed && access.acl === undefined)
@@ -62,30 +62,19 @@ export async function withCoordinatorSession<Result>(
       `the coordinators serve only admins, and the user ${target.user?.user} lacks the grant admin:. \`catenary settings --zookeeper-apps\` opens them to others`,
     )
   const { refusalOf, allAreForeign } = createClusterCheck(target, access)
-  const client = openClusterSession(
-    {
-      servers: addresses,
-      // A session gives up a silent coordinator. With a long --timeout, a busy one gets more time.
-      sessionTimeoutMs: Math.max(
-        SESSION_TIMEOUT_MS_MIN,
-        Math.min(SESSION_TIMEOUT_MS_MAX, Math.floor(timeoutMs / 4)),
-      ),
-      renewExpired: endless,
-      ...access,
-      // The cluster check already needs the ticket. `logInWithTicket` reports if it is refused.
-      auth: ticket?.treeId
-        ? [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: credentialsOf(ticket) }]
-        : [...(access.auth ?? []), OPERATOR_ANNOUNCEMENT],
-      ...(tls && { tls }),
-    },
-    refusalOf,
-  )
+  const client = openClusterSession(sessionOptions(target, access, { renewExpired: endless }), refusalOf)
 
   let connectionErrorSuffix = ''
   // Send a request only to capture the first connection error, for the timeout's message.
   client.exists('/').catch((error: Error) => {
     connectionErrorSuffix = `: ${error.message}`
   })
+  const logInAndWork = async () => {
+    await logInWithTicket(client, ticket)
+    await logIn(client, auth)
+    if (access === CERTIFICATE_AUTH_AND_ACL) await requireCertificateAccepted(client)
+    return work(client, target)
+  }
   const timeoutText = `${timeoutMs / 1000} s`
   try {
     await withTimeout(
@@ -94,10 +83,7 @@ export async function withCoordinatorSession<Result>(
       () =>
         `none of the coordinators ${addresses} has answered in ${timeoutText}${connectionErrorSuffix}. ${adviceOnConnectTimeout(target, access)}`,
     )
-    const working = logInWithTicket(client, ticket)
-      .then(() => logIn(client, auth))
-      .then(() => (access === CERTIFICATE_AUTH_AND_ACL ? requireCertificateAccepted(client) : undefined))
-      .then(() => work(client, target))
+    const working = logInAndWork()
     if (endless) return await working
     return await withTimeout(
       timeoutMs,
@@ -109,6 +95,26 @@ export async function withCoordinatorSession<Result>(
     throw withAdvice(error)
   } finally {
     await client.close()
+  }
+}
+
+function sessionOptions(
+  { coordinators, timeoutMs, tls, ticket }: DiscoveredClusterTarget,
+  access: ZnodeAuthAndAcl,
+  { renewExpired }: { readonly renewExpired: boolean },
+): Parameters<typeof openClusterSession>[0] {
+  // A session gives up a silent coordinator. With a long --timeout, a busy one gets more time.
+  const wantedTimeoutMs = Math.floor(timeoutMs / 4)
+  return {
+    servers: coordinators.join(','),
+    sessionTimeoutMs: Math.max(SESSION_TIMEOUT_MS_MIN, Math.min(SESSION_TIMEOUT_MS_MAX, wantedTimeoutMs)),
+    renewExpired,
+    ...access,
+    // The cluster check already needs the ticket. `logInWithTicket` reports if it is refused.
+    auth: isOfAdmin(ticket)
+      ? [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: credentialsOf(ticket) }]
+      : [...(access.auth ?? []), OPERATOR_ANNOUNCEMENT],
+    ...(tls && { tls }),
   }
 }
 
@@ -148,14 +154,18 @@ export function chooseCoordinatorLoginAndAcl({
   ticket,
 }: DiscoveredClusterTarget): ZnodeAuthAndAcl {
   if (tls?.unit === MEMBER_CERTIFICATE_OU) return CERTIFICATE_AUTH_AND_ACL
-  return ticket?.treeId ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAuthAndAcl(secret)
+  return isOfAdmin(ticket) ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAuthAndAcl(secret)
 }
+
+/** Only an admin's ticket has a `treeId`, which the access lists of the cluster's znodes name. */
+const isOfAdmin = (ticket: AdminTicket | null): ticket is AdminTicket & { treeId: string } =>
+  Boolean(ticket?.treeId)
 
 const credentialsOf = ({ user, password }: AdminTicket): string => `${user}:${password}`
 
 /** Logs in with the ticket of an admin. Other users' tickets give no rights here, so they are not sent. */
 async function logInWithTicket(client: CoordinatorClient, ticket: AdminTicket | null): Promise<void> {
-  if (!ticket?.treeId) return
+  if (!isOfAdmin(ticket)) return
   await client.addAuth(ADMIN_TICKET_AUTH_SCHEME, credentialsOf(ticket)).catch((error: unknown) => {
     if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
     throw new Error(
@@ -201,13 +211,8 @@ function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget
  */
 async function requireCertificateAccepted(client: CoordinatorClient): Promise<void> {
   const identities = await client.whoAmI()
-  if (
-    identities.some(
-      ({ scheme, user }) =>
-        scheme === MEMBER_CERTIFICATE_ACL_ID.scheme && user === MEMBER_CERTIFICATE_ACL_ID.id,
-    )
-  )
-    return
+  const { scheme, id } = MEMBER_CERTIFICATE_ACL_ID
+  if (identities.some((identity) => identity.scheme === scheme && identity.user === id)) return
   throw new Error(
     'the coordinators did not check our certificate, because they run without --tls-mutual. Leave --tls-cert out, or give --secret-file',
   )

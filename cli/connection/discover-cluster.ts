@@ -13,7 +13,7 @@ import { probeCoordinators } from '../../server/node/cluster/coordinator-probe.t
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { useForwardedPortIfNeeded } from './forwarded-port.ts'
-import { updateProfile } from './profile.ts'
+import { type LoginProfile, updateProfile } from './profile.ts'
 import { DEFAULT_ORIGIN } from './settings.ts'
 import { type ClusterTarget, describeTargetServers, RefusedError, toConnectOptions } from './target.ts'
 
@@ -47,17 +47,13 @@ export async function discoverCluster(target: ClusterTarget): Promise<Discovered
 /** Does what `discoverCluster` does, but always asks a data server. */
 export async function discoverClusterViaServer(given: ClusterTarget): Promise<DiscoveredClusterTarget> {
   await useForwardedPortIfNeeded(given)
-  const { profile } = given
   const knownCoordinators = given.coordinators.length > 0 ? given.coordinators : given.likelyCoordinators
   const timeoutMs = knownCoordinators.length > 0 ? Math.min(given.timeoutMs, SERVER_WAIT_MS) : given.timeoutMs
   const { outdated, ...cluster } = await identifyCluster(given, timeoutMs)
   const target = { ...given, servers: given.servers.filter((address) => !outdated.includes(address)) }
   const asked = await askServersForStatus(toConnectOptions({ ...target, ...cluster, timeoutMs }), {
     wantsTicket: needsTicket(target) || target.learnsCa,
-    isEnough: (all) =>
-      all.some(({ state }) => state === 'answered') ||
-      ((knownCoordinators.length > 0 || refusalsAmong(all).final !== null) &&
-        all.every(({ state }) => state !== 'waiting')),
+    isEnough: (all) => maySurveyEnd(all, knownCoordinators),
   })
   const answer = asked.find(({ state }) => state === 'answered')
   const { address = '', status, map, ticket = null } = answer ?? {}
@@ -67,27 +63,13 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const servers = (
     target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
   ).sort()
-  const named = status.coordinators?.map((text) => {
-    const coordinator = parseHostPort(text)
-    return coordinator === null ? text : formatAddress(resolveWildcard(coordinator, parseHostPort(address)))
-  })
+  const named = status.coordinators?.map((coordinator) => withHostOfServer(coordinator, address))
   const reportedCoordinators = await withoutRemoteLoopbacks(named ?? knownCoordinators, address)
   const ca = target.learnsCa ? answer?.ca : undefined
 
   // A server without coordinators may have just started, and know few other servers.
-  if (profile !== null && status.hearsCoordinators) {
-    const pin = ca ?? target.secret?.tls?.ca
-    const ticketToSave = ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket
-    updateProfile({
-      ...profile,
-      servers,
-      coordinators: reportedCoordinators,
-      ticket: ticketToSave,
-      // The server was verified against the old pin, so we may pin the CA that it names now. This keeps
-      // the profile working while an operator replaces the CA.
-      ...(target.isSavedLogin && pin && { ca: pin }),
-    })
-  }
+  if (status.hearsCoordinators)
+    saveInProfile(target, { servers, coordinators: reportedCoordinators, ticket, ca })
   return {
     ...target,
     servers: [...new Set([...target.servers, ...servers])],
@@ -100,6 +82,45 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
     areCoordinatorsClosed:
       target.coordinators.length === 0 && status.node !== undefined && !status.cluster?.zookeeperApps,
   }
+}
+
+/**
+ * Whether the survey need not go on. One answer is enough. Without any, it may end once no server is awaited,
+ * but only if the coordinators can be tried instead, or if a refusal is final.
+ */
+function maySurveyEnd(asked: readonly SurveyedServer[], knownCoordinators: readonly string[]): boolean {
+  if (asked.some(({ state }) => state === 'answered')) return true
+  if (asked.some(({ state }) => state === 'waiting')) return false
+  return knownCoordinators.length > 0 || refusalsAmong(asked).final !== null
+}
+
+/** Replaces a wildcard host, such as 0.0.0.0, by the host of the server that has named the coordinator. */
+function withHostOfServer(coordinator: string, server: string): string {
+  const address = parseHostPort(coordinator)
+  return address === null ? coordinator : formatAddress(resolveWildcard(address, parseHostPort(server)))
+}
+
+/** Saves what a data server has told us, if the target comes from the profile. */
+function saveInProfile(
+  { profile, secret, isSavedLogin }: ClusterTarget,
+  {
+    servers,
+    coordinators,
+    ticket,
+    ca,
+  }: Pick<LoginProfile, 'servers' | 'coordinators' | 'ticket'> & { readonly ca: string | undefined },
+): void {
+  if (profile === null) return
+  const pin = ca ?? secret?.tls?.ca
+  updateProfile({
+    ...profile,
+    servers,
+    coordinators,
+    ticket: ticket !== null && ticket.user === profile.ticket?.user ? ticket : profile.ticket,
+    // The server was verified against the old pin, so we may pin the CA that it names now. This keeps the
+    // profile working while an operator replaces the CA.
+    ...(isSavedLogin && pin && { ca: pin }),
+  })
 }
 
 /**
@@ -185,15 +206,13 @@ async function checkCaIsKnown(
   coordinators: readonly string[],
   asked: readonly SurveyedServer[],
 ): Promise<void> {
-  if (
-    target.tls === null ||
-    (target.tls.ca ?? target.tls.fingerprint) !== undefined ||
-    coordinators.length === 0
-  )
+  const { tls } = target
+  if (tls === null || tls.ca !== undefined || tls.fingerprint !== undefined || coordinators.length === 0)
     return
-  const probes = await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, target.tls)
-  if (probes.some(({ answers }) => answers) || !probes.some(({ state }) => state.includes('certificate')))
-    return
+  const probes = await probeCoordinators(parseCoordinatorAddresses(coordinators).addresses, tls)
+  // A probe keeps only the text of a TLS error, which comes from OpenSSL or Node.js.
+  const isCertificateRefused = probes.some(({ state }) => state.includes('certificate'))
+  if (probes.some(({ answers }) => answers) || !isCertificateRefused) return
   throw new Error(
     `${noServerAnsweredMessage(target, asked)}\nSo the CA of the coordinators is not known: give --tls-ca with the ca.pem of a node`,
   )

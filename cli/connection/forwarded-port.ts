@@ -18,6 +18,9 @@ import { type ClusterTarget, nativePortCredentials, toConnectOptions } from './t
 const SURVEY_TIMEOUT_MS = 3000
 const DIRECT_CONNECT_TIMEOUT_MS = 1500
 
+/** The transport's name for the server behind the forwarded port. No server's id begins with `@`. */
+const FORWARDED_PEER = '@forwarded'
+
 const routeChoices = new Map<string, Promise<void>>()
 
 /**
@@ -53,7 +56,10 @@ async function reachesAny(addresses: readonly Address[]): Promise<boolean> {
   const sockets = addresses.map((address) => dialSocket(address, null))
   const signal = AbortSignal.timeout(DIRECT_CONNECT_TIMEOUT_MS)
   const connects = sockets.map((socket) => once(socket, 'connect', { signal }))
-  const isReached = await Promise.any(connects).then(Boolean, () => false)
+  const isReached = await Promise.any(connects).then(
+    () => true,
+    () => false,
+  )
   for (const socket of sockets) socket.on('error', () => {}).destroy()
   return isReached
 }
@@ -62,9 +68,8 @@ function openTunnel(
   target: ClusterTarget,
   { forwarded, address }: Record<'forwarded' | 'address', Address>,
 ): Tunnel {
-  const PEER = '@forwarded'
   const credentials = nativePortCredentials(target)
-  const tunnel = new Tunnel((payload) => transport.send(PEER, payload))
+  const tunnel = new Tunnel((payload) => transport.send(FORWARDED_PEER, payload))
   tunnel.allowHalfOpen = false // as with a socket, the end of the target closes the connection
   const transport = openTcpClientTransport({
     self: TUNNEL_ID_PREFIX + randomBytes(8).toString('hex'),
@@ -76,7 +81,8 @@ function openTunnel(
       onDown: (_, reason) => void tunnel.destroy(new Error(reason)),
     },
   })
-  transport.setAddress(PEER, forwarded)
-  transport.send(PEER, Buffer.from(formatAddress(address)))
+  transport.setAddress(FORWARDED_PEER, forwarded)
+  // The first payload tells the server where to connect.
+  transport.send(FORWARDED_PEER, Buffer.from(formatAddress(address)))
   return tunnel.once('close', () => void transport.close())
 }

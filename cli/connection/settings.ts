@@ -9,6 +9,7 @@
 import { readFileSync } from 'node:fs'
 import { DEFAULT_STORE_URL, parseStoreUrl, type StoreUrl } from '../../client/url.ts'
 import { readFileNamedByOption, UsageError } from '../options/parse-values.ts'
+import { withoutLineEnd } from '../options/read-password.ts'
 import { clusterNameOption, splitCommaList } from '../options/shared-options.ts'
 import { checkCertAndKeyGivenTogether } from '../options/tls-options.ts'
 import { optionsOnCommandLine } from '../options/unused-options.ts'
@@ -191,10 +192,7 @@ function chooseLogin(
 
 const STDIN = 0
 const readPassword = (file: string) =>
-  (file === '-' ? readFileSync(STDIN, 'utf8') : readFileNamedByOption('--password-file', file)).replace(
-    /\r?\n$/,
-    '',
-  )
+  withoutLineEnd(file === '-' ? readFileSync(STDIN, 'utf8') : readFileNamedByOption('--password-file', file))
 
 const contradiction = (args: ClusterTargetArguments, name: OptionName, { origin }: Source) =>
   new UsageError(`${originOf(args, name)} contradicts the URL from ${origin}: give one of them`)

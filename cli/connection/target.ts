@@ -53,24 +53,33 @@ export function resolveClusterTarget(
     )
 
   const givenTls = usesTls ? loadClientTls(tls ?? {}, { hasSecret: secret !== null }) : null
-  const savedCa = rest.isSavedLogin ? rest.profile?.ca : undefined
-  const ca = givenTls?.fingerprint === undefined ? (secret?.tls?.ca ?? savedCa) : undefined
-  const isCaGiven = (givenTls?.ca ?? givenTls?.fingerprint) !== undefined
-  const hasOnlyPassword = secret === null && user !== undefined
-  const hasOnlySecretWithoutCa = secret !== null && user === undefined && !secret.tls?.ca
-  return {
+  const target = {
     ...rest,
     pinnedBy,
     user: user === undefined || password === undefined ? null : { user, password },
     secret,
-    tls: givenTls && { ...(ca !== undefined && { ca }), ...givenTls },
-    nativeTls: givenTls && { ...(!isCaGiven && pinnedTlsOptions(secret, pinnedBy)), ...givenTls },
-    learnsCa:
-      rest.transport === 'tcp' &&
-      givenTls !== null &&
-      givenTls.ca === undefined &&
-      (isCaGiven || hasOnlyPassword || hasOnlySecretWithoutCa),
     timeoutMs: parseDurationMs(args.timeout, '--timeout'),
+  }
+  return { ...target, ...chooseTls(givenTls, target) }
+}
+
+type TlsChoice = Pick<ClusterTarget, 'tls' | 'nativeTls' | 'learnsCa'>
+
+/** Completes the TLS options that were given with the CA of the secret or of the profile. Those given win. */
+function chooseTls(given: TlsOptions | null, target: Omit<ClusterTarget, keyof TlsChoice>): TlsChoice {
+  if (given === null) return { tls: null, nativeTls: null, learnsCa: false }
+  const { user, secret, profile, isSavedLogin, pinnedBy = null, transport } = target
+  // The profile's CA was learned with the saved login, so it vouches for servers only to that login.
+  const savedCa = isSavedLogin ? profile?.ca : undefined
+  const ca = given.fingerprint === undefined ? (secret?.tls?.ca ?? savedCa) : undefined
+  const isCaGiven = given.ca !== undefined || given.fingerprint !== undefined
+  const hasOnlyPassword = secret === null && user !== null
+  const hasOnlySecretWithoutCa = secret !== null && user === null && !secret.tls?.ca
+  const canTrustLearnedCa = given.fingerprint !== undefined || hasOnlyPassword || hasOnlySecretWithoutCa
+  return {
+    tls: { ...(ca !== undefined && { ca }), ...given },
+    nativeTls: isCaGiven ? given : { ...pinnedTlsOptions(secret, pinnedBy), ...given },
+    learnsCa: transport === 'tcp' && given.ca === undefined && canTrustLearnedCa,
   }
 }
 

@@ -69,9 +69,12 @@ export const znodeToJson = (path: string, { data, stat }: Znode) => ({
   stat: statToJson(stat),
 })
 
-/** Reads the option `--version`; -1 means any version. */
+/** ZooKeeper's expected version for a change without a condition. */
+const ANY_VERSION = -1
+
+/** Reads the option `--version`. */
 export const parseDataVersionOption = (text: string | undefined): number =>
-  text === undefined ? -1 : parseWholeNumber(text, '--version', 0)
+  text === undefined ? ANY_VERSION : parseWholeNumber(text, '--version', 0)
 
 /** Lists all znodes below a path, parents before children. Those that are deleted meanwhile are left out. */
 export async function* listDescendants(
@@ -91,7 +94,7 @@ export async function* listDescendants(
 
 /**
  * Returns how many children were ever created below a znode. That gives the number of its next sequential
- * child.
+ * child. `cversion` counts creations plus deletions, and `numChildren` creations minus deletions.
  */
 export const countChildrenEverCreated = ({ cversion, numChildren }: Stat): number =>
   Math.ceil((cversion + numChildren) / 2)
@@ -112,6 +115,6 @@ export async function advanceSequenceCounter(
     await client.multi(Array.from({ length: Math.min(left, CREATES_AT_ONCE) }, () => pair).flat())
 }
 
-/** ZooKeeper hides the digests in an access list from users who may not change it. */
+/** ZooKeeper shows `user:x` in place of a digest to users who may not change the access list. */
 export const aclHasRedactedDigests = (acl: readonly Acl[]): boolean =>
   acl.some(({ id }) => id.scheme === 'digest' && id.id.endsWith(':x'))

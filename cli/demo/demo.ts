@@ -77,8 +77,8 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     }
     printToStdout(`${formatDemoVerdict(verdict)}\n`)
 
-    const { key } = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0] ?? { key: AMSTERDAM }
-    if (!options.exit) printToStdout(formatDemoSuggestions(cluster, { page: page.url, key }))
+    if (!options.exit)
+      printToStdout(formatDemoSuggestions(cluster, { page: page.url, key: chooseExampleKey(cities) }))
     printToStdout(DEMO_NEXT_STEPS_TEXT)
     busyReason = null
     if (!options.exit) await interrupted
@@ -91,6 +91,12 @@ export async function runDemo(options: DemoOptions): Promise<number> {
     await Promise.all(cluster?.nodes.map((node) => (options.data === null ? node.kill() : node.stop())) ?? [])
     if (options.data === null) await rm(directory, { recursive: true, force: true, maxRetries: 5 })
   }
+}
+
+/** Chooses the city that the user is invited to read. With `--cities`, Amsterdam may be missing. */
+function chooseExampleKey(cities: readonly CityRecord[]): string {
+  const city = cities.find(({ key }) => key === AMSTERDAM) ?? cities[0]
+  return city?.key ?? AMSTERDAM
 }
 
 async function runScenario(cluster: LocalNodes, cities: readonly CityRecord[]): Promise<DemoVerdict> {

@@ -31,7 +31,7 @@ import { type DiscoveredClusterTarget, discoverCluster } from '../connection/dis
 import { type ClusterTarget, isOtherCa, RefusedError, toConnectOptions } from '../connection/target.ts'
 import { readEnsembleConfig } from '../coordinators/ensemble-members.ts'
 import { markForeignCoordinators } from '../coordinators/foreign-coordinators.ts'
-import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './problems.ts'
+import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './cluster-state.ts'
 
 interface Ensemble {
   readonly addresses: Address[]

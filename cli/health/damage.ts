@@ -50,6 +50,7 @@ export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): 
   return [...repairs, ...running, ...describeLastScrub(chains)]
 }
 
+/** Describes a replica that its server has marked as damaged as a whole, and says whether it will be rebuilt. */
 export function describeDamageMark(
   { server, cluster, storage }: DataServerStatus,
   { chain, reason }: DamageStatus['marks'][number],
@@ -66,15 +67,15 @@ export function describeDamageMark(
       members.some((member) => member.server === other && member.serving) &&
       !damage?.marks.some((mark) => mark.chain === chain),
   )
-  if (hasGoodMember && storage !== 'ok') return `${problem}. Its disk has failed, so replace that server`
+  if (!hasGoodMember)
+    return `${problem}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${DAMAGE_GUIDE}`
+  if (storage !== 'ok') return `${problem}. Its disk has failed, so replace that server`
   const othersRefuseKeys = rows.some(
     (row) => row.server !== server && row.replica.serving && row.replica.refusedKeys,
   )
-  if (hasGoodMember && othersRefuseKeys)
-    return `${problem}. It is rebuilt once the keys that differ are decided. Do not empty its directory: see ${SCRUB_GUIDE}`
-  return hasGoodMember
-    ? `${problem}. It is being rebuilt from another member: check its disk`
-    : `${problem}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${DAMAGE_GUIDE}`
+  return othersRefuseKeys
+    ? `${problem}. It is rebuilt once the keys that differ are decided. Do not empty its directory: see ${SCRUB_GUIDE}`
+    : `${problem}. It is being rebuilt from another member: check its disk`
 }
 
 /** Returns one sentence for each replica whose rows wait for their repair, unless all of it is damaged. */

@@ -1,5 +1,5 @@
 import { statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
-import type { CollectedClusterState } from './problems.ts'
+import type { CollectedClusterState } from './cluster-state.ts'
 
 /** Describes the traffic that the operator of a cluster of nodes has allowed to be unencrypted. */
 export function describePlainTraffic({ servers, usesTls }: CollectedClusterState): string[] {

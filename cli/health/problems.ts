@@ -1,71 +1,25 @@
 /** Finds what is wrong in a cluster, and says what to do about it. */
 
-import type { ServerStatus } from '../../client/index.ts'
-import { describeAdmissionProblem, REPLACE_COORDINATOR_ADVICE } from '../../coordinator/process/status.ts'
 import { parseHostPort } from '../../protocol/address.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import { isShortageNote } from '../../protocol/shortage-notes.ts'
 import type { RefusedClone } from '../../runtime/clone-znodes.ts'
-import type { UnfinishedRestore } from '../../server/data/backup/format.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
-import type { CoordinatorProbeResult } from '../../server/node/cluster/coordinator-probe.ts'
-import { type ClusterNode, nodeNameOfCoordinator } from '../../server/node/cluster/nodes.ts'
+import type { ClusterNode } from '../../server/node/cluster/nodes.ts'
 import { describeUnfinishedRestores } from '../backup/unfinished-restores.ts'
+import { listClusterAlarms } from '../cluster/cluster-alarms.ts'
 import {
-  listClusterAlarms,
   newestChainStatusNotes,
   type ReportedChain,
   replicaLagInEntries,
   statusesOfAnsweringServers,
 } from '../cluster/cluster-status.ts'
 import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
+import type { CollectedClusterState } from './cluster-state.ts'
+import { coordinatorProblems, coordinatorText, TIMEOUT_ADVICE } from './coordinator-problems.ts'
 import { describeDamageProblems } from './damage.ts'
 
-export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
-  /** The coordinator's version, or null if it does not report one. */
-  readonly version: string | null
-  /** The newest protocol version that it speaks. Read it with `protocolVersionOf`. */
-  readonly protocolVersion?: number
-  readonly freeMiB: number | null
-  /** Whether its last check of its files has found damage. */
-  readonly isDamaged?: boolean
-  /** Whether the ensemble's configuration gives it no vote. A coordinator that is down cannot say that. */
-  readonly isLearner?: boolean
-}
-
-/** The collected state of all processes. */
-export interface CollectedClusterState {
-  readonly chains: readonly ReportedChain[]
-  readonly servers: readonly ServerStatus[]
-  /** Why no data server has answered, with advice. Absent if one has. */
-  readonly whyNoServerAnswered?: string
-  /** The coordinators that were asked. Empty if nobody has told us where they are. */
-  readonly coordinators: readonly DetailedCoordinatorProbeResult[]
-  /** Whether the processes were asked with TLS. */
-  readonly usesTls?: boolean
-  /** Days until the certificate of each process expires. Those without TLS are missing. */
-  readonly certificates: ReadonlyMap<string, number>
-  /** The machines that run `catenary node`. Absent if they could not be read from the coordinators. */
-  readonly nodes?: readonly ClusterNode[]
-  /** Absent if they could not be read from the coordinators. */
-  readonly clones?: readonly RefusedClone[]
-  /** The restores that have not ended. Absent if they could not be read from the coordinators. */
-  readonly restores?: readonly UnfinishedRestore[]
-  /** The given addresses at which another cluster answers. Absent if there are none. */
-  readonly foreignAddresses?: readonly string[]
-  /** Settings and registrations. Absent if they could not be read from the coordinators. */
-  readonly metadata?: Pick<ClusterMetadata, 'options' | 'servers' | 'drains'>
-}
-
-/**
- * A coordinator with less free disk space than this is reported, because it needs room for its next
- * snapshots.
- */
-const COORDINATOR_FREE_MIB_MIN = 64
 const DAY_MS = 86_400_000
-const VOTERS_MIN = 3
-const TIMEOUT_ADVICE = 'repeat it with a longer --timeout, and check the network from here'
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
 const LAG_MAX = 10_000
@@ -108,6 +62,7 @@ function describeDownNode(
   { name, host, port }: ClusterNode,
   { foreignAddresses = [] }: CollectedClusterState,
 ): string {
+  // If the port of the node is unknown, any port of its host counts.
   const isTaken = foreignAddresses
     .map(parseHostPort)
     .some((at) => at?.host === host && at.port === (port ?? at.port))
@@ -150,6 +105,7 @@ function chainProblems({ chains, servers }: CollectedClusterState, absentCount: 
   ]
 }
 
+/** Reports the client whose mirrors or cache have most often kept writes waiting. */
 function lateHolderProblems({ servers }: CollectedClusterState): string[] {
   const [worst] = statusesOfAnsweringServers(servers)
     .flatMap((status) => status.lateHolder ?? [])
@@ -295,82 +251,6 @@ function silentServerProblems(
 
 const servingCount = ({ members }: ReportedChain) => members.filter(({ serving }) => serving).length
 const lacksMembers = (chain: ReportedChain) => chain.wanted !== null && servingCount(chain) < chain.wanted
-
-/** Names a coordinator by its node, or else by its address. */
-export const coordinatorText = (nodes: readonly ClusterNode[], client: string): string =>
-  `coordinator ${nodeNameOfCoordinator(nodes, client) ?? client}`
-
-function coordinatorProblems(cluster: CollectedClusterState, down: readonly ClusterNode[]): string[] {
-  const { coordinators, servers, nodes = [] } = cluster
-  if (coordinators.length === 0)
-    return [
-      'the coordinators were not asked, because no data server reported their addresses: give --coordinator',
-    ]
-  const areReached = statusesOfAnsweringServers(servers).some(({ hearsCoordinators }) => hearsCoordinators)
-  if (areReached && coordinators.every(({ isLate }) => isLate))
-    return [`the coordinators do not answer this command, but the data servers reach them: ${TIMEOUT_ADVICE}`]
-  const silent = coordinators.filter(
-    ({ answers, client }) => !answers && !down.some(({ coordinator }) => coordinator === client),
-  )
-  const hasLeader = coordinators.some(({ serves }) => serves)
-  return [
-    ...(hasLeader
-      ? []
-      : [
-          'the coordinators have no leader: start a majority of them. If they are lost for good, see `catenary coordinator recover --help`',
-        ]),
-    ...missingVoterProblems(cluster, down),
-    ...coordinators.flatMap(({ client, isDamaged }) =>
-      isDamaged
-        ? `${coordinatorText(nodes, client)} has damaged files, and could not start again. Take a backup, and ${REPLACE_COORDINATOR_ADVICE}`
-        : [],
-    ),
-    ...coordinators.flatMap(({ client, admission }) =>
-      admission === undefined
-        ? []
-        : `${coordinatorText(nodes, client)} ${describeAdmissionProblem(admission)}`,
-    ),
-    ...(hasLeader ? coordinators : [])
-      .filter(({ answers, serves, admission }) => answers && !serves && admission === undefined)
-      .map(
-        ({ client }) =>
-          `${coordinatorText(nodes, client)} does not follow the leader: see its log and its network`,
-      ),
-    ...silent.map(({ client, state }) =>
-      nodeNameOfCoordinator(nodes, client) === undefined
-        ? `coordinator ${client} ${state}: start it. If it is lost for good, see \`catenary coordinator replace --help\`, or for a node \`catenary node remove --help\``
-        : `${coordinatorText(nodes, client)} ${state.replace(/: .*/, '')}, although its node runs: if this lasts, see the node’s log, and restart it`,
-    ),
-    ...coordinators.flatMap(({ client, freeMiB }) =>
-      freeMiB !== null && freeMiB < COORDINATOR_FREE_MIB_MIN
-        ? [
-            `${coordinatorText(nodes, client)}: its disk has ${freeMiB} MiB free. Make room before it has to stop`,
-          ]
-        : [],
-    ),
-  ]
-}
-
-function missingVoterProblems(
-  { coordinators, metadata, nodes = [] }: CollectedClusterState,
-  down: readonly ClusterNode[],
-): string[] {
-  const nodesWithoutCoordinator = nodes.filter(
-    (node) => !node.isRemoved && node.coordinator === null && !down.includes(node),
-  )
-  const wanted = metadata?.options.coordinators ?? VOTERS_MIN
-  const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
-  // A single coordinator is a choice, as for a trial, unless there are more nodes.
-  if (coordinators.length + nodesWithoutCoordinator.length <= 1 || voters >= wanted) return []
-  return [
-    voters < VOTERS_MIN
-      ? `the coordinators are not redundant: that needs ${VOTERS_MIN} voting members, not ${voters}. Add a node or a coordinator`
-      : `only ${voters} of ${wanted} coordinators vote: if this lasts, add a node, or run \`catenary scale --coordinators 3\``,
-    ...(coordinators.length < wanted ? nodesWithoutCoordinator : []).map(
-      ({ name }) => `${name} runs no coordinator: it starts one unless it is drained`,
-    ),
-  ]
-}
 
 /**
  * Reports coordinators that run another version than the data servers. `listClusterAlarms` compares only the

@@ -1,5 +1,5 @@
 import { statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
-import type { CollectedClusterState } from './problems.ts'
+import type { CollectedClusterState } from './cluster-state.ts'
 
 /** Names the users whose Redis requests were too large within the last hour. The cluster itself is well. */
 export function describeRefusedWork({ servers }: Pick<CollectedClusterState, 'servers'>): string[] {

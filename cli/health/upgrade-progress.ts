@@ -1,7 +1,8 @@
 /** Says how far a rolling upgrade has come, for `catenary health` and `catenary upgrade finish`. */
 
 import { protocolVersionOf, toServerIds } from '../../protocol/chain-config.ts'
-import { type CollectedClusterState, coordinatorText } from './problems.ts'
+import type { CollectedClusterState } from './cluster-state.ts'
+import { coordinatorText } from './coordinator-problems.ts'
 
 export interface UpgradeProgress {
   /** The newest protocol version that any process of the cluster speaks. */

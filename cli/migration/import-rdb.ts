@@ -71,14 +71,14 @@ export async function importRdb(client: Client, reader: RdbRecordReader, options
   let leftOutCount = 0
   let problem: string | null = null
   try {
-    for (const { number, record, leftOut } of reader.steps(file)) {
-      importer.advanceTo(number)
+    for (const step of reader.steps(file)) {
+      importer.advanceTo(step.number)
       if (signal !== null || importer.error !== null) break
-      if (leftOut !== undefined) {
-        printToStderr(`catenary: left out ${leftOut}`)
+      if (step.type === 'left-out') {
+        printToStderr(`catenary: left out ${step.what}`)
         leftOutCount++
-      } else if (record !== undefined) await importer.put(number, record)
-      else if (number % KEYS_PER_PAUSE === 0) await setImmediate()
+      } else if (step.type === 'record') await importer.put(step.number, step.record)
+      else if (step.number % KEYS_PER_PAUSE === 0) await setImmediate()
       progress.addBytes(bytesLeft - file.left)
       bytesLeft = file.left
       progress.setRecordCount(importer.stored)

@@ -24,17 +24,16 @@ export interface RdbKeyFilter {
  */
 export type RdbKeyImportOutcome = 'stored' | 'expired' | 'refused' | 'unwanted'
 
-/**
- * One step of the import: at most one record to store. A large collection takes several steps, all with the
- * same `number`.
- */
-interface Step {
+/** One step of the import. A key takes several steps, all with the same `number`. */
+type Step = {
   /** The position of the key in the RDB file, counted from 1. */
   readonly number: number
-  readonly record?: ImportExportRecord
-  /** Names what cannot be stored here, and says why. */
-  readonly leftOut?: string
-}
+} & (
+  | { readonly type: 'key-reached' }
+  | { readonly type: 'record'; readonly record: ImportExportRecord }
+  /** `what` names something that cannot be stored here, and says why. */
+  | { readonly type: 'left-out'; readonly what: string }
+)
 
 export class RdbRecordReader {
   readonly #fd: number
@@ -73,20 +72,24 @@ export class RdbRecordReader {
     return new RdbFileReader(this.#fd)
   }
 
-  /** Reads the file again. It yields at least one step for each key. */
+  /** Reads the file again. It yields `key-reached` for each key, also for one that is not stored. */
   *steps(file: RdbFileReader): Generator<Step, void> {
     let number = 0
     for (const item of readRdbItems(file)) {
       if (item.type === 'other') {
-        yield { number: number + 1, leftOut: item.what }
+        yield { type: 'left-out', number: number + 1, what: item.what }
         continue
       }
       number++
-      yield { number }
+      yield { type: 'key-reached', number }
       if (this.#whyNotNeeded(item, number) !== null) continue
       const refusal = whyKeyCannotBeStored(item) ?? this.#refusedCollections.get(number)
-      if (refusal === undefined) for (const record of this.#recordsOf(item)) yield { number, record }
-      else yield { number, leftOut: `${quoteForMessage(item.key)} of database ${item.database}: ${refusal}` }
+      if (refusal === undefined) {
+        for (const record of this.#recordsOf(item)) yield { type: 'record', number, record }
+      } else {
+        const what = `${quoteForMessage(item.key)} of database ${item.database}: ${refusal}`
+        yield { type: 'left-out', number, what }
+      }
     }
   }
 

@@ -16,11 +16,15 @@ import { forEachConcurrently } from './for-each-concurrently.ts'
 const COPIES_IN_FLIGHT_MAX = 32
 /** Subtrees that are not copied, because each ensemble has its own. */
 const EXCLUDED_PATHS: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
+/** These errors concern one znode. Its subtree is left out, and the copy goes on. */
 const SKIPPABLE_ERROR_CODES = new Set(['NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'BAD_ARGUMENTS'])
 /** Maximum number of children that are created and deleted to restore a parent's sequence counter. */
 const CREATES_MAX = 100_000
 
-/** How Apache ZooKeeper marks containers, and znodes with a TTL, in `ephemeralOwner`. */
+/**
+ * Apache ZooKeeper also marks containers and znodes with a TTL in `ephemeralOwner`. The TTL in milliseconds
+ * is in the lowest `TTL_BITS` bits, and `TTL_MARK` is above them.
+ */
 const CONTAINER_OWNER = 0x8000_0000_0000_0000n
 const TTL_MARK = 0xff_0000n
 const TTL_BITS = 40n
@@ -72,13 +76,12 @@ export class ZnodeCopier {
         this.#from.getAcl(path),
         this.#from.getChildren(path),
       ])
-      const kind = kindOf(stat)
-      if (kind === 'ephemeral') {
+      if (isEphemeral(stat)) {
         this.ephemerals++
         return []
       }
       if (path !== '/') {
-        await this.#write(path, data, { ...kind, acl })
+        await this.#write(path, data, { ...containerOrTtlOptions(stat), acl })
         if (countChildrenEverCreated(stat) > 0)
           this.#createdChildCounts.set(path, countChildrenEverCreated(stat))
         this.#onCopied()
@@ -123,11 +126,16 @@ export class ZnodeCopier {
   }
 }
 
-function kindOf({ ephemeralOwner }: Stat): 'ephemeral' | Pick<CreateOptions, 'container' | 'ttlMs'> {
-  const owner = BigInt.asUintN(64, ephemeralOwner)
-  if (owner === 0n) return {}
+const ownerBits = ({ ephemeralOwner }: Stat): bigint => BigInt.asUintN(64, ephemeralOwner)
+
+function isEphemeral(stat: Stat): boolean {
+  const owner = ownerBits(stat)
+  return owner !== 0n && owner !== CONTAINER_OWNER && owner >> TTL_BITS !== TTL_MARK
+}
+
+/** Returns the options that create the same kind of znode. A persistent znode needs none. */
+function containerOrTtlOptions(stat: Stat): Pick<CreateOptions, 'container' | 'ttlMs'> {
+  const owner = ownerBits(stat)
   if (owner === CONTAINER_OWNER) return { container: true }
-  return owner >> TTL_BITS === TTL_MARK
-    ? { ttlMs: Number(BigInt.asUintN(Number(TTL_BITS), owner)) }
-    : 'ephemeral'
+  return owner >> TTL_BITS === TTL_MARK ? { ttlMs: Number(BigInt.asUintN(Number(TTL_BITS), owner)) } : {}
 }

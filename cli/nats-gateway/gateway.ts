@@ -4,13 +4,15 @@
  * them can share the work.
  */
 
-import { headers, type NatsConnection, type Service, type ServiceMsg } from 'nats'
-import type { Change, Client, Watch } from '../../client/index.ts'
+import type { NatsConnection, Service, ServiceMsg } from 'nats'
+import type { Client } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { checkClusterNodeOrSiteName } from '../../protocol/transport.ts'
 import { withoutUrlLogin } from '../../protocol/url-login.ts'
-import { errorToJson, httpStatusOfError, keyChangeToJson } from '../../runtime/json-records.ts'
+import { errorToJson, httpStatusOfError } from '../../runtime/json-records.ts'
 import { connectNats } from '../../transport/nats-connect.ts'
+import { FeedPublisher } from './feed-publisher.ts'
+import { payloadBytesMax, withoutLongestValues } from './payload-limit.ts'
 import {
   type GatewayReply,
   NATS_GATEWAY_ENDPOINTS,
@@ -56,9 +58,6 @@ const AT_WORK_MAX = 1024
  * `AT_WORK_MAX`, to leave room for other requests.
  */
 const WAITING_MAX = AT_WORK_MAX / 2
-const FEED_RETRY_MS = 1_000
-/** The part of the broker's payload limit that a feed message leaves for its headers. */
-const HEADER_RESERVE_BYTES = 1024
 
 /**
  * Serves `catenary.<cluster>.kv.get`, `put`, `delete`, `cas`, `incr` and `changes`. With `feed`, it also
@@ -102,7 +101,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
       streamCheck.close()
       feed?.close()
       await stopService(service)
-      await connection.drain().catch(() => {})
+      await connection.drain().catch(() => {}) // without the broker, nothing can be sent any more
       logger.info({ broker: withoutUrlLogin(url) }, 'the gateway has stopped')
     },
   }
@@ -145,23 +144,23 @@ class RequestHandler {
     return { atWork: this.#atWork, answered: this.#answered, failed: this.#failed }
   }
 
-  #refusalOf(waits: boolean): string | null {
-    if (waits && this.#waiting >= WAITING_MAX) return `${WAITING_MAX} requests wait for changes`
+  #whyOverloaded(waitsForChanges: boolean): string | null {
+    if (waitsForChanges && this.#waiting >= WAITING_MAX) return `${WAITING_MAX} requests wait for changes`
     return this.#atWork >= AT_WORK_MAX ? `${AT_WORK_MAX} requests are in progress` : null
   }
 
   async onRequest(name: string, endpoint: NatsGatewayEndpoint, message: ServiceMsg): Promise<void> {
-    const waits = name === 'changes'
-    const refusal = this.#refusalOf(waits)
+    const waitsForChanges = name === 'changes'
+    const refusal = this.#whyOverloaded(waitsForChanges)
     if (refusal !== null) {
       this.#failed++
       return respondError(message, new StoreError('OVERLOADED', `${refusal}; try again later`))
     }
     this.#atWork++
-    if (waits) this.#waiting++
+    if (waitsForChanges) this.#waiting++
     try {
       const reply = await endpoint.answer(this.#client, parseGatewayRequest(endpoint, message.data))
-      message.respond(encode(reply, this.#connection))
+      message.respond(encodeReply(reply, this.#connection))
       this.#answered++
     } catch (error) {
       this.#failed++
@@ -170,7 +169,7 @@ class RequestHandler {
       message.respondError(500, 'the request failed; the log of the gateway says why')
     } finally {
       this.#atWork--
-      if (waits) this.#waiting--
+      if (waitsForChanges) this.#waiting--
     }
   }
 }
@@ -180,14 +179,12 @@ function respondError(message: ServiceMsg, error: StoreError): void {
   message.respondError(httpStatusOfError(error), summary, Buffer.from(JSON.stringify(errorToJson(error))))
 }
 
-const payloadMax = (connection: NatsConnection) => connection.info?.max_payload ?? 1024 * 1024
-
 /**
  * Encodes a reply. In a list of changes, values that are too long are left out.
  * @throws {StoreError} `TOO_LARGE` if the reply exceeds the broker's limit.
  */
-function encode(reply: GatewayReply, connection: NatsConnection): Uint8Array {
-  const replyBytesMax = payloadMax(connection)
+function encodeReply(reply: GatewayReply, connection: NatsConnection): Uint8Array {
+  const replyBytesMax = payloadBytesMax(connection)
   const whole = Buffer.from(JSON.stringify(reply))
   if (whole.length <= replyBytesMax) return whole
   const { changes } = reply
@@ -204,119 +201,4 @@ function encode(reply: GatewayReply, connection: NatsConnection): Uint8Array {
     'TOO_LARGE',
     `the answer has ${whole.length} bytes; the broker allows ${replyBytesMax}: raise its max_payload, or use a native client`,
   )
-}
-
-/** Leaves out the longest values until the others fit into `bytesMax`. */
-function withoutLongestValues(changes: readonly GatewayReply[], bytesMax: number): GatewayReply[] {
-  const lengthOf = (change: GatewayReply) => JSON.stringify(change).length
-  const longestFirst = changes.map((change, index) => ({ index, length: lengthOf(change) }))
-  longestFirst.sort((a, b) => b.length - a.length)
-  let bytes = longestFirst.reduce((sum, { length }) => sum + length, 0)
-  const omitted = new Set<number>()
-  for (const { index, length } of longestFirst) {
-    if (bytes <= bytesMax) break
-    omitted.add(index)
-    bytes -= length
-  }
-  return changes.map((change, index) => (omitted.has(index) ? withoutValue(change) : change))
-}
-
-const withoutValue = ({ value: _, valueBase64: __, ...rest }: GatewayReply): GatewayReply =>
-  rest['deleted'] === true ? rest : { ...rest, valueOmitted: true }
-
-/**
- * Publishes changes when they are committed. The broker does not store them: a client that needs every change
- * asks for `changes`, or lets JetStream store them.
- */
-class FeedPublisher {
-  readonly #connection: NatsConnection
-  readonly #options: NatsGatewayOptions
-  #closed = false
-  #watch: Watch | null = null
-
-  constructor(connection: NatsConnection, options: NatsGatewayOptions) {
-    this.#connection = connection
-    this.#options = options
-    void this.#run()
-  }
-
-  async #run(): Promise<void> {
-    const { client, logger } = this.#options
-    /**
-     * For each chain, the log position up to which its changes have reached the broker. While this is null,
-     * the feed starts with the next new change.
-     */
-    let sentPositions: Readonly<Record<string, number>> | null = null
-    let hasGap = false
-    while (!this.#closed) {
-      const watch: Watch = client.watch('', sentPositions === null ? {} : { fromSeq: sentPositions })
-      this.#watch = watch
-      try {
-        await watch.ready()
-        sentPositions = watch.positions
-        if (hasGap) await this.#publishGap(sentPositions)
-        hasGap = false
-        logger.info({ positions: sentPositions }, 'publishing changes from this position')
-        for (;;) {
-          const page = await watch.nextPage()
-          if (page.length === 0) return
-          this.#publish(page)
-          await this.#connection.flush() // backpressure: wait for a slow broker
-          sentPositions = watch.positions
-        }
-      } catch (error) {
-        if (this.#closed) return
-        watch.close()
-        const isLost = error instanceof StoreError && error.code === 'POSITION_LOST'
-        if (isLost) sentPositions = null
-        hasGap ||= isLost
-        logger.warn(
-          { err: error },
-          isLost
-            ? 'the feed has a gap, and starts again'
-            : 'the feed is interrupted, and will continue at the same position',
-        )
-        await new Promise((resolve) => setTimeout(resolve, FEED_RETRY_MS))
-      }
-    }
-  }
-
-  /**
-   * Tells the subscribers that the feed has a gap: changes before these log positions (one per chain) were
-   * not published.
-   */
-  #publishGap(positions: Readonly<Record<string, number>>): Promise<void> {
-    const body = Buffer.from(JSON.stringify({ gap: true, positions }))
-    this.#connection.publish(`catenary.${this.#options.cluster}.feed.gap`, body)
-    return this.#connection.flush()
-  }
-
-  #publish(changes: readonly Change[]): void {
-    const { client, cluster } = this.#options
-    const changeCounts = new Map<string, number>()
-    for (const change of changes) {
-      const { chain, epoch, seq } = change
-      // Build a unique message id, because JetStream drops a message whose id it has already seen. The id
-      // includes the cluster, because other clusters may share the stream. It includes the epoch, because a
-      // chain may reuse a seq after it was reset.
-      const entryId = `${client.clusterId}.${chain}.${epoch}.${seq}`
-      const changeIndex = changeCounts.get(entryId) ?? 0
-      changeCounts.set(entryId, changeIndex + 1)
-      const json = keyChangeToJson(change)
-      const [payload = json] = withoutLongestValues(
-        [json],
-        payloadMax(this.#connection) - HEADER_RESERVE_BYTES,
-      )
-      const messageHeaders = headers()
-      messageHeaders.set('Nats-Msg-Id', `${entryId}.${changeIndex}`)
-      this.#connection.publish(`catenary.${cluster}.feed.${chain}`, Buffer.from(JSON.stringify(payload)), {
-        headers: messageHeaders,
-      })
-    }
-  }
-
-  close(): void {
-    this.#closed = true
-    this.#watch?.close()
-  }
 }

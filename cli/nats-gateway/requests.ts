@@ -106,7 +106,7 @@ export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint
     describe: '{key, by?} -> {value}',
     fields: [KEY_FIELDS, 'by', 'timeoutMs'],
     answer: async (client, request) => {
-      const { by = 1 } = optionalFields(request, { by: 'number' }) as { by?: number }
+      const { by = 1 } = optionalFields(request, { by: 'number' })
       return { value: await client.increment(bytesField(request, 'key'), by, timeoutOption(request)) }
     },
   },
@@ -125,7 +125,7 @@ async function readChanges(client: Client, request: Json): Promise<GatewayReply>
   const from = request['from']
   if (from !== undefined && typeof from !== 'number' && (typeof from !== 'object' || from === null))
     throw badArgument('from must be a seq, or the positions of an earlier answer')
-  const { waitMs = DEFAULT_WAIT_MS } = optionalFields(request, { waitMs: 'number' }) as { waitMs?: number }
+  const { waitMs = DEFAULT_WAIT_MS } = optionalFields(request, { waitMs: 'number' })
   const prefix = 'prefix' in request || 'prefixBase64' in request ? bytesField(request, 'prefix') : ''
   const watch = client.watch(
     prefix,
@@ -141,7 +141,7 @@ async function readChanges(client: Client, request: Json): Promise<GatewayReply>
   try {
     const next = watch.ready().then(() => watch.nextPage())
     await Promise.race([next, allChainsAnswered])
-    watch.close()
+    watch.close() // if no change has come, `next` now resolves with an empty page
     const page = await next
     return { changes: page.map((change) => keyChangeToJson(change)), positions: watch.positions }
   } finally {
@@ -168,13 +168,16 @@ function requireString(value: unknown, name: string): string {
   throw badArgument(`${name} is missing: give text as ${name}, or any bytes as ${name}Base64`)
 }
 
+type FieldTypes = Readonly<Record<string, 'number' | 'boolean'>>
+type FieldValues<Types extends FieldTypes> = {
+  [Name in keyof Types]?: Types[Name] extends 'number' ? number : boolean
+}
+
 /**
- * Returns those of the optional fields in `types` that the request has. Throws if a field has the wrong type.
+ * Returns those of the optional fields in `types` that the request has.
+ * @throws {StoreError} `BAD_ARGUMENT` if a field has the wrong type.
  */
-function optionalFields<Name extends string>(
-  request: Json,
-  types: Readonly<Record<Name, 'number' | 'boolean'>>,
-): Partial<Record<Name, never>> {
+function optionalFields<const Types extends FieldTypes>(request: Json, types: Types): FieldValues<Types> {
   const found: Record<string, unknown> = {}
   for (const [name, type] of Object.entries(types)) {
     const value = request[name]
@@ -183,12 +186,13 @@ function optionalFields<Name extends string>(
     if (!fits) throw badArgument(`${name} is a ${type}`)
     found[name] = value
   }
-  return found as Partial<Record<Name, never>>
+  return found as FieldValues<Types>
 }
 
 const timeoutOption = (request: Json): { timeoutMs?: number } =>
   optionalFields(request, { timeoutMs: 'number' })
 
+/** The client validates the value, and refuses a wrong one with `BAD_ARGUMENT`. */
 const consistencyOption = (request: Json): { consistency?: ConsistencyOption } =>
   request['consistency'] === undefined ? {} : { consistency: request['consistency'] as ConsistencyOption }
 

@@ -40,7 +40,7 @@ function requireValidPassword(password: string, source: string): string {
   return password
 }
 
-const withoutLineEnd = (written: string): string => written.replace(/\r?\n$/, '')
+export const withoutLineEnd = (written: string): string => written.replace(/\r?\n$/, '')
 
 /**
  * Asks for a user's password on the terminal.

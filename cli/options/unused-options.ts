@@ -7,7 +7,7 @@ import { wordsBeforeDashes } from './dash-arguments.ts'
 import { UsageError } from './parse-values.ts'
 
 /**
- * @param reason - the text that follows the option's name, as in "does nothing beside --list".
+ * @param reason - the text that follows the option's name, as in "has no effect with --list".
  * @throws {UsageError} one of these options is on the command line.
  */
 export function refuseOptionsIfGiven(names: readonly string[], reason: string): void {

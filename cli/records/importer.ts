@@ -48,9 +48,12 @@ export const createImportDestination = (client: Client): ImportDestination => ({
 })
 
 const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
-/** The window keeps answers well below this time. After so long without any, the user is told. */
+/**
+ * The send window, which limits the outstanding bytes, shrinks so that answers come well within this time.
+ * If none comes for this long, the user is told.
+ */
 const SLOW_ANSWER_MS = 10_000
-/** A record counts for this many more bytes in the window, so that it also limits small records. */
+/** A record counts for this many more bytes in the send window, which then also limits small records. */
 const RECORD_COST_BYTES = 256
 const PAUSE_FIRST_MS = 50
 const PAUSE_MAX_MS = 2000
@@ -199,6 +202,7 @@ export class RecordImporter {
     if (group === undefined) return
     this.#unsentGroups.delete(chain)
     const sentMs = performance.now()
+    // If the transaction is refused, store each record alone, so that only the invalid ones fail.
     if (group.length === 1 || (await this.#storeGroup(group)) === 'refused')
       await Promise.all(group.map((accepted) => this.#store(accepted)))
     const latencyMs = performance.now() - sentMs
@@ -207,6 +211,7 @@ export class RecordImporter {
       this.#outstandingBytes -= bytes
       this.#window.adapt({ bytes: bytes + RECORD_COST_BYTES, timeoutMs: SLOW_ANSWER_MS }, latencyMs)
     }
+    // Release the bytes only now, because `adapt` lets the window grow only while it is in use.
     for (const { bytes } of group) this.#window.usedBytes -= bytes + RECORD_COST_BYTES
     this.#wake()
   }
@@ -278,7 +283,7 @@ export class RecordImporter {
       const isTooMuch =
         error instanceof StoreError && error.code === 'TOO_LARGE' && error.outcome === 'definite'
       if (!isTooMuch || members.length < 2) throw error
-      const half = members.length >> 1
+      const half = Math.floor(members.length / 2)
       await this.#storeMembers({ ...record, members: members.slice(0, half) })
       await this.#storeMembers({ ...record, members: members.slice(half), more: true })
     }
@@ -289,12 +294,8 @@ export class RecordImporter {
     // Resume at the collection's first line. The failed write may have been applied, and repeating only that
     // write would add its items to a list twice.
     this.#failedLine = Math.min(firstLine, this.#failedLine ?? firstLine)
-    this.#error ??= new Error(
-      `${unit} ${line}, key ${quoteForMessage(record.key)}: ${(cause as Error).message}`,
-      {
-        cause,
-      },
-    )
+    const message = `${unit} ${line}, key ${quoteForMessage(record.key)}: ${(cause as Error).message}`
+    this.#error ??= new Error(message, { cause })
   }
 }
 

@@ -87,6 +87,7 @@ function reportTotals(totals: SoakTotals, elapsedMs: number, command: SimCommand
     printToStdout(`${totals.undecided} histories of keys were not decided by the checker`)
 }
 
+/** Counts the runs whose faults went beyond what the store's guarantees assume. They are not failures. */
 function describeSuspendedRuns({ suspendedSeeds, seeds }: SoakTotals): string {
   const percent = ((100 * suspendedSeeds.length) / Math.max(seeds, 1)).toFixed(1)
   const example = suspendedSeeds.length === 0 ? '' : `, for example seed ${suspendedSeeds[0]}`

@@ -62,7 +62,7 @@ async function findCoordinator({ tls }: DiscoveredClusterTarget, address: Addres
   return { type: 'unanswered', kind: 'coordinator', name, reason: 'it is down, or names no http port' }
 }
 
-/** Asks one process for its report, which takes a window. It never rejects. */
+/** Asks one process for its report. The process first samples for `windowMs`. This function never rejects. */
 export async function fetchReport(
   target: DiscoveredClusterTarget,
   source: ReportSource,

@@ -1,13 +1,10 @@
 import { describe, expect, test } from 'vitest'
-import {
-  clusterStatusToJson,
-  collectReportedChains,
-  formatChainStatusLine,
-  formatReplicaTable,
-  listClusterAlarms,
-} from '../../cli/cluster/cluster-status.ts'
+import { listClusterAlarms } from '../../cli/cluster/cluster-alarms.ts'
+import { collectReportedChains, formatChainStatusLine } from '../../cli/cluster/cluster-status.ts'
+import { formatReplicaTable } from '../../cli/cluster/replica-table.ts'
 import { createPendingSlotMovesDescriber } from '../../cli/cluster/scale-chains.ts'
 import { describeSessionTimeoutMismatches } from '../../cli/cluster/session-timeouts.ts'
+import { clusterStatusToJson } from '../../cli/cluster/status-json.ts'
 import { describePendingJoin } from '../../cli/commands/chain/add.ts'
 import { formatChainResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
 import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'

@@ -1,12 +1,8 @@
 import { expect, test } from 'vitest'
 import { collectReportedChains } from '../../cli/cluster/cluster-status.ts'
 import { formatHealthReport } from '../../cli/commands/health.ts'
-import {
-  type CollectedClusterState,
-  type DetailedCoordinatorProbeResult,
-  describeHealthProblems,
-  describeOngoingClusterChanges,
-} from '../../cli/health/problems.ts'
+import type { CollectedClusterState, DetailedCoordinatorProbeResult } from '../../cli/health/cluster-state.ts'
+import { describeHealthProblems, describeOngoingClusterChanges } from '../../cli/health/problems.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import type { ServerRegistration } from '../../protocol/cluster.ts'
 import type { RestorePart } from '../../server/data/backup/format.ts'

@@ -113,11 +113,13 @@ async function recordOrWarn(target: ClusterTarget, { path, head }: BackupResult)
   )
 }
 
+/** Takes the backup with the help of the coordinators if they are usable, and otherwise without them. */
 async function backUp(args: Arguments, target: DiscoveredClusterTarget): Promise<BackupResult> {
   if (target.whyNoServerAnswered !== null && target.user !== null && target.secret === null)
     printToStderr(
       'catenary: no data server answers this user. One that has started without coordinators needs --secret-file',
     )
+  // Without a data server that answers, only the coordinators can describe the cluster.
   if (target.servers.length === 0 || target.whyNoServerAnswered !== null)
     return backUpWithCoordinators(args, target)
   const obstacle = await whyCoordinatorsAreUnusable(target)

@@ -3,21 +3,16 @@ import { whyCannotBeHead } from '../../../coordinator/manager/step/reordering.ts
 import { type ChainConfig, headOf } from '../../../protocol/chain-config.ts'
 import { asChainId, asServerId } from '../../../protocol/ids.ts'
 import { hasFixedMembers } from '../../../protocol/replication.ts'
-import {
-  CLUSTER_ZNODE_PATHS,
-  headChangeOrderPath,
-  healthReportFromJson,
-  healthReportPath,
-} from '../../../runtime/cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, headChangeOrderPath } from '../../../runtime/cluster-znodes.ts'
 import {
   type ClusterMetadata,
   describeChainProgress,
   formatChainMembers,
   readClusterMetadata,
   requireChainByName,
-  textAt,
 } from '../../../server/node/cluster/cluster-metadata.ts'
 import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
+import { readHealthReports } from '../../cluster/health-reports.ts'
 import { buildManagerView } from '../../cluster/manager-view.ts'
 import { waitForClusterState } from '../../cluster/wait-for.ts'
 import { defineCommand } from '../../command.ts'
@@ -80,10 +75,7 @@ async function checkMayBeHead(
   config: ChainConfig,
   to: string,
 ): Promise<void> {
-  const report = metadata.servers.has(to)
-    ? healthReportFromJson((await textAt(client, healthReportPath(to))) ?? '')
-    : null
-  const health = new Map(report === null ? [] : [[report.server, report]])
+  const health = await readHealthReports(client, metadata.servers.has(to) ? [asServerId(to)] : [])
   const refusal = whyCannotBeHead({ ...buildManagerView(metadata), health }, config, asServerId(to))
   if (refusal !== null) throw new Error(refusal)
 }

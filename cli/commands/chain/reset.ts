@@ -5,24 +5,20 @@ import { lastEntryOf } from '../../../coordinator/manager/restore/last-member.ts
 import { planForcedChainReset } from '../../../coordinator/manager/restore/reset.ts'
 import { type ChainZnode, readChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { findMember, lastMembersOf, toServerIds } from '../../../protocol/chain-config.ts'
-import type { StoredChainData } from '../../../protocol/cluster.ts'
+import type { ServerRegistration, StoredChainData } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
 import { asChainId, asServerId, type ServerId } from '../../../protocol/ids.ts'
 import type { ChainResetOrder } from '../../../protocol/orders.ts'
-import {
-  chainResetOrderPath,
-  healthReportFromJson,
-  healthReportPath,
-} from '../../../runtime/cluster-znodes.ts'
+import { chainResetOrderPath } from '../../../runtime/cluster-znodes.ts'
 import {
   type ClusterMetadata,
   describeRegisteredServers,
   formatChainMembers,
   readClusterMetadata,
   requireChainByName,
-  textAt,
 } from '../../../server/node/cluster/cluster-metadata.ts'
 import { submitChainManagerOrder } from '../../../server/node/cluster/manager-orders.ts'
+import { readHealthReports } from '../../cluster/health-reports.ts'
 import { buildManagerView } from '../../cluster/manager-view.ts'
 import { defineCommand } from '../../command.ts'
 import {
@@ -68,7 +64,9 @@ export const resetChainCommand = defineCommand({
         throw new Error(`${to} is not registered (${describeRegisteredServers(metadata)}): start it first`)
 
       const order: ChainResetOrder = { server: asServerId(to), incarnation: registration.incarnation }
-      const outcome = predictChainReset(metadata, znode, order, await readHealthOfMembers(client, znode))
+      // The prediction needs the health reports, because a member whose disk hangs does not prevent a reset.
+      const health = await readHealthReports(client, toServerIds(znode.config?.members ?? []))
+      const outcome = predictChainReset(metadata, znode, order, health)
       if ('refused' in outcome) throw new Error(outcome.refused)
       printToStderr(`\nACKNOWLEDGED WRITES MAY BE LOST.\n${outcome.reason}.\n`)
       if (!yes) await confirm(chain)
@@ -110,15 +108,11 @@ async function waitUntilResetIsHandled(client: CoordinatorClient, chain: string)
 
 /** Lists all servers with the data that they have of the chain, the most complete first. */
 export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, config }: ChainZnode): string {
-  const candidates = [...metadata.servers.values()].map((server) => {
-    const storedData = server.holds[asChainId(chain)]
-    const member = config?.members.find((other) => other.server === server.server)
-    let role = ''
-    if (member !== undefined)
-      role = member.incarnation === server.incarnation ? 'a member, alive' : 'a member, restarted'
-    else if (config?.lastMembers?.includes(server.server)) role = 'a last member'
-    return { server: server.server as string, storedData, role }
-  })
+  const candidates = [...metadata.servers.values()].map((registration) => ({
+    server: registration.server,
+    storedData: registration.holds[asChainId(chain)],
+    role: describeRole(registration, config),
+  }))
   candidates.sort((a, b) => {
     const lastOfA = lastEntryOf(a.storedData)
     const lastOfB = lastEntryOf(b.storedData)
@@ -128,17 +122,7 @@ export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, c
   const known = config === null ? [] : [...lastMembersOf(config), ...toServerIds(config.members)]
   const unregistered = [...new Set(known)].filter((server) => !metadata.servers.has(server))
   const rows = [
-    ...candidates.map(({ server, storedData, role }) =>
-      storedData === undefined
-        ? [server, '', '', '', joinRemarks([role, 'has no data of this chain'])]
-        : [
-            server,
-            storedData.last,
-            lastEntryOf(storedData).epoch,
-            storedData.commit,
-            roleText(role, storedData),
-          ],
-    ),
+    ...candidates.map(({ server, storedData, role }) => [server, ...storedDataCells(storedData, role)]),
     ...unregistered.map((server) => [server, '', '', '', 'a member, not registered: its data is unknown']),
   ]
   const heading =
@@ -148,12 +132,23 @@ export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, c
   return [heading, formatTable(['server', 'last', 'of epoch', 'commit', 'in the chain'], rows)].join('\n')
 }
 
-const roleText = (role: string, { unreadable, damage }: StoredChainData) =>
-  joinRemarks([
+function describeRole({ server, incarnation }: ServerRegistration, config: ChainZnode['config']): string {
+  const member = config?.members.find((other) => other.server === server)
+  if (member !== undefined)
+    return member.incarnation === incarnation ? 'a member, alive' : 'a member, restarted'
+  return config?.lastMembers?.includes(server) ? 'a last member' : ''
+}
+
+function storedDataCells(data: StoredChainData | undefined, role: string): (string | number)[] {
+  if (data === undefined) return ['', '', '', joinRemarks([role, 'has no data of this chain'])]
+  const { last, commit, unreadable, damage } = data
+  const remarks = joinRemarks([
     role,
     unreadable === undefined ? '' : `cannot read ${unreadable}, which would be empty`,
     damage === undefined ? '' : `damaged: ${damage}`,
   ])
+  return [last, lastEntryOf(data).epoch, commit, remarks]
+}
 
 const joinRemarks = (remarks: readonly string[]): string => remarks.filter((text) => text !== '').join('; ')
 
@@ -170,16 +165,6 @@ export function predictChainReset(
   const index = metadata.chains.findIndex((other) => other.chain === chain)
   const chainView = { config, dataVersion, reports: [], reset: order }
   return planForcedChainReset({ ...buildManagerView(metadata), health }, asChainId(chain), chainView, index)
-}
-
-/** Reads the members' health reports, because a member whose disk hangs does not prevent a reset. */
-async function readHealthOfMembers(client: CoordinatorClient, { config }: ChainZnode) {
-  const health = new Map<ServerId, HealthReport>()
-  for (const { server } of config?.members ?? []) {
-    const report = healthReportFromJson((await textAt(client, healthReportPath(server))) ?? '')
-    if (report !== null) health.set(server, report)
-  }
-  return health
 }
 
 async function confirm(chain: string): Promise<void> {

@@ -1,5 +1,6 @@
 import type { InferredOptionTypes } from 'yargs'
 import { chainConfigSummary } from '../../../chain/configuration.ts'
+import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
 import {
   readZnodesBeforeRecovery,
   writeRecoveredClusterState,
@@ -15,7 +16,7 @@ import { defineCommand } from '../../command.ts'
 import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
 import { jsonOption } from '../../connection/connect-store.ts'
 import { clusterTargetOptions } from '../../connection/options.ts'
-import { resolveClusterTarget } from '../../connection/target.ts'
+import { type ClusterTarget, resolveClusterTarget } from '../../connection/target.ts'
 import { flagOption, stringOption } from '../../options/option-kinds.ts'
 import { UsageError } from '../../options/parse-values.ts'
 import { coordinatorOptionWithLocalDefault } from '../../options/shared-options.ts'
@@ -86,23 +87,7 @@ async function recoverFromServers(args: Arguments): Promise<void> {
     throw new UsageError('--id and --data need --force-new-cluster')
   const { recovered, written } = await withDiscoveredCoordinatorSession(
     { ...args, servers, endless: true },
-    async (client, target) => {
-      const storedZnodes = await readZnodesBeforeRecovery(client)
-      let survey = await surveyServerStatuses(target)
-      const storedOptions = storedZnodes.cluster?.options ?? null
-      const isSameCluster = survey.statuses.some(({ clusterId }) => clusterId === storedOptions?.clusterId)
-      if (storedOptions !== null && !isSameCluster && storedZnodes.chains.length > 0 && !args.overwrite)
-        throw new Error(
-          `the coordinators serve another cluster (${storedOptions.clusterId}), which has chains: nothing was changed. Name other coordinators with --coordinator, or add --overwrite, if nothing of that cluster is needed`,
-        )
-
-      if (!isSameCluster) survey = await waitUntilServersLoseCoordinators(target)
-      const configurations = storedZnodes.chains.flatMap(({ config }) => (config === null ? [] : [config]))
-      const storedState =
-        storedOptions === null || !isSameCluster ? null : { options: storedOptions, configurations }
-      const newest = chooseNewestClusterState(survey, storedState, args.force)
-      return { recovered: newest, written: await writeRecoveredClusterState(client, storedZnodes, newest) }
-    },
+    (client, target) => writeStateOfServers(client, target, args),
   )
 
   if (args.json) return printJson({ ...recovered, written: written.map(({ chain }) => chain) })
@@ -116,6 +101,28 @@ async function recoverFromServers(args: Arguments): Promise<void> {
   printToStdout(
     `the coordinators have the tree of the cluster ${recovered.options.clusterId}. \`catenary chain list\` shows how its chains come back, and \`catenary restore FILE --tree\` brings back users from a backup`,
   )
+}
+
+/**
+ * Writes the newest state that the data servers know to the coordinators.
+ * @returns that state, and those of its chain configurations that the coordinators lacked.
+ */
+async function writeStateOfServers(client: CoordinatorClient, target: ClusterTarget, args: Arguments) {
+  const storedZnodes = await readZnodesBeforeRecovery(client)
+  let survey = await surveyServerStatuses(target)
+  const storedOptions = storedZnodes.cluster?.options ?? null
+  const isSameCluster = survey.statuses.some(({ clusterId }) => clusterId === storedOptions?.clusterId)
+  if (storedOptions !== null && !isSameCluster && storedZnodes.chains.length > 0 && !args.overwrite)
+    throw new Error(
+      `the coordinators serve another cluster (${storedOptions.clusterId}), which has chains: nothing was changed. Name other coordinators with --coordinator, or add --overwrite, if nothing of that cluster is needed`,
+    )
+
+  if (!isSameCluster) survey = await waitUntilServersLoseCoordinators(target)
+  const configurations = storedZnodes.chains.flatMap(({ config }) => (config === null ? [] : [config]))
+  const storedState =
+    storedOptions === null || !isSameCluster ? null : { options: storedOptions, configurations }
+  const newest = chooseNewestClusterState(survey, storedState, args.force)
+  return { recovered: newest, written: await writeRecoveredClusterState(client, storedZnodes, newest) }
 }
 
 async function forceNewCluster(args: Arguments): Promise<void> {
@@ -149,13 +156,13 @@ async function forceNewCluster(args: Arguments): Promise<void> {
   const ensemble = await recovery.finally(() => switchBackToRoot())
 
   if (args.json) return printJson(ensemble)
-  const { member, left, znodes } = ensemble
+  const { member, left: formerMembers, znodes } = ensemble
   const client = parseMemberAddresses(member)?.client
   const next = node === null ? 'Start it as before' : 'Its node has started it again'
   printToStdout(
     `${id} is an ensemble of its own now, with ${znodes} znodes. ${next}. It grows again as nodes join, or by \`catenary coordinator add\`${client ? ` with --coordinator ${formatAddress(client)}` : ''}`,
   )
-  if (left.length > 0) printToStdout(describeFormerMembers(left))
+  if (formerMembers.length > 0) printToStdout(describeFormerMembers(formerMembers))
 }
 
 function describeFormerMembers(ids: readonly string[]): string {

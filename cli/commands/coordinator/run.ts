@@ -170,8 +170,8 @@ export const runCoordinatorCommand = defineCommand({
         start: (onFailure) => startCoordinatorProcess({ ...settings, onFailure }),
         onFatal: crashOnBug,
       })
-      // Only a node passes --closed.
-      if (args.closed) await reportToNode(restarts)
+      const isChildOfNode = args.closed // only a node passes --closed
+      if (isChildOfNode) await reportToNode(restarts)
       await restarts.running
       return restarts
     })
@@ -184,18 +184,25 @@ const REPORT_EVERY_MS = 250
 async function reportToNode(restarts: { readonly running: Promise<CoordinatorProcess> }): Promise<void> {
   const send = (report: CoordinatorReport) =>
     new Promise((resolve) => (process.send === undefined ? resolve(null) : process.send(report, resolve)))
-  const sendReport = () =>
-    restarts.running.then(
-      (running) => send(running.report()),
-      (error) => error instanceof DamagedFilesError && send({ unsynced: error.finding, loss: error.finding }),
-    )
-  await sendReport()
-  void (async () => {
+  const sendReport = async () => {
+    let running: CoordinatorProcess
+    try {
+      running = await restarts.running
+    } catch (error) {
+      // `RestartWithRoom` and our caller handle a failed start. The node only needs to learn of damage.
+      if (error instanceof DamagedFilesError) await send({ unsynced: error.finding, loss: error.finding })
+      return
+    }
+    await send(running.report())
+  }
+  const reportForever = async () => {
     for (;;) {
       await sleep(REPORT_EVERY_MS, null, { ref: false })
       await sendReport()
     }
-  })()
+  }
+  await sendReport()
+  void reportForever()
 }
 
 const INT32_MAX = 0x7fffffff

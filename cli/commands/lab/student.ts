@@ -12,10 +12,9 @@ export const labEventTimeoutOption = {
   timeout: stringOptionWithDefault('10s', 'Time that a replica may take for one event'),
 } as const
 
-/**
- * Runs `work` on a student's file. If the file cannot be used, prints the reason and sets the exit status to
- * 2.
- */
+const EXIT_CODE_NOT_GRADABLE = 2
+
+/** Runs `work` on a student's file. If the file cannot be used, prints the reason and sets the exit status. */
 export async function withStudentFileErrorReporting(
   { json = false },
   work: () => Promise<void>,
@@ -29,6 +28,6 @@ export async function withStudentFileErrorReporting(
     if (!(error instanceof NotGradableError)) throw error
     if (json) printJson({ passed: false, points: 0, error: error.message })
     printToStderr(`catenary: ${error.message}`)
-    process.exitCode = 2
+    process.exitCode = EXIT_CODE_NOT_GRADABLE
   }
 }

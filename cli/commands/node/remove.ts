@@ -44,6 +44,7 @@ export const removeNodeCommand = defineCommand({
     printToStdout(
       hasDeletedSecret ? `${node.name} has deleted the secret in its directory.` : keptSecretText(node),
     )
+    // The first node has founded the cluster, and so has written the first passwords.
     if (node.number === 1)
       printToStdout(
         'Its files admin.password and app.password stay: move them elsewhere, if they still exist.',

@@ -48,9 +48,10 @@ type ChainUsages = Awaited<ReturnType<typeof fetchChainUsages>>
 async function fetchChainUsages(target: DiscoveredClusterTarget, metadata: ClusterMetadata) {
   const chains = []
   for (const { chain, config } of metadata.chains) {
-    const sizes = await fetchChainSlotSizes(target, metadata, chain).catch(({ message }: Error) =>
-      printToStderr(message),
-    )
+    const sizes = await fetchChainSlotSizes(target, metadata, chain).catch(({ message }: Error) => {
+      printToStderr(message)
+      return null
+    })
     const sizeOf = (slots: readonly SlotRange[]) => ({
       slots,
       keys: sizes ? sumOverSlots(slots, sizes.keys) : null,

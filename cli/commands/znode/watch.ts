@@ -32,23 +32,19 @@ export const watchZnodeCommand = defineCommand({
 })
 
 type ZnodeEvent =
-  | { readonly type: 'absent' | 'deleted' }
-  | { readonly type: 'present' | 'created' | 'data-changed'; readonly znode: Znode }
+  | { readonly type: 'absent' | WatchEvent['type'] }
+  | { readonly type: 'present' | WatchEvent['type']; readonly znode: Znode }
   | { readonly type: 'children'; readonly children: readonly string[] }
   | { readonly type: 'child-created' | 'child-deleted'; readonly child: string }
 
 async function watchOneZnode(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
-  const printEvent = (event: ZnodeEvent) => {
-    const time = new Date().toISOString()
-    if (json) printJson({ time, path, ...eventJson(event) })
-    else printToStdout(`${time}  ${path}  ${eventText(event)}`)
-  }
+  const print = (event: ZnodeEvent) => printEvent(path, event, { json })
   const data = new ZnodeDataChangeDescriber()
   const children = new ZnodeChildrenChangeDescriber()
   const stops = [
-    client.watchData(path, (znode) => data.next(znode).forEach(printEvent)),
-    client.watchChildren(path, (names) => children.next(names).forEach(printEvent)),
-    client.onState((state) => printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)),
+    client.watchData(path, (znode) => data.next(znode).forEach(print)),
+    client.watchChildren(path, (names) => children.next(names).forEach(print)),
+    client.onState(printSessionState),
   ]
   await waitForInterrupt()
   for (const stop of stops) stop()
@@ -59,27 +55,20 @@ async function watchOneZnode(client: CoordinatorClient, path: string, json: bool
  * printed data may come from a later change.
  */
 async function watchRecursively(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
-  const printEvent = (event: WatchEvent, znode: Znode | null) => {
-    const time = new Date().toISOString()
-    const znodeEvent: ZnodeEvent = { type: event.type, znode } as ZnodeEvent
-    if (json)
-      printJson({
-        time,
-        path: event.path,
-        ...(znode === null ? { type: event.type } : eventJson(znodeEvent)),
-      })
-    else printToStdout(`${time}  ${event.path}  ${znode === null ? event.type : eventText(znodeEvent)}`)
-  }
   // Print the events one after the other, in their order.
   let printing = Promise.resolve()
-  const deliver = (event: WatchEvent) => {
-    const pendingRead = event.type === 'deleted' ? null : client.getData(event.path).catch(() => null)
-    printing = printing.then(async () => printEvent(event, await pendingRead))
+  const deliver = ({ type, path: changedPath }: WatchEvent) => {
+    // If the read fails, as after a deletion, the event is printed without data.
+    const pendingRead = type === 'deleted' ? null : client.getData(changedPath).catch(() => null)
+    printing = printing.then(async () => {
+      const znode = await pendingRead
+      printEvent(changedPath, znode === null ? { type } : { type, znode }, { json })
+    })
   }
   const addWatch = () => client.addWatch(path, deliver, { recursive: true })
   let isWatchLost = false
   const stopListening = client.onState((state) => {
-    printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)
+    printSessionState(state)
     if (state === 'expired') isWatchLost = true
     // The old session has expired, and its watches with it. Set the watch again in the new session.
     if (state === 'connected' && isWatchLost) {
@@ -104,9 +93,8 @@ export class ZnodeDataChangeDescriber {
   next(znode: Znode | null): ZnodeEvent[] {
     const previous = this.#previous
     this.#previous = znode
-    if (znode === null)
-      return previous === null ? [] : [{ type: previous === undefined ? 'absent' : 'deleted' }]
-    if (previous === undefined) return [{ type: 'present', znode }]
+    if (previous === undefined) return [znode === null ? { type: 'absent' } : { type: 'present', znode }]
+    if (znode === null) return previous === null ? [] : [{ type: 'deleted' }]
     if (previous === null) return [{ type: 'created', znode }]
     if (previous.stat.czxid !== znode.stat.czxid) return [{ type: 'deleted' }, { type: 'created', znode }]
     return previous.stat.mzxid === znode.stat.mzxid ? [] : [{ type: 'data-changed', znode }]
@@ -133,6 +121,15 @@ export class ZnodeChildrenChangeDescriber {
         .map((child) => ({ type: 'child-created' as const, child })),
     ]
   }
+}
+
+const printSessionState = (state: string): void =>
+  printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)
+
+function printEvent(path: string, event: ZnodeEvent, { json }: { readonly json: boolean }): void {
+  const time = new Date().toISOString()
+  if (json) printJson({ time, path, ...eventJson(event) })
+  else printToStdout(`${time}  ${path}  ${eventText(event)}`)
 }
 
 function eventText(event: ZnodeEvent): string {
