@@ -17,6 +17,7 @@ export interface Playback {
 }
 
 export interface Timeline {
+  /** The moments at which playback rests. A sentence that ends with `?` is a question to the reader. */
   readonly stops: readonly { readonly atMs: number; readonly sentence: string }[]
   /** Returns the simulated time after `realMs` of playback. It never passes the next stop. */
   advance(step: { readonly nowMs: number; readonly realMs: number }): number

@@ -116,6 +116,19 @@ test.each(DEFEATS)('the sentences explain a defeat by $cause', ({ setup, script,
   ).toEqual(sentences)
 })
 
+test('two servers that win their pre-votes with the same voters share a sentence in the plural', () => {
+  const run = new LiveRaftRun({ logs: { S1: [], S2: [] }, preVotes: true, opening: 'Nobody leads.' })
+  expect(play(run, 'time-out S1, time-out S2, advance, advance')).toContain(
+    'S1 and S2 have the pre-votes of S1 and S2, which are 2 of 2, so they ask for real votes in term 1.',
+  )
+})
+
+test('a pre-vote that reaches its candidate is not called a vote', () => {
+  const run = new LiveRaftRun({ ...LOST_MAJORITY_ENTRY, preVotes: true })
+  play(run, 'time-out S1, drop S1 S3, drop S1 S4, advance')
+  expect(play(run, 'advance')).toEqual(['The pre-vote of S2 reaches S1, which stays a pre-candidate.'])
+})
+
 test('a leader says why it does not commit an older entry that a majority has (Raft §5.4.2)', () => {
   const told = play(new LiveRaftRun(LOST_MAJORITY_ENTRY), `time-out S1${', advance'.repeat(8)}`)
   expect(told.filter((sentence) => sentence.includes('commit'))).toEqual([

@@ -32,6 +32,15 @@ interface VoteExchange {
   readonly isPreVote: boolean
 }
 
+/** The votes of a candidate that can no longer win. */
+interface VoteCount {
+  /** The servers that have voted for it, or whose answer has not arrived yet. */
+  readonly possibleVoters: ReadonlySet<string>
+  readonly votesNeeded: number
+  /** Whether no answer is on its way any longer. */
+  readonly isFinal: boolean
+}
+
 const LOST_REQUEST_SUMMARIES: Readonly<Record<LossCause, string>> = {
   'receiver-down': '{who} {was|were} down',
   'sender-down': 'its {request|requests} to {who} {was|were} lost',
@@ -69,28 +78,26 @@ export class ElectionNarrator {
   /** Returns a fact for each candidate that can no longer get a majority. Each defeat is told once. */
   factsOfDefeats(cluster: ScriptedRaftCluster): Fact[] {
     const exchangesInFlight = cluster.inFlight.flatMap((each) => voteExchangeOf(each) ?? [])
-    return [...this.#candidacies].flatMap(([candidate, candidacy]) => {
+    const facts: Fact[] = []
+    for (const [candidate, candidacy] of this.#candidacies) {
+      if (!cluster.runningServers.includes(candidate)) {
+        this.#candidacies.delete(candidate)
+        const template = `{who} is down before it has won ${electionName(candidacy)}.`
+        facts.push(decisive(candidate, template, 'majority'))
+        continue
+      }
       const raft = cluster.raft(candidate)
       const awaited = exchangesInFlight.filter((exchange) => this.#candidacyOf(exchange) === candidacy)
       const possibleVoters = new Set([...copyRaftState(raft).votes, ...awaited.map(({ voter }) => voter)])
-      const isUp = cluster.runningServers.includes(candidate)
-      if (isUp && possibleVoters.size >= quorumSize(raft)) return []
+      const votesNeeded = quorumSize(raft)
+      if (possibleVoters.size >= votesNeeded) continue
       this.#candidacies.delete(candidate)
-      if (!isUp)
-        return decisive(candidate, `{who} is down before it has won ${electionName(candidacy)}.`, 'majority')
-      const missingVotes = [...candidacy.missingVotes].filter(([voter]) => !possibleVoters.has(voter))
-      const reasons = mergeStatements(missingVotes.map(([who, { summary }]) => ({ who, template: summary })))
-      const reach = `${awaited.length > 0 ? 'at most' : 'only'} ${possibleVoters.size}`
-      const defeat = `${candidate} loses ${electionName(candidacy)}, with ${reach} of the ${quorumSize(raft)} votes that it needs`
-      return [
-        decisive(
-          candidate,
-          `${defeat}: ${reasons.join('; ')}.`,
-          candidacy.isPreVote ? 'preVote' : 'majority',
-        ),
+      facts.push(
+        factOfDefeat(candidate, candidacy, { possibleVoters, votesNeeded, isFinal: awaited.length === 0 }),
         ...this.#factsOfCause(cluster, candidate, candidacy),
-      ]
-    })
+      )
+    }
+    return facts
   }
 
   /** Names the cause of a defeat if it concerns all candidates: too few servers, or a split vote. */
@@ -203,13 +210,27 @@ export class ElectionNarrator {
     }
     if (before.role === 'pre-candidate' && after.role.type === 'candidate') {
       this.#beginCandidacy(handled)
-      const template = `{who} has the pre-votes of ${majority}, so it asks for real votes in term ${term}.`
+      const template = `{who} {has|have} the pre-votes of ${majority}, so {it asks|they ask} for real votes in term ${term}.`
       return decisive(candidate, template, 'preVote')
     }
-    const answer = reply.granted ? '{vote|votes}' : '{refusal|refusals}'
+    const vote = reply.type === 'vote-reply' ? '{vote|votes}' : '{pre-vote|pre-votes}'
+    const answer = reply.granted ? vote : '{refusal|refusals}'
     const template = `The ${answer} of {who} {reaches|reach} ${candidate}, which stays a ${after.role.type}.`
     return routine(voter, template, 'majority')
   }
+}
+
+/** Says that a candidate has lost, and why each of the missing votes is missing. */
+function factOfDefeat(
+  candidate: string,
+  candidacy: Candidacy,
+  { possibleVoters, votesNeeded, isFinal }: VoteCount,
+): Fact {
+  const missingVotes = [...candidacy.missingVotes].filter(([voter]) => !possibleVoters.has(voter))
+  const reasons = mergeStatements(missingVotes.map(([who, { summary }]) => ({ who, template: summary })))
+  const votes = `${isFinal ? 'only' : 'at most'} ${possibleVoters.size} of the ${votesNeeded} votes that it needs`
+  const template = `${candidate} loses ${electionName(candidacy)}, with ${votes}: ${reasons.join('; ')}.`
+  return decisive(candidate, template, candidacy.isPreVote ? 'preVote' : 'majority')
 }
 
 const electionName = ({ term, isPreVote }: Candidacy): string =>

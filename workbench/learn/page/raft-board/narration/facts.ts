@@ -7,7 +7,10 @@ import { RAFT_RULES, type RaftRule, type RaftRuleName } from './rules.ts'
  */
 type Importance = 'decisive' | 'news' | 'routine'
 
-/** A statement about one server, in a form that also fits several: `{who} {votes|vote} for S3.` */
+/**
+ * A statement about one server, in a form that also fits several: `{who} {votes|vote} for S3.` In the template,
+ * `{who}` stands for the names of the servers, and `{a|b}` for a singular and a plural.
+ */
 interface Statement {
   readonly who: string
   readonly template: string
@@ -39,16 +42,22 @@ export const decisive = factCreator('decisive')
 export const news = factCreator('news')
 export const routine = factCreator('routine')
 
-/** @param previous - the facts of the step before. A routine fact is not repeated if there is another. */
+/** @param previous - the facts of the step before. */
 export function narrate(facts: readonly Fact[], previous: readonly Fact[]): Narration {
-  const notable = facts.filter(({ importance }) => importance !== 'routine')
-  const fresh = facts.filter(({ template }) => !previous.some((fact) => fact.template === template))
-  const told = [notable, fresh].find(({ length }) => length > 0) ?? facts
+  const told = chooseFacts(facts, previous)
   const ranked = [...told.filter(({ importance }) => importance === 'decisive'), ...told]
   return {
     sentences: mergeStatements(told),
     rules: [...new Set(ranked.map(({ rule }) => rule))].slice(0, RULES_MAX),
   }
+}
+
+/** Leaves out routine facts if there are others, and repeated ones if there are new ones. */
+function chooseFacts(facts: readonly Fact[], previous: readonly Fact[]): readonly Fact[] {
+  const notable = facts.filter(({ importance }) => importance !== 'routine')
+  if (notable.length > 0) return notable
+  const fresh = facts.filter(({ template }) => !previous.some((fact) => fact.template === template))
+  return fresh.length > 0 ? fresh : facts
 }
 
 /**
