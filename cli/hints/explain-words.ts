@@ -4,7 +4,7 @@ import { wordsBeforeDashes } from '../options/dash-arguments.ts'
 import { FOREIGN_WORDS, hintForRedisCommand } from './foreign-words.ts'
 
 /** A command line, divided into the words that we know and those that we do not. */
-interface Reading {
+interface ParsedWords {
   /** The command and its subcommands. It is empty if the command is unknown. */
   readonly path: readonly Command[]
   /** The words beyond the command's arguments, and an unknown command with all its words. */
@@ -20,19 +20,19 @@ export async function explainUnknownWords(
   words: readonly string[],
   commands: readonly Command[],
 ): Promise<string | null> {
-  const reading = read(wordsBeforeDashes(words), commands)
-  const { path, unknownWords, unknownOptions } = reading
+  const parsed = parseWords(wordsBeforeDashes(words), commands)
+  const { path, unknownWords, unknownOptions } = parsed
   const [first] = unknownWords
   const parent = path.at(-1)
   const choices = parent?.subcommands ?? commands
-  const { hints, explained } = findHints(reading)
+  const { hints, explained } = findHints(parsed)
   const isCommandUnknown = first !== undefined && choices.length > 0
   if (isCommandUnknown && !explained.has(first.toLowerCase()))
     hints.unshift(...(await guessCommand(first, parent, choices)))
-  if (unknownOptions.some((option) => isLongWithOneDash(option) && !explained.has(normalize(option))))
+  if (unknownOptions.some((option) => isLongWithOneDash(option) && !explained.has(withTwoDashes(option))))
     hints.push('An option begins with two dashes. Put -- before a key or a value that begins with a dash.')
   if (hints.length === 0 && !isCommandUnknown)
-    return reading.isCommandAfterOption ? 'Give the options after the command.' : null
+    return parsed.isCommandAfterOption ? 'Give the options after the command.' : null
 
   const name = ['catenary', ...path.map(({ names }) => names[0])].join(' ')
   if (isCommandUnknown) return [`${name} has no command ${JSON.stringify(first)}.`, ...hints].join('\n')
@@ -41,7 +41,7 @@ export async function explainUnknownWords(
   return [`${name} does not take ${joinWithOr(refused)}.`, ...hints].join('\n')
 }
 
-function read(words: readonly string[], commands: readonly Command[]): Reading {
+function parseWords(words: readonly string[], commands: readonly Command[]): ParsedWords {
   const isCommandName = (word: string) =>
     findCommand(word, commands) !== undefined ||
     FOREIGN_WORDS.some(({ typed }) => typed.some((entry) => entry.split(' ')[0] === word.toLowerCase()))
@@ -73,9 +73,9 @@ function read(words: readonly string[], commands: readonly Command[]): Reading {
 }
 
 /** Returns the hints for a command line, and the words that they explain. */
-function findHints({ path, unknownWords, unknownOptions }: Reading) {
+function findHints({ path, unknownWords, unknownOptions }: ParsedWords) {
   const words = [...path.map(({ names }) => names[0]), ...unknownWords.map((word) => word.toLowerCase())]
-  const options = unknownOptions.map(normalize)
+  const options = unknownOptions.map(withTwoDashes)
   // The hints for options alone are about clients. They would mislead the user of `catenary server`.
   const isClient = commandThatRuns(path)?.optionNames.includes('url') ?? true
   const matches = FOREIGN_WORDS.flatMap(({ typed, hint }) =>
@@ -118,19 +118,19 @@ async function guessCommand(
  * must be right, because another one usually makes another word, as in `stop` and `top`.
  */
 function isTypingError(word: string, name: string): boolean {
-  const same = [...word].findIndex((letter, i) => letter !== name[i])
-  if (same === -1) return name.length === word.length + 1
-  const [typed, meant] = [word.slice(same), name.slice(same)]
+  const firstDifference = [...word].findIndex((letter, i) => letter !== name[i])
+  if (firstDifference === -1) return name.length === word.length + 1
+  const [typed, meant] = [word.slice(firstDifference), name.slice(firstDifference)]
   const isSwap = typed === `${meant[1]}${meant[0]}${meant.slice(2)}`
   const isOneLetter =
     typed.slice(1) === meant.slice(1) || typed.slice(1) === meant || typed === meant.slice(1)
-  return isSwap || (isOneLetter && same > 0)
+  return isSwap || (isOneLetter && firstDifference > 0)
 }
 
 const findCommand = (word: string | undefined, commands: readonly Command[]): Command | undefined =>
   commands.find(({ names }) => names.some((name) => name === word))
 
-/** Returns the last command of a path, or its default subcommand if it has one. */
+/** Returns the last command of a path, or its default subcommand, which yargs names `$0`, if it has one. */
 function commandThatRuns(path: readonly Command[]): Command | undefined {
   const last = path.at(-1)
   return findCommand('$0', last?.subcommands ?? []) ?? last
@@ -140,4 +140,5 @@ const isOption = (word: string): boolean => /^--?[a-z]/i.test(word)
 
 const isLongWithOneDash = (option: string): boolean => /^-[^-]./.test(option)
 
-const normalize = (option: string): string => (isLongWithOneDash(option) ? `-${option}` : option)
+/** Turns an option of Consul, such as `-recurse`, into the form that `FOREIGN_WORDS` has. */
+const withTwoDashes = (option: string): string => (isLongWithOneDash(option) ? `-${option}` : option)
