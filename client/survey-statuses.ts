@@ -3,7 +3,7 @@
 import { formatAddress } from '../protocol/address.ts'
 import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import { parseJsonWithSchema } from '../protocol/json.ts'
-import { adminTicketSchema, ticketReplyCaSchema } from '../protocol/ticket.ts'
+import { ticketReplyCaSchema, userTicketSchema } from '../protocol/ticket.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
 import { toBootstrapPeer } from './bootstrap-peers.ts'
 import { addressesOf, type ConnectOptions, createTransportOpener } from './connect.ts'
@@ -11,7 +11,7 @@ import { toServerStatus } from './results.ts'
 import { mayStillAnswer, readMap, Survey, type SurveyedServer, type SurveyOptions } from './survey.ts'
 
 interface StatusSurveyOptions extends SurveyOptions {
-  /** Whether to ask each server for the user's `AdminTicket` too. Default: false. */
+  /** Whether to ask each server for the user's `UserTicket` too. Default: false. */
   readonly wantsTicket?: boolean
   /** Ends the wait early. Default: it ends when no further answer can come. */
   readonly isEnough?: (servers: readonly SurveyedServer[]) => boolean
@@ -63,7 +63,7 @@ function readStatus(
   const { json } = message
   if (message.call === CALLS.ticket)
     return {
-      ticket: parseJsonWithSchema(adminTicketSchema, json),
+      ticket: parseJsonWithSchema(userTicketSchema, json),
       ca: parseJsonWithSchema(ticketReplyCaSchema, json)?.ca,
     }
   const { status, error } = toServerStatus(server.address, { type: 'status', json })

@@ -10,7 +10,7 @@ import { decodeServerToClientBatch, encodeClientBatch } from '../protocol/codec/
 import { CodecError } from '../protocol/codec/field-reader.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { DataServerStatus } from '../protocol/status.ts'
-import type { AdminTicket } from '../protocol/ticket.ts'
+import type { UserTicket } from '../protocol/ticket.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import { nodeTimers } from '../transport/node-timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
@@ -33,7 +33,7 @@ export interface SurveyedServer {
   /** Null unless the status was asked for, and the server has answered. */
   status: DataServerStatus | null
   /** The user's ticket, if it was asked for. */
-  ticket: AdminTicket | null
+  ticket: UserTicket | null
   /** The CA that the server has named with the ticket. */
   ca?: string | undefined
 }

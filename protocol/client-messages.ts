@@ -82,7 +82,7 @@ export type ClientToServerMessage =
   /** Asks one server for its own status. The reply has the same JSON that the server serves over http. */
   | { readonly type: 'status-request'; readonly call: number }
   /**
-   * Asks for the user's `AdminTicket`. The reply is a `status-reply` with its JSON, which is `null` without
+   * Asks for the user's `UserTicket`. The reply is a `status-reply` with its JSON, which is `null` without
    * one.
    */
   | { readonly type: 'ticket-request'; readonly call: number }

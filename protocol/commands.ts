@@ -1,6 +1,15 @@
+/** The commands that clients send to a chain, and their results. */
 import type { ErrorCode } from './errors.ts'
-import type { ServerId } from './ids.ts'
-import { type ChainId, type Epoch, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from './ids.ts'
+import {
+  type ChainId,
+  type Epoch,
+  type Key,
+  type LogPosition,
+  type Millis,
+  NO_SEQ,
+  type Seq,
+  type ServerId,
+} from './ids.ts'
 
 /** A committed or dirty version of a key, as a read returns it. */
 export interface VersionedValue {
@@ -202,8 +211,8 @@ export interface ChangefeedCommand {
    */
   readonly lastMove?: number
   /**
-   * Set by a mirror. A change of a collection then
-   * appears as a write of its root.
+   * Set by a mirror: a client's local copy of all keys with a prefix. A change of a collection then appears as
+   * a write of its root.
    */
   readonly mirror?: MirrorRequest
 }

@@ -26,10 +26,7 @@ export class FrameError extends Error {
 
 /** Writes the length that precedes a payload of `payloadBytes` bytes. */
 export function writeFrameHeader(target: Uint8Array, at: number, payloadBytes: number): void {
-  target[at] = payloadBytes >>> 24
-  target[at + 1] = payloadBytes >>> 16
-  target[at + 2] = payloadBytes >>> 8
-  target[at + 3] = payloadBytes
+  writeU32(target, at, payloadBytes)
 }
 
 export function encodeFrame(payload: Uint8Array): Uint8Array {
@@ -201,10 +198,7 @@ export interface Hello {
  * from being mistaken for a hello.
  */
 const MAGIC = 0x43544e59
-/**
- * Longest frame that is accepted during a connection's handshake: the hello and the
- * authentication.
- */
+/** Longest frame that is accepted during a connection's handshake: the hello and the authentication. */
 export const HANDSHAKE_FRAME_BYTES_MAX = 1024
 const NEWEST_VERSION_AT = 4
 const FLAGS_AT = 5
@@ -218,7 +212,7 @@ const FLAGS = { listens: 1, scram: 2 } as const
 export function encodeHello(hello: Hello): Uint8Array {
   const names = [hello.from, hello.to, hello.cluster].map((name) => new TextEncoder().encode(name))
   const payload = new Uint8Array(names.reduce((bytes, name) => bytes + 1 + name.length, FIXED_BYTES + 1))
-  writeFrameHeader(payload, 0, MAGIC)
+  writeU32(payload, 0, MAGIC)
   payload[NEWEST_VERSION_AT] = hello.versions.newest
   payload[FLAGS_AT] = (hello.listens ? FLAGS.listens : 0) | (hello.auth === 'scram' ? FLAGS.scram : 0)
   let at = FIXED_BYTES
@@ -251,6 +245,13 @@ export function decodeHello(payload: Uint8Array): Hello {
   const [from = '', to = '', cluster = ''] = names
   const auth = (flags & FLAGS.scram) !== 0 ? 'scram' : 'none'
   return { from, to, cluster, listens: (flags & FLAGS.listens) !== 0, auth, versions }
+}
+
+function writeU32(bytes: Uint8Array, at: number, value: number): void {
+  bytes[at] = value >>> 24
+  bytes[at + 1] = value >>> 16
+  bytes[at + 2] = value >>> 8
+  bytes[at + 3] = value
 }
 
 function readU32(bytes: Uint8Array, at: number): number {

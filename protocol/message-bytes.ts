@@ -1,6 +1,7 @@
 /**
- * Estimates the sizes of messages. Senders use these estimates to limit the bytes in flight. Even an empty
- * item of a list counts as some bytes, because receivers also limit the number of items.
+ * Estimates the sizes of messages. Senders use these estimates to limit the bytes in flight, and to cut large
+ * batches into parts. Even an empty item of a list counts as some bytes, because receivers also limit the
+ * number of items.
  */
 
 import type { ClientToServerMessage, ServerToClientMessage } from './client-messages.ts'

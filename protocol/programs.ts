@@ -39,15 +39,12 @@ export type WatchedVersion = Seq | AbsentSince | null
 export type WatchedKeyVersions = ReadonlyMap<Key, WatchedVersion>
 
 /**
- * A second writer, for programs (batches of Redis commands). The shared writer cannot be used, because it is
- * often in the middle of a message when a program is encoded.
+ * Programs have a writer of their own, because the shared one is often in the middle of a message when a
+ * program is encoded.
  */
 const writer = new FieldWriter()
 
-/**
- * The options of a program. They are encoded in one byte: the version of the
- * Redis protocol, and one bit for each flag.
- */
+/** The options of a program. One byte holds the version of the Redis protocol, and one bit for each flag. */
 export interface ProgramFlags {
   readonly protocol: 2 | 3
   /** Whether the answer names the keys that were read and changed. */
@@ -150,7 +147,7 @@ function readWatchedVersion(reader: FieldReader): WatchedVersion {
 }
 
 /**
- * Decodes the user's access rights, which are at the end of an encoded batch of Redis commands.
+ * Decodes the user's access rights, which are at the end of an encoded program.
  * @returns null if there are none.
  */
 export function readProgramAccessGrants(reader: FieldReader): readonly AccessGrant[] | null {
@@ -163,11 +160,21 @@ export function readProgramAccessGrants(reader: FieldReader): readonly AccessGra
 }
 
 /**
- * The first byte of the answer to a batch of Redis commands, which gives the kind of the answer. Two of the
- * kinds are optional prefixes, in this order: `messages` (what the batch has published) and `keys` (the keys
- * that it has read and changed). The answer itself follows them, and starts with its own kind.
+ * The first byte of a program's answer. `messages` and `keys` begin optional prefixes, in this order. The
+ * answer itself follows them, and starts with its own kind.
  */
-const KIND = { changed: 0, replies: 1, refused: 2, reply: 3, messages: 4, keys: 5 } as const
+const KIND = {
+  watchedKeyChanged: 0,
+  /** The end offset of each reply follows, and then all replies. */
+  replies: 1,
+  refused: 2,
+  /** The rest is the reply to the only request, so it needs no offsets. */
+  singleReply: 3,
+  /** The messages that the program has published. */
+  messages: 4,
+  /** The keys that the program has read and changed. */
+  keys: 5,
+} as const
 
 export type ProgramAnswer =
   /** A key that the client named in WATCH has changed since, so no command was run. */
@@ -184,10 +191,7 @@ interface JoinedReplies {
   readonly bounds: readonly number[]
 }
 
-/**
- * The effects of a batch of Redis commands that concern other clients than its sender, such as published
- * messages.
- */
+/** The effects of a program that concern other clients than its sender, such as published messages. */
 export interface ProgramSideEffects {
   /** Messages for subscribers. */
   readonly messages: readonly Uint8Array[]
@@ -199,7 +203,7 @@ export interface ProgramSideEffects {
   readonly changed: readonly Key[]
 }
 
-export const WATCHED_KEY_CHANGED_ANSWER = Uint8Array.of(KIND.changed)
+export const WATCHED_KEY_CHANGED_ANSWER = Uint8Array.of(KIND.watchedKeyChanged)
 
 export const encodeProgramRefusal = (reason: Uint8Array): Uint8Array => withKind(KIND.refused, reason)
 
@@ -212,7 +216,7 @@ function withKind(kind: number, bytes: Uint8Array): Uint8Array {
 
 /** @param ends - where the reply to each request ends in `replies`. */
 export function encodeProgramReplies(replies: Uint8Array, ends: readonly number[]): Uint8Array {
-  if (ends.length === 1) return withKind(KIND.reply, replies)
+  if (ends.length === 1) return withKind(KIND.singleReply, replies)
   writer.begin()
   writer.byte(KIND.replies)
   writer.list(ends, (_, end) => writer.count(end))
@@ -248,10 +252,7 @@ export function withAccessedKeys(
 
 const NONE = [] as const
 
-/**
- * Splits the answer to a batch of Redis commands into its optional prefixes (published messages, and keys
- * read and changed) and the rest, which holds the replies.
- */
+/** Splits a program's answer into its optional prefixes and the rest, which holds the replies. */
 function splitAnswer(answer: Uint8Array): ProgramSideEffects & { readonly rest: Uint8Array } {
   const kind = answer[0]
   if (kind !== KIND.messages && kind !== KIND.keys)
@@ -269,19 +270,13 @@ function splitAnswer(answer: Uint8Array): ProgramSideEffects & { readonly rest: 
 
 export const decodeProgramSideEffects = (answer: Uint8Array): ProgramSideEffects => splitAnswer(answer)
 
-/**
- * Decodes the answer to a program from the result of the read or write that ran
- * it. The result must not be a refusal.
- */
+/** Decodes a program's answer from the result of the read or write that ran it, which must not be a refusal. */
 export const programAnswerFromResult = (result: WriteResult | ReadResult): ProgramAnswer =>
   decodeProgramAnswer(programAnswerBytesFromResult(result))
 
 const NO_BYTES = new Uint8Array()
 
-/**
- * Returns the still encoded answer to a program, from the result of the read or
- * write that ran it.
- */
+/** Returns a program's encoded answer from the result of the read or write that ran it. */
 export function programAnswerBytesFromResult(result: WriteResult | ReadResult): Uint8Array {
   if (result.type === 'read-back') return result.reads[0]?.value ?? NO_BYTES
   if (result.type === 'values') return result.values[0]?.value ?? NO_BYTES
@@ -303,12 +298,13 @@ export function decodeAnswerWithJoinedReplies(
   encoded: Uint8Array,
 ): Exclude<ProgramAnswer, { type: 'replies' }> | JoinedReplies {
   const answer = splitAnswer(encoded).rest
-  if (answer[0] === KIND.changed) return { type: 'changed' }
-  if (answer[0] === KIND.reply) return { type: 'replies', joined: answer, bounds: [1, answer.length] }
+  if (answer[0] === KIND.watchedKeyChanged) return { type: 'changed' }
+  if (answer[0] === KIND.singleReply) return { type: 'replies', joined: answer, bounds: [1, answer.length] }
   if (answer[0] !== KIND.replies) return { type: 'refused', reason: answer.subarray(1) }
   const reader = new FieldReader(answer)
   reader.skip(1)
   const ends = reader.list((from) => from.count())
+  // The joined replies are the last field, so their length shows where the first one begins.
   const first = answer.length - reader.count()
   const bounds = [first]
   for (const end of ends) bounds.push(first + end)

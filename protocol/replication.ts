@@ -87,11 +87,11 @@ export const ALL_REPLICATION_FEATURES: readonly ReplicationFeature[] = [
 ]
 
 /**
- * The interval of a chain replica's timer. It is a little longer than the heartbeat interval, so that a
+ * The tick interval of most protocols. It is a little longer than a chain's heartbeat interval, so that a
  * heartbeat is due at every tick of an idle chain. Shorter ticks would waste CPU time, because each tick
  * wakes the process for about 0.2 ms. They would not lower latency, because requests never wait for a tick.
  */
-const CHAIN_TICK_MS = 105
+const USUAL_TICK_MS = 105
 
 const ABD = {
   writers: 'any',
@@ -115,7 +115,7 @@ export const REPLICATION_PROTOCOLS = {
     rebuildsDamagedMembers: true,
     answersEarly: true,
     features: ALL_REPLICATION_FEATURES,
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
   chain: {
     summary: 'chain replication as first described: reads at the tail',
@@ -126,7 +126,7 @@ export const REPLICATION_PROTOCOLS = {
     answersEarly: true,
     // Only a head delegates, and this one answers no reads.
     features: ALL_REPLICATION_FEATURES.filter((feature) => feature !== 'delegations'),
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
   raft: {
     summary: 'a quorum, reads by ReadIndex',
@@ -134,7 +134,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'any',
     members: 'fixed',
     features: ORDERED_LOG_FEATURES,
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
   'raft-lease': {
     summary: 'a quorum, reads under the leader’s lease',
@@ -142,7 +142,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'any',
     members: 'fixed',
     features: ORDERED_LOG_FEATURES,
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
   'raft-quorum-leases': {
     summary: 'a quorum, reads at every member under a lease',
@@ -150,7 +150,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'any',
     members: 'fixed',
     features: ORDERED_LOG_FEATURES,
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
   'primary-backup': {
     summary: 'a primary that waits for all its backups',
@@ -159,7 +159,7 @@ export const REPLICATION_PROTOCOLS = {
     members: 'managed',
     rebuildsDamagedMembers: true,
     features: ORDERED_LOG_FEATURES,
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
   'primary-backup-local': {
     summary: 'a primary that waits for all its backups, which answer reads, too',
@@ -168,7 +168,7 @@ export const REPLICATION_PROTOCOLS = {
     members: 'managed',
     rebuildsDamagedMembers: true,
     features: ORDERED_LOG_FEATURES,
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
   abd: { summary: 'a majority quorum without a leader', ...ABD },
   'abd-no-write-back': {
@@ -182,7 +182,7 @@ export const REPLICATION_PROTOCOLS = {
     readers: 'any',
     members: 'managed',
     features: ['get', 'put', 'delete', 'conditions', 'append', 'prepend', 'increment', 'get-and-set'],
-    tickMs: CHAIN_TICK_MS,
+    tickMs: USUAL_TICK_MS,
   },
 } as const satisfies Record<string, ReplicationProtocolTraits>
 
@@ -192,17 +192,20 @@ export const REPLICATION_PROTOCOL_NAMES = Object.keys(
   REPLICATION_PROTOCOLS,
 ) as readonly ReplicationProtocolName[]
 
+const traitsOf = (replication: ReplicationProtocolName): ReplicationProtocolTraits =>
+  REPLICATION_PROTOCOLS[replication]
+
 export const hasFixedMembers = (replication: ReplicationProtocolName): boolean =>
-  REPLICATION_PROTOCOLS[replication].members === 'fixed'
+  traitsOf(replication).members === 'fixed'
 
 export const isLinearizable = (replication: ReplicationProtocolName): boolean =>
-  (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).isLinearizable ?? true
+  traitsOf(replication).isLinearizable ?? true
 
 export const isLeaderless = (replication: ReplicationProtocolName): boolean =>
-  (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).writers === 'any'
+  traitsOf(replication).writers === 'any'
 
 export const rebuildsDamagedMembers = (replication: ReplicationProtocolName): boolean =>
-  (REPLICATION_PROTOCOLS[replication] as ReplicationProtocolTraits).rebuildsDamagedMembers ?? false
+  traitsOf(replication).rebuildsDamagedMembers ?? false
 
 export const supportsFeature = (
   { features }: ReplicationProtocolTraits,

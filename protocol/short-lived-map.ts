@@ -3,6 +3,8 @@
  * entry.
  */
 const INSERTIONS_MIN = 4096
+/** A large map also waits for this many insertions for each entry that the copy would move. */
+const INSERTIONS_PER_ENTRY_MIN = 4
 
 /**
  * A map for short-lived entries, such as requests in flight. It keeps the order of insertion.
@@ -29,7 +31,9 @@ export class ShortLivedMap<Key, Value> {
   }
 
   set(key: Key, value: Value): void {
-    if (++this.#insertions > INSERTIONS_MIN && this.#insertions > 4 * this.#map.size) this.#renew()
+    this.#insertions++
+    if (this.#insertions > INSERTIONS_MIN && this.#insertions > INSERTIONS_PER_ENTRY_MIN * this.#map.size)
+      this.#renew()
     this.#map.set(key, value)
   }
 

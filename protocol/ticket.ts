@@ -4,8 +4,8 @@
 import * as v from 'valibot'
 import type { SchemaOutput } from './json.ts'
 
-export type AdminTicket = SchemaOutput<typeof adminTicketSchema>
-export const adminTicketSchema = v.object({
+export type UserTicket = SchemaOutput<typeof userTicketSchema>
+export const userTicketSchema = v.object({
   user: v.string(),
   /** The text that replaces the user's password at the coordinators and the http listeners. */
   password: v.string(),

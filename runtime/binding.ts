@@ -40,6 +40,7 @@ export function checkBoundPorts({ ports }: Binding, advertised: readonly number[
  */
 const REPLICA_PORT_OFFSET = 10_000
 
+/** Returns the default for the second Redis port, given the first. Port 0 means a free port for both. */
 export const replicaPortFor = (port: number): number => {
   if (port === 0) return 0
   return port + REPLICA_PORT_OFFSET <= 0xffff ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET

@@ -41,6 +41,7 @@ export async function findRunningOriginal(
   { server, copyId, host }: ServerCopy & { readonly host: string },
 ): Promise<ServerRegistration | null> {
   const path = challengePath(server)
+  // `challengedCopyId` is empty until we have written a challenge.
   for (let challengedCopyId = ''; ; await sleep(POLL_MS)) {
     const znode = await readIfThere(client, serverRegistrationPath(server))
     const registered = znode && serverRegistrationFromJson(decoder.decode(znode.data))
@@ -76,6 +77,8 @@ export function answerCloneChallenges(
         return onClone(challenge.host)
       } catch (error) {
         if (!isCoordinatorError(error)) throw error
+        // Only a lost connection is worth a retry. If the znode has changed, the watch calls us again, and if
+        // the session has ended, so has the registration that the newcomer has challenged.
         if (error.code !== 'CONNECTION_LOSS') return
       }
     }

@@ -12,15 +12,15 @@ import { formatAddress } from '../protocol/address.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
 
 /**
- * Opens a session like `coordinator`, but first reads the cluster's id from the tree.
+ * Opens a session with the coordinators. Before it uses a coordinator, it reads the cluster's id from its tree.
  *
  * @param refusalOf - returns why the coordinator at `address` must be skipped, or null. `clusterId` is null
- * if the tree has no id, or if we may not read it (`isClosed`).
+ * if the tree has no id, or if we may not read it (`isForbidden`).
  * @param dial - opens the connections. Default: sockets of this thread.
  */
 export function openClusterSession(
   options: CoordinatorOptions,
-  refusalOf: (clusterId: string | null, address: string, isClosed: boolean) => string | null,
+  refusalOf: (clusterId: string | null, address: string, isForbidden: boolean) => string | null,
   dial?: SessionPlatform['dial'],
 ): CoordinatorClient {
   return openCoordinatorClient(options, {
@@ -28,8 +28,8 @@ export function openClusterSession(
     ...(dial && { dial }),
     ensembleCheck: {
       path: CLUSTER_ZNODE_PATHS.cluster,
-      refusalOf: (data, address, isClosed) =>
-        refusalOf(clusterIdInZnodeData(data), formatAddress(address), isClosed),
+      refusalOf: (data, address, isForbidden) =>
+        refusalOf(clusterIdInZnodeData(data), formatAddress(address), isForbidden),
     },
   })
 }

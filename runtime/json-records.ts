@@ -10,7 +10,12 @@ export function bytesToJsonField(name: string, bytes: Uint8Array): Record<string
   return isUtf8(view) ? { [name]: view.toString('utf8') } : { [`${name}Base64`]: view.toString('base64') }
 }
 
-/** Decodes base64 strictly. Node's decoder skips invalid characters, so a corrupt value would be stored. */
+/**
+ * Decodes base64 strictly. Node's decoder alone skips invalid characters, so a corrupt value would be stored.
+ * Unlike the portable decoder in protocol/base64.ts, this one makes no call per byte, so it suits large values.
+ *
+ * @returns null if the text is not base64.
+ */
 export function fromBase64(text: string): Buffer | null {
   // Check the length separately. A regular expression that repeats a group of four characters would overflow
   // the stack for a large value.

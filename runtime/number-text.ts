@@ -6,6 +6,7 @@ export function formatRatePerSecond(perSecond: number): string {
   return `${Math.round(perSecond).toLocaleString('en')}/s`
 }
 
+/** Formats a request's latency in whole microseconds or a larger unit: `85 µs`, `1.20 ms`, `2.50 s`. */
 export function formatLatencyUs(us: number): string {
   if (us >= 1e6) return `${threeDigits(us / 1e6)} s`
   if (us >= 1e4) return `${threeDigits(us / 1e3)} ms`
@@ -13,6 +14,7 @@ export function formatLatencyUs(us: number): string {
   return `${Math.round(us)} µs`
 }
 
+/** Formats the cost of one short operation, for which fractions of a microsecond matter: `0.4 µs`, `1200 µs`. */
 export function formatMicroseconds(us: number): string {
   if (us >= 1e4) return `${threeDigits(us / 1e3)} ms`
   return us >= 100 ? `${Math.round(us)} µs` : `${us.toFixed(1)} µs`

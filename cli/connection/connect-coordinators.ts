@@ -4,7 +4,7 @@ import { parseCoordinatorAddresses } from '../../client/coordinator/addresses.ts
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { type CoordinatorErrorCode, isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { ADMIN_TICKET_AUTH_SCHEME, OPERATOR_ANNOUNCEMENT } from '../../protocol/access.ts'
-import type { AdminTicket } from '../../protocol/ticket.ts'
+import type { UserTicket } from '../../protocol/ticket.ts'
 import { openClusterSession } from '../../runtime/cluster-session.ts'
 import {
   CERTIFICATE_AUTH_AND_ACL,
@@ -158,13 +158,13 @@ export function chooseCoordinatorLoginAndAcl({
 }
 
 /** Only an admin's ticket has a `treeId`, which the access lists of the cluster's znodes name. */
-const isOfAdmin = (ticket: AdminTicket | null): ticket is AdminTicket & { treeId: string } =>
+const isOfAdmin = (ticket: UserTicket | null): ticket is UserTicket & { treeId: string } =>
   Boolean(ticket?.treeId)
 
-const credentialsOf = ({ user, password }: AdminTicket): string => `${user}:${password}`
+const credentialsOf = ({ user, password }: UserTicket): string => `${user}:${password}`
 
 /** Logs in with the ticket of an admin. Other users' tickets give no rights here, so they are not sent. */
-async function logInWithTicket(client: CoordinatorClient, ticket: AdminTicket | null): Promise<void> {
+async function logInWithTicket(client: CoordinatorClient, ticket: UserTicket | null): Promise<void> {
   if (!isOfAdmin(ticket)) return
   await client.addAuth(ADMIN_TICKET_AUTH_SCHEME, credentialsOf(ticket)).catch((error: unknown) => {
     if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error

@@ -7,7 +7,7 @@ import type { SurveyedServer } from '../../client/survey.ts'
 import { mapsOfOneCluster } from '../../client/survey.ts'
 import { askServersForStatus } from '../../client/survey-statuses.ts'
 import { formatAddress, parseHostPort, resolveWildcard } from '../../protocol/address.ts'
-import type { AdminTicket } from '../../protocol/ticket.ts'
+import type { UserTicket } from '../../protocol/ticket.ts'
 import { classifyHost } from '../../server/node/classify-host.ts'
 import { probeCoordinators } from '../../server/node/cluster/coordinator-probe.ts'
 import { buildBasicAuthHeader, buildClusterMemberAuthHeader } from '../../transport/basic-authorization.ts'
@@ -20,7 +20,7 @@ import { type ClusterTarget, describeTargetServers, RefusedError, toConnectOptio
 /** A target, with what is known about its other processes. */
 export interface DiscoveredClusterTarget extends ClusterTarget {
   /** The user's login for the coordinators and the http listeners. Null if there is no user. */
-  readonly ticket: AdminTicket | null
+  readonly ticket: UserTicket | null
   /** Why no data server has answered, with advice. Null if one has answered, or none was needed. */
   readonly whyNoServerAnswered: string | null
   /** Whether a node has said that its coordinators serve only the cluster and its admins. */

@@ -7,7 +7,7 @@ import { dirname, isAbsolute, join } from 'node:path'
 import * as v from 'valibot'
 import { parseStoreUrl } from '../../client/url.ts'
 import { parseJsonWithSchema, type SchemaOutput } from '../../protocol/json.ts'
-import { adminTicketSchema } from '../../protocol/ticket.ts'
+import { userTicketSchema } from '../../protocol/ticket.ts'
 
 export type LoginProfile = SchemaOutput<typeof profileSchema>
 const profileSchema = v.object({
@@ -18,7 +18,7 @@ const profileSchema = v.object({
   // down.
   servers: v.array(v.string()),
   coordinators: v.array(v.string()),
-  ticket: v.nullable(adminTicketSchema),
+  ticket: v.nullable(userTicketSchema),
   /**
    * The pinned CA, in PEM. We do not log in at a server that has another CA. The CA was learned from a
    * server that knew this profile's login. Anybody who knows that login could have supplied it, so the CA

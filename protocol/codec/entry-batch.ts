@@ -13,7 +13,7 @@ import {
 } from '../entry.ts'
 import { asEpoch, asSeq, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from '../ids.ts'
 import { lastReadPosition, readEntryHeader, resetLastReadPosition, writeEntry } from './entry-codec.ts'
-import { CodecError, FieldReader } from './field-reader.ts'
+import { CodecError, FieldReader, NEARLY_FULL_SHARE } from './field-reader.ts'
 import { beginPayload, FieldWriter } from './field-writer.ts'
 
 /** A write whose value is left in a larger array of bytes. */
@@ -99,15 +99,17 @@ class EntryBlock {
     const header = readEntryHeader(reader)
     const writesAt = reader.at
     let size = bytesBesideWrites(header)
-    let flags =
-      this.#previous !== null && continuesRun(this.#previous, header) ? PLAIN | CONTINUES_RUN : PLAIN
+    let flags = PLAIN
+    if (this.#previous !== null && continuesRun(this.#previous, header)) flags |= CONTINUES_RUN
     for (let left = reader.listLength(); left > 0; left--) {
       const keyAt = reader.skipKey()
       const keyBytes = reader.at - keyAt
       const valueBytes = reader.skipBytesOrNull()
       size += WRITE_OVERHEAD_BYTES + keyBytes + Math.max(valueBytes, 0)
-      // Every reserved key begins with a zero byte.
-      if (reader.millis() !== 0 || valueBytes < 0 || payload[keyAt] === 0) flags &= ~PLAIN
+      const hasExpiry = reader.millis() !== 0
+      const isDeletion = valueBytes < 0
+      const mayBeReserved = payload[keyAt] === 0 // every reserved key begins with a zero byte
+      if (hasExpiry || isDeletion || mayBeReserved) flags &= ~PLAIN
     }
     const { length } = this
     if (length === 0) this.firstSeq = header.seq
@@ -150,7 +152,8 @@ class EntryBlock {
   visitWrites(index: number, visit: (write: WriteInPlace, position: number) => void): void {
     const { reader } = this
     const count = reader.seek(this.get(index, COLUMN.writesAt)).count()
-    for (let i = 0, { at } = reader; i < count; i++) {
+    let { at } = reader
+    for (let i = 0; i < count; i++) {
       const key = reader.seek(at).key()
       const length = reader.skipBytesOrNull()
       const to = reader.at
@@ -230,6 +233,7 @@ export class EntryBatch implements Iterable<Entry> {
     return this.#sum(COLUMN.size, this.length)
   }
 
+  /** Returns how much a column grows over the first `count` entries of this batch. */
   #sum(column: number, count: number): number {
     return this.#block.get(this.#from + count - 1, column) - this.#block.get(this.#from - 1, column)
   }
@@ -415,4 +419,4 @@ export class EntryPacker {
 
 /** Copies bytes, unless they fill nearly all of their buffer. */
 const withOwnBuffer = (bytes: Uint8Array): Uint8Array =>
-  bytes.length > 0.9 * bytes.buffer.byteLength ? bytes : bytes.slice()
+  bytes.length > NEARLY_FULL_SHARE * bytes.buffer.byteLength ? bytes : bytes.slice()

@@ -21,17 +21,22 @@ import type { FieldWriter } from './field-writer.ts'
  * is never 0, because it is the seq of the entry that opened the session.
  */
 export const NO_ORIGIN_SESSION_ID = 0
-/**
- * Bits of an entry's flag byte, which say how the entry changes the table of client sessions. 0 means no
- * change. The same byte has two more bits. `MOVES` is set if the entry has the fields `shift` and `copied`,
- * which are needed only after keys have moved between chains. `EVENTS` is set if it has `events`.
- */
-const SESSIONS = { some: 1, opens: 2, expired: 4, owner: 8 } as const
-const MOVES = 16
-const EVENTS = 32
+/** The bits of an entry's flag byte, which say which optional fields follow. */
+const FLAGS = {
+  /** The entry changes the table of client sessions. The next three bits say how. */
+  changesSessions: 1,
+  opensSession: 2,
+  expiresSessions: 4,
+  hasSessionOwner: 8,
+  /** The entry has the fields `shift` and `copied`, which are needed only after keys have moved between chains. */
+  hasMoveFields: 16,
+  hasEvents: 32,
+} as const
 const ALL_FLAGS = 0b11_1111
 
-/** The position of the entry that is being read or was read last, for error messages. */
+// The position of the entry that is being read or was read last, for error messages. It is module state so
+// that reading an entry needs neither a `try` block nor an allocation for it. Decoding is synchronous, so two
+// payloads never interleave. Call `resetLastReadPosition` before each message or log record.
 let lastReadEpoch = NO_EPOCH
 let lastReadSeq = NO_SEQ
 
@@ -105,21 +110,21 @@ export const readKeyWrite = (reader: FieldReader): KeyWrite => ({
 type OptionalFields = Pick<Entry, 'sessions' | 'shift' | 'copied' | 'events'>
 
 function writeOptionalFields(to: FieldWriter, { sessions, shift = 0, copied, events }: OptionalFields): void {
-  const moves = shift === 0 && copied === undefined ? 0 : MOVES
-  const otherFlags = moves | (events === undefined ? 0 : EVENTS)
+  const hasMoveFields = shift !== 0 || copied !== undefined
+  const otherFlags = (hasMoveFields ? FLAGS.hasMoveFields : 0) | (events === undefined ? 0 : FLAGS.hasEvents)
   if (sessions === null) to.byte(otherFlags)
   else {
     const { opens = false, expired = null, owner = null } = sessions
-    let flags = otherFlags | SESSIONS.some
-    if (opens) flags |= SESSIONS.opens
-    if (expired !== null) flags |= SESSIONS.expired
-    if (owner !== null) flags |= SESSIONS.owner
+    let flags = otherFlags | FLAGS.changesSessions
+    if (opens) flags |= FLAGS.opensSession
+    if (expired !== null) flags |= FLAGS.expiresSessions
+    if (owner !== null) flags |= FLAGS.hasSessionOwner
     to.byte(flags)
     if (owner !== null) to.text(owner)
     if (expired !== null) to.list(expired, writeSessionId)
   }
   if (events !== undefined) to.bytes(events)
-  if (moves === 0) return
+  if (!hasMoveFields) return
   to.count(shift)
   to.flag(copied !== undefined)
   if (copied !== undefined) to.list(copied, (_, version) => to.count(version))
@@ -130,15 +135,15 @@ function readOptionalFields(reader: FieldReader): OptionalFields {
   if (flags === 0) return NO_OPTIONAL_FIELDS
   if (flags > ALL_FLAGS) return throwUnknownKind('session change', flags)
   const sessions: SessionTableChange | null =
-    (flags & SESSIONS.some) === 0
+    (flags & FLAGS.changesSessions) === 0
       ? null
       : {
-          ...((flags & SESSIONS.owner) !== 0 && { owner: reader.text() }),
-          ...((flags & SESSIONS.opens) !== 0 && { opens: true }),
-          ...((flags & SESSIONS.expired) !== 0 && { expired: reader.list(readSessionId) }),
+          ...((flags & FLAGS.hasSessionOwner) !== 0 && { owner: reader.text() }),
+          ...((flags & FLAGS.opensSession) !== 0 && { opens: true }),
+          ...((flags & FLAGS.expiresSessions) !== 0 && { expired: reader.list(readSessionId) }),
         }
-  const optional = (flags & EVENTS) === 0 ? { sessions } : { sessions, events: reader.bytes() }
-  if ((flags & MOVES) === 0) return optional
+  const optional = (flags & FLAGS.hasEvents) === 0 ? { sessions } : { sessions, events: reader.bytes() }
+  if ((flags & FLAGS.hasMoveFields) === 0) return optional
   const shift = reader.count()
   return {
     ...optional,

@@ -46,6 +46,8 @@ const CHARACTERS_MAX = 4096
 const SMALL_BYTES = 512
 /** Values of at least this size are not copied if they fill nearly all of their buffer. */
 const LARGE_BYTES = 64 * 1024
+/** Bytes that fill more than this share of their buffer are kept without a copy, which would free little. */
+export const NEARLY_FULL_SHARE = 0.9
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
 const slab = new SlabAllocator()
@@ -153,6 +155,7 @@ export class FieldReader {
     return this.#throwExpected('a count')
   }
 
+  /** Reads a whole number that may be negative. */
   integer(): number {
     const negative = this.flag()
     const size = this.count()
@@ -251,7 +254,7 @@ export class FieldReader {
   #readValue(length: number): Uint8Array {
     const at = this.#advance(length)
     if (length <= SMALL_BYTES) return slab.copySmall(this.#view, at, length)
-    const fillsBuffer = length >= LARGE_BYTES && length > 0.9 * this.payload.buffer.byteLength
+    const fillsBuffer = length >= LARGE_BYTES && length > NEARLY_FULL_SHARE * this.payload.buffer.byteLength
     const view = this.payload.subarray(at, at + length)
     // Unlike `slice`, the constructor does not first fill the new memory with zeros.
     return fillsBuffer && !this.#copiesAllValues ? view : new Uint8Array(view)

@@ -1,6 +1,6 @@
 /**
- * Encodes the fields of messages as bytes, which a `FieldReader` decodes. The whole process shares one
- * writer, so there must be no `await` between `begin` and `end`.
+ * Encodes the fields of messages as bytes, which a `FieldReader` decodes. A writer holds one unfinished
+ * payload. All callers of `beginPayload` share one writer, so they must not `await` before they call `end`.
  */
 import type { Key, Millis } from '../ids.ts'
 import { isNonNegativeSafeInteger, isValidMillis } from '../limits.ts'
@@ -12,7 +12,9 @@ import { isNonNegativeSafeInteger, isValidMillis } from '../limits.ts'
 const CHUNK_BYTES = 64 * 1024
 /** A whole number takes at most this many bytes. */
 const COUNT_BYTES_MAX = 8
-/** Byte arrays shorter than this are copied in a loop, which is faster for them than `Uint8Array.set`. */
+/** A time other than 0 takes one byte for its flag, and eight for its value. */
+const MILLIS_BYTES_MAX = 9
+/** Byte arrays up to this length are copied in a loop, which is faster for them than `Uint8Array.set`. */
 const SHORT_BYTES = 24
 
 const NO_MEMORY = new Uint8Array(0)
@@ -96,6 +98,7 @@ export class FieldWriter {
     }
     if (!isNonNegativeSafeInteger(n)) throw new RangeError(`${n} is not a count`)
     let at = this.#at
+    // Bit operations cut a number to 32 bits, so a large number is divided until the rest fits.
     let high = n
     while (high >= 2 ** 28) {
       bytes[at++] = (high % 0x80) | 0x80
@@ -110,6 +113,7 @@ export class FieldWriter {
     this.#at = at
   }
 
+  /** Writes a whole number that may be negative. */
   integer(n: number): void {
     this.flag(n < 0)
     this.count(Math.abs(n))
@@ -120,7 +124,7 @@ export class FieldWriter {
    * fraction, and takes nine bytes.
    */
   millis(ms: Millis): void {
-    this.#makeRoom(9)
+    this.#makeRoom(MILLIS_BYTES_MAX)
     if (ms === 0) {
       this.#bytes[this.#at++] = 0
       return
@@ -177,6 +181,7 @@ export class FieldWriter {
     this.copy(value)
   }
 
+  /** Writes 0 for null, and otherwise the length plus one and the bytes. */
   bytesOrNull(value: Uint8Array | null): void {
     if (value === null) return this.byte(0)
     this.count(value.length + 1)

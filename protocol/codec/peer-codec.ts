@@ -64,6 +64,7 @@ export interface PeerMessageWithChainId {
 /** Longest JSON text in a message of a scrub. It has two lists of keys, whose bytes may be escaped. */
 const SCRUB_JSON_BYTES_MAX = 1024 * 1024
 
+/** The byte for each type of message. Other releases read these numbers, so they must never change. */
 const KIND = {
   append: 0,
   ack: 1,
@@ -104,7 +105,7 @@ const KIND = {
 export const encodePeerPayloads = (items: readonly PeerMessageWithChainId[], cluster = ''): Uint8Array[] =>
   encodePayloads(PAYLOAD_KIND.chain, items, PEER_MESSAGES_PER_PAYLOAD_MAX, writePeerMessage, cluster)
 
-/** Encodes everything into one payload. */
+/** Encodes all messages into one payload, without checking the receiver's limits. */
 export function encodePeerBatch(items: readonly PeerMessageWithChainId[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.chain)
@@ -277,7 +278,7 @@ function writeRowMessage(to: FieldWriter, message: Extract<ChainMessage, { type:
   to.count(at)
   to.flag(copy !== null)
   if (copy === null) return
-  if ('key' in copy) writeItem(to, copy)
+  if ('key' in copy) writeStoredItem(to, copy)
   else writeSnapshotSession(to, copy)
 }
 
@@ -286,7 +287,7 @@ function readRowMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainM
   const row = isSession ? asSessionId(reader.count()) : reader.key()
   if (kind === KIND['row-request']) return { type: 'row-request', epoch, row }
   const at = readSeq(reader)
-  const readCopy = isSession ? readSnapshotSession : readItem
+  const readCopy = isSession ? readSnapshotSession : readStoredItem
   const copy = reader.flag() ? readCopy(reader) : null
   return { type: 'row-reply', epoch, row, at, copy }
 }
@@ -363,7 +364,7 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   writeCounts(to, message.attempt, message.page)
   to.flag(message.done)
   writeCounts(to, message.upTo, message.rowCount, message.sessionCount)
-  to.list(message.items, writeItem)
+  to.list(message.items, writeStoredItem)
   to.list(message.sessions, writeSnapshotSession)
   if (message.compared !== undefined) writeAddedField(to, PAGE_COMPARED, message.compared)
 }
@@ -667,7 +668,7 @@ function readSnapshotPage(reader: FieldReader, epoch: Epoch): ChainMessage {
   const upTo = readSeq(reader)
   const rowCount = reader.count()
   const sessionCount = reader.count()
-  const items = reader.list(readItem)
+  const items = reader.list(readStoredItem)
   return {
     type: 'snapshot-page',
     epoch,
@@ -708,13 +709,13 @@ function readMovedItem(reader: FieldReader): SlotMoveKeyValue {
   return { key, value, version: readSeq(reader), expiresAtWallMs }
 }
 
-function writeItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue): void {
+function writeStoredItem(to: FieldWriter, item: { readonly key: Key } & VersionedValue): void {
   to.key(item.key)
   writeNonNullVersionedValue(to, item)
 }
 
 /** The value stays in the payload, because the store writes all values of a page to its file together. */
-function readItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
+function readStoredItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
   const key = reader.key()
   const length = reader.count()
   reader.skip(length)

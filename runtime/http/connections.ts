@@ -116,9 +116,12 @@ export class HttpConnectionLimiter {
  * it prefers a used one, because an unused one is probably new, and its first request is in flight.
  */
 function chooseConnectionToClose(candidates: readonly Connection[]): Connection | undefined {
-  const idle = candidates.filter(({ unanswered }) => ![...unanswered].some(({ complete }) => complete))
+  const idle = candidates.filter((connection) => !awaitsAnswer(connection))
   if (idle.length === 0) return candidates.find(({ isAuthenticated }) => !isAuthenticated)
   const unused = idle.filter(({ hasSentRequest }) => !hasSentRequest)
   if (unused.length > candidates.length / 2) return unused[0]
   return idle.find(({ hasSentRequest }) => hasSentRequest) ?? unused[0]
 }
+
+/** Whether a whole request is unanswered. A client that never finishes its request counts as idle. */
+const awaitsAnswer = ({ unanswered }: Connection): boolean => [...unanswered].some(({ complete }) => complete)

@@ -94,6 +94,7 @@ export class LoginChecker {
    * It makes the hashes useless outside this process.
    */
   readonly #fingerprintKey = randomBytes(32).toString('base64')
+  /** The fingerprint of the last correct login of each principal. */
   readonly #verified = new WeakMap<Principal, Buffer>()
   readonly #memberFingerprint: Buffer
   readonly #hasher: PasswordHasher
@@ -132,6 +133,7 @@ export class LoginChecker {
     const fingerprint = this.#fingerprint(name, password)
     const network = networkOfAddress(remote)
     const hasFreeSlot = (this.#slots.get(network)?.size ?? 0) < PENDING_PER_NETWORK_MAX
+    // Beyond the limit, only a password that cannot be guessed is compared with the remembered ones.
     const mayCompare = hasFreeSlot || hasGeneratedForm(password) || name === CLUSTER_MEMBER_PRINCIPAL.name
     const known = mayCompare ? this.#findByFingerprint(name, fingerprint) : null
     if (known !== null) return known
@@ -141,17 +143,23 @@ export class LoginChecker {
     const quotaKey = hasGeneratedForm(password) ? `${network} generated` : network
     const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
     const isOverLimit = slots.size >= PENDING_PER_NETWORK_MAX
-    const slot = fingerprint.toString('base64')
-    const isRepeat = mayCompare && slots.has(slot)
+    const isRepeat = mayCompare && slots.has(fingerprint.toString('base64'))
     if (isOverLimit && !isRepeat) {
       this.#logUnchecked(remote, describeAttempt(attempt))
       return 'busy'
     }
     if (users.isComplete?.() === false && users.find(name) === null) return 'busy'
     const rank = (this.#failureCounts.get(network) ?? 0) + slots.size
+    return this.#verifyInSlot(quotaKey, { attempt, fingerprint, network, rank, isRepeat })
+  }
+
+  /** Verifies a login, and holds one of the slots of `quotaKey` until it is answered. */
+  async #verifyInSlot(quotaKey: string, login: PendingLogin): Promise<LoginResult> {
+    const slots = this.#slots.get(quotaKey) ?? new Map<string, number>()
+    const slot = login.fingerprint.toString('base64')
     slots.set(slot, (slots.get(slot) ?? 0) + 1)
     this.#slots.set(quotaKey, slots)
-    const result = await this.#verify({ attempt, fingerprint, network, rank, isRepeat })
+    const result = await this.#verify(login)
     const left = (slots.get(slot) ?? 1) - 1
     if (left > 0) slots.set(slot, left)
     else slots.delete(slot)

@@ -9,7 +9,7 @@
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
-import type { AdminTicket, TicketVerdict } from '../../protocol/ticket.ts'
+import type { TicketVerdict, UserTicket } from '../../protocol/ticket.ts'
 import { clusterDigestAclId, type ZnodeAccessSecret } from './znode-access.ts'
 
 export interface LoginTicketSecret extends ZnodeAccessSecret {
@@ -29,7 +29,7 @@ export class LoginTickets {
    * Returns the ticket of a user. A client that counts as a process of the cluster gets none, because over
    * nats it has proved nothing.
    */
-  issue(principal: Principal): AdminTicket | null {
+  issue(principal: Principal): UserTicket | null {
     if (principal.member) return null
     return {
       user: principal.name,
@@ -39,7 +39,7 @@ export class LoginTickets {
   }
 
   /** Returns the user whose ticket this is, or null if it is not valid. */
-  holderOf({ user, password }: Pick<AdminTicket, 'user' | 'password'>): Principal | null {
+  holderOf({ user, password }: Pick<UserTicket, 'user' | 'password'>): Principal | null {
     const found = this.#users.find(user)
     const shown = Buffer.from(password)
     // A wrong ticket always costs two hashes, so that the timing does not reveal which names exist.

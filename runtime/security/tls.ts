@@ -89,7 +89,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   #pem: TlsOptions
 
   /**
-   * Loads the files. `reload` reads them again.
+   * Loads the operator's files, or has a certificate issued. `reload` repeats that.
    * @throws a file cannot be read, the key belongs to another certificate, or a certificate has expired. The
    * message says what to do.
    */
@@ -250,9 +250,9 @@ function loadPemFiles({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   if (mutual && ca === null)
     throw new Error('--tls-mutual needs --tls-ca, the CA that signs the certificates of clients and peers')
   const pem: TlsOptions = {
-    cert: read('--tls-cert', cert),
-    key: read('--tls-key', key),
-    ...(ca !== null && { ca: read('--tls-ca', ca) }),
+    cert: readPemFile('--tls-cert', cert),
+    key: readPemFile('--tls-key', key),
+    ...(ca !== null && { ca: readPemFile('--tls-ca', ca) }),
   }
   const certificate = parseOrThrow('--tls-cert', cert, () => new X509Certificate(pem.cert ?? ''))
   const privateKey = parseOrThrow('--tls-key', key, () => createPrivateKey(bufferOf(pem.key)))
@@ -270,7 +270,7 @@ function loadPemFiles({ cert, key, ca, mutual }: TlsFilePaths): TlsOptions {
   return pem
 }
 
-function read(option: string, path: string): string {
+function readPemFile(option: string, path: string): string {
   try {
     return readFileSync(path, 'utf8')
   } catch (error) {

@@ -35,6 +35,7 @@ export const GRANTS_PER_USER_MAX = 64
 const SALT_BYTES_MIN = 8
 const SALT_BYTES_MAX = 64
 const KEY_BYTES = 32
+/** Bounds the text before it is decoded. It is well above the base64 of the longest salt or key. */
 const BASE64_LENGTH_MAX = 199
 
 const NAME = /^[A-Za-z0-9][A-Za-z0-9._@-]{0,63}$/

@@ -5,7 +5,7 @@
 import type { CoordinatorClient, Stop } from '../../client/coordinator/api.ts'
 import type { AccessGrant, Principal } from '../../protocol/access.ts'
 import type { UserDirectory, UserPassword, UserPasswords } from '../../protocol/scram.ts'
-import { CLUSTER_ZNODE_PATHS } from '../cluster-znodes.ts'
+import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../cluster-znodes.ts'
 import type { Logger } from '../logger.ts'
 import { type StoredPassword, userFromJson, whyInvalidUserName } from './user-znode.ts'
 
@@ -57,13 +57,13 @@ export class ClusterUserCache implements UserDirectory {
   readonly #logger: Logger
   /** The principals of each name: that of the password, and then that of the old one if it is kept. */
   readonly #users = new Map<string, readonly User[]>()
-  readonly #watched = new Map<string, Stop>()
+  readonly #stopWatchByName = new Map<string, Stop>()
   /** Names of the users whose znodes have not been read yet. */
   readonly #unreadNames = new Set<string>()
   #hasNames = false
   #hasLoaded = false
   readonly #listeners = new Set<(principal: Principal, change: UserChange) => void>()
-  #stop: Stop = () => {}
+  #stopNamesWatch: Stop = () => {}
 
   constructor(logger: Logger) {
     this.#logger = logger
@@ -103,12 +103,12 @@ export class ClusterUserCache implements UserDirectory {
    * session. The users that are already known stay valid meanwhile.
    */
   follow(client: CoordinatorClient): void {
-    this.#stop()
-    for (const stop of this.#watched.values()) stop()
-    this.#watched.clear()
+    this.#stopNamesWatch()
+    for (const stop of this.#stopWatchByName.values()) stop()
+    this.#stopWatchByName.clear()
     this.#unreadNames.clear()
     this.#hasNames = false
-    this.#stop = client.watchChildren(CLUSTER_ZNODE_PATHS.users, (names) =>
+    this.#stopNamesWatch = client.watchChildren(CLUSTER_ZNODE_PATHS.users, (names) =>
       this.#onNames(client, names ?? []),
     )
   }
@@ -118,23 +118,23 @@ export class ClusterUserCache implements UserDirectory {
       this.#logger.error({ users: names.length }, `more than ${USERS_MAX} users: the last ones cannot log in`)
     const listed = new Set(names.slice(0, USERS_MAX))
     this.#hasNames = true
-    for (const [name, stop] of this.#watched) {
+    for (const [name, stop] of this.#stopWatchByName) {
       if (listed.has(name)) continue
       stop()
-      this.#watched.delete(name)
+      this.#stopWatchByName.delete(name)
       this.#unreadNames.delete(name)
     }
     for (const name of this.#users.keys()) if (!listed.has(name)) this.#forget(name)
     for (const name of listed) {
-      if (this.#watched.has(name)) continue
+      if (this.#stopWatchByName.has(name)) continue
       this.#unreadNames.add(name)
-      const stop = client.watchData(`${CLUSTER_ZNODE_PATHS.users}/${name}`, (znode) => {
+      const stop = client.watchData(userZnodePath(name), (znode) => {
         this.#unreadNames.delete(name)
         if (znode === null) this.#forget(name)
         else this.learn(name, new TextDecoder().decode(znode.data))
         this.#hasLoaded ||= this.isComplete()
       })
-      this.#watched.set(name, stop)
+      this.#stopWatchByName.set(name, stop)
     }
     this.#hasLoaded ||= this.isComplete()
   }
@@ -147,8 +147,8 @@ export class ClusterUserCache implements UserDirectory {
     const znode = whyInvalidUserName(name) === null ? userFromJson(json) : null
     if (znode === null) {
       this.#logger.error(
-        { znode: `${CLUSTER_ZNODE_PATHS.users}/${name}` },
-        `${CLUSTER_ZNODE_PATHS.users}/${name} is not a valid user record, so this user cannot log in: run \`catenary user remove\`, and add the user again`,
+        { znode: userZnodePath(name) },
+        `${userZnodePath(name)} is not a valid user record, so this user cannot log in: run \`catenary user remove\`, and add the user again`,
       )
       return this.#forget(name)
     }

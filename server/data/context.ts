@@ -6,7 +6,7 @@ import type { HealthReport } from '../../protocol/health.ts'
 import type { ChainId, Incarnation, ServerId } from '../../protocol/ids.ts'
 import type { ReplicationProtocolTraits } from '../../protocol/replication.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
-import type { AdminTicket } from '../../protocol/ticket.ts'
+import type { UserTicket } from '../../protocol/ticket.ts'
 import type { FsyncPolicy } from '../../storage/wal/wal.ts'
 import type { DataServerEnvironment, WorkSignCarrier } from './environment.ts'
 
@@ -54,7 +54,7 @@ export interface ServerSettings {
   /** Returns the client addresses of the coordinators, for the status. Default: the status names none. */
   readonly coordinators?: () => readonly string[]
   /** Returns the ticket of a user who has logged in. Default: nobody gets one. */
-  readonly ticketOf?: (principal: Principal) => AdminTicket | null
+  readonly ticketOf?: (principal: Principal) => UserTicket | null
   /**
    * Returns the CA of the cluster's certificates, for a command that has logged in. Default: there is none.
    */
