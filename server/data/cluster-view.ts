@@ -16,6 +16,12 @@ import { rangesContainSlot, SLOT_COUNT, slotOfKey } from '../../protocol/slots.t
 import type { Address } from '../../protocol/transport.ts'
 import type { DataServerEnvironment } from './environment.ts'
 
+interface RedisListener extends Address {
+  /** The second Redis port, or 0 if there is none. */
+  readonly replicaPort: number
+  readonly isProxy: boolean
+}
+
 export class ClusterView {
   /**
    * Callbacks that get the keys of every request, to count the load of each slot. They are in this class
@@ -35,10 +41,7 @@ export class ClusterView {
   readonly #addresses = new Map<ServerId, ServerAddressAndLocation>()
   readonly #waitingForConfig: (() => void)[] = []
   /** Addresses of the Redis listeners. */
-  readonly #redisListeners = new Map<
-    ServerId,
-    { host: string; port: number; replicaPort: number; isProxy: boolean }
-  >()
+  readonly #redisListeners = new Map<ServerId, RedisListener>()
   #registered: readonly string[] = []
   #map: ClusterMap | null = null
   /** The configurations that the map for clients contains. */
@@ -116,24 +119,25 @@ export class ClusterView {
    * are down.
    */
   learnServer(registration: ServerRegistration): boolean {
-    const { server, host, port, zone, site, redisPort = 0, redisReplicaPort: replicaPort = 0 } = registration
+    const { server, host, port, zone, site } = registration
     this.httpListeners.set(server, { host, port: registration.httpPort })
+    const hasNewRedisPorts = this.#learnRedisListener(registration)
     const known = this.#addresses.get(server)
-    const listener = this.#redisListeners.get(server)
-    const sameListener = (listener?.port ?? 0) === redisPort && (listener?.replicaPort ?? 0) === replicaPort
-    const samePlace = known?.zone === zone && known.site === site
-    if (redisPort === 0) this.#redisListeners.delete(server)
-    else
-      this.#redisListeners.set(server, {
-        host,
-        port: redisPort,
-        replicaPort,
-        isProxy: registration.isRedisProxy === true,
-      })
-    if (samePlace && known.host === host && known.port === port && sameListener) return false
+    const isSame = known?.host === host && known.port === port && known.zone === zone && known.site === site
+    if (isSame && !hasNewRedisPorts) return false
     this.#addresses.set(server, { host, port, zone, ...(site !== undefined && { site }) })
     this.#map = null
     return true
+  }
+
+  /** @returns whether the server's Redis ports have changed. */
+  #learnRedisListener(registration: ServerRegistration): boolean {
+    const { server, host, redisPort: port = 0, redisReplicaPort: replicaPort = 0 } = registration
+    const isProxy = registration.isRedisProxy === true
+    const known = this.#redisListeners.get(server)
+    if (port === 0) this.#redisListeners.delete(server)
+    else this.#redisListeners.set(server, { host, port, replicaPort, isProxy })
+    return (known?.port ?? 0) !== port || (known?.replicaPort ?? 0) !== replicaPort
   }
 
   /** Notes which servers are registered now. */
@@ -242,7 +246,8 @@ export class ClusterView {
 
   /**
    * Whether every key is in a slot that this chain owns or is receiving. A client with an old map may ask the
-   * wrong chain. For slots that are moving, the replica makes the final check.
+   * wrong chain. For slots that are moving, the replica makes the final check. It also passes the keys to
+   * `keyCounters`.
    */
   #owns(chain: ChainId, keys: readonly Key[]): boolean {
     const config = this.#chains.get(chain)
@@ -250,6 +255,7 @@ export class ClusterView {
     if (this.keyCounters.size > 0) for (const count of this.keyCounters) count(keys)
     const { moving } = config
     const ranges = moving?.to === chain ? [...config.slots, ...moving.slots] : config.slots
+    // A chain that has all slots needs no hash of any key.
     const [only] = ranges
     if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
     return keys.every((key) => rangesContainSlot(ranges, slotOfKey(key)))

@@ -46,10 +46,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
   readonly local: Pick<LocalCalls, 'times' | 'onTick'>
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
-  readonly native: Pick<
-    NativeProtocolListener,
-    'activity' | 'times' | 'activity' | 'mapSubscribers' | 'endIteration'
-  >
+  readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'mapSubscribers' | 'endIteration'>
   readonly scrubs: ScrubDriver
   readonly log: Pick<ChainLog, 'write' | 'writeHints'>
   readonly durability: Pick<WalDurabilitySetting, 'policy'>
@@ -117,7 +114,7 @@ export class ServerIterationDriver {
     for (const { chain, config } of touched) if (config?.removed) lifecycle.remove(chain)
     peers.deliverOwn()
     if (this.#isResting && touched.some(({ isIdle }) => !isIdle)) this.#wake()
-    if (touched.some(this.#needsShorterTicks)) this.#tickEvery(1)
+    if (touched.some(this.#needsShorterTicks)) this.#tickEvery(this.#usualTickMs)
   }
 
   /** Lets each replica batch this iteration's output into one message for each neighbour. */
@@ -147,12 +144,12 @@ export class ServerIterationDriver {
    * and are nearly all the CPU cost of an idle server.
    */
   startTicks(): void {
-    this.#tickEvery(1)
+    this.#tickEvery(this.#usualTickMs)
   }
 
-  #tickEvery(factor: number): void {
+  #tickEvery(ms: number): void {
     this.#ticker?.cancel()
-    this.#tickMs = factor * this.#usualTickMs
+    this.#tickMs = ms
     this.#ticker = this.#server.environment.timers.every(this.#tickMs, this.#onTick)
   }
 
@@ -178,7 +175,7 @@ export class ServerIterationDriver {
     replicas.stepAll({ type: 'tick' })
     replicas.forgetEntries()
     if (options.rests === false || !replicas.areIdle || scrubs.order !== null) this.#wake()
-    else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR)
+    else if (++this.#idleTicks === IDLE_TICKS) this.#tickEvery(RESTING_FACTOR * this.#usualTickMs)
     health.onTick(stepMs, this.#tickMs)
     this.#server.work.onTick()
     this.#server.local.onTick(stepMs)
@@ -191,7 +188,7 @@ export class ServerIterationDriver {
   }
 
   #wake(): void {
-    if (this.#tickMs !== this.#usualTickMs) this.#tickEvery(1)
+    if (this.#tickMs !== this.#usualTickMs) this.#tickEvery(this.#usualTickMs)
     this.#idleTicks = 0
   }
 }

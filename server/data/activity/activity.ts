@@ -30,7 +30,10 @@ export class ClientActivity {
   readonly connections = new ConnectedCallers(() => this.nowMs())
   /** The counts for the next report, or null while nobody waits for one. */
   window: ActivityWindow | null = null
-  /** When the input that is being handled began to wait, or else to run. Requests share it, which saves reading the clock. */
+  /**
+   * When the input that is being handled began to wait, or else to run. Requests share it, which saves reading
+   * the clock.
+   */
   inputBeganMs = 0
   readonly #environment: Pick<DataServerEnvironment, 'clock' | 'timers'>
   #slowRequests: SlowRequest[] = []

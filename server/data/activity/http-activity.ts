@@ -64,6 +64,7 @@ export class HttpActivity {
     })
   }
 
+  /** Keeps one open caller for each socket. A login of another user closes the previous caller. */
   #setCaller(socket: Socket, caller: Caller): void {
     const { connections } = this.#activity
     if (socket.destroyed) return connections.onClosed(caller)

@@ -49,7 +49,7 @@ export class NativeActivity {
     if (caller !== null) window.countRequest(caller, message.type === 'write' ? 'write' : 'read', keys)
   }
 
-  /** Records a read on the fast path. One of several keys is timed, because it can be slow. */
+  /** Records a read on the fast path. A read of more than one key is timed by itself, because it can be slow. */
   onFastRead(client: string, command: ReadCommand & { type: 'get' }): void {
     const caller = this.#findCaller(client)
     if (caller === null) return
@@ -93,7 +93,10 @@ export class NativeActivity {
     )
   }
 
-  /** Returns null for a forwarder. A user cannot hide under that name, because it is not a member. */
+  /**
+   * Returns null for a server that forwards its own callers' requests. A user cannot hide by taking a
+   * forwarder's name, because only a process of the cluster counts as one.
+   */
   #findCaller(client: string): Caller | null {
     if (this.#last?.client === client) return this.#last.caller
     const caller = this.callerOf(client)

@@ -16,6 +16,7 @@ import { GREATEST_KEY } from '../../../protocol/limits.ts'
 import { supportsFeature, unsupportedFeatureMessage } from '../../../protocol/replication.ts'
 import { mergeRanges, type SlotRange, sumOverSlots } from '../../../protocol/slots.ts'
 import { asError } from '../../../runtime/as-error.ts'
+import { PLAIN_TEXT } from '../../../runtime/http/guard.ts'
 import type { RouteHandler } from '../../../runtime/http/listener.ts'
 import type { Logger } from '../../../runtime/logger.ts'
 import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
@@ -53,14 +54,15 @@ const STALLED_MS = 30_000
 const CATCH_UP_MS = 3000
 /** One iteration of the event loop reads at most this many items. */
 const PAGE_ITEMS_MAX = 1024
-const TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
-export function backupRoute(options: {
+interface BackupRouteOptions {
   readonly server: DataServer
   readonly clusterId: string
   readonly logger: Logger
-}): RouteHandler {
-  const { server, logger } = options
+}
+
+export function backupRoute(options: BackupRouteOptions): RouteHandler {
+  const { server } = options
   let running = 0
   return async (request, response, query) => {
     if (request.method !== 'GET') return refuse(response, 405, 'only GET')
@@ -93,46 +95,58 @@ export function backupRoute(options: {
       return refuse(response, 503, asError(error).message)
     }
 
-    const { header, snapshot, mustCountKeys } = backup
-    const begunMs = performance.now()
-    // Copies older than this seq are not trusted. A scrub raises it when it finds that the members differ.
-    const oldestTrustedSeq = () => server.hosted(chain)?.store.scrubProgress?.copiesFrom
-    const oldestTrustedSeqAtStart = oldestTrustedSeq()
     running++
     try {
-      const isDamaged = server.damage.reasonFor(chain) !== null
-      if (isDamaged || server.hosted(chain)?.status.lostRows)
-        await readWithoutSending(response, header, snapshot)
-      let { keys } = header
-      if (mustCountKeys) {
-        const sizes = await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))
-        keys = sumOverSlots(header.slots, sizes.keys)
-      }
-      response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
-      const items = await streamItems(response, { ...header, keys }, snapshot)
-      if (oldestTrustedSeq() !== oldestTrustedSeqAtStart)
-        throw new Error(`a scrub has found meanwhile that the members of ${chain} differ; try again`)
-      response.end(encodeJsonBlock('chain-end', { chain: header.chain, items }))
-      const ms = Math.round(performance.now() - begunMs)
-      logger.info({ event: 'backup', ...header, items, ms }, `${chain} was copied at seq ${header.seq}`)
-    } catch (error) {
-      if (error instanceof DamagedRowError && !response.headersSent)
-        return refuse(
-          response,
-          503,
-          `the data of ${chain} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
-        )
-      logger.warn({ event: 'backup', ...header, err: error }, `the copy of ${chain} was aborted`)
-      endWithError(response, asError(error).message)
+      await sendBackup(response, backup, options)
     } finally {
       running--
-      snapshot.close()
+      backup.snapshot.close()
     }
   }
 }
 
+/** Streams a backup that has begun. If that fails, it tells the reader why. */
+async function sendBackup(
+  response: ServerResponse,
+  backup: ChainBackup,
+  { server, logger }: BackupRouteOptions,
+): Promise<void> {
+  const { header, snapshot, mustCountKeys } = backup
+  const chain = asChainId(header.chain)
+  const begunMs = performance.now()
+  // Copies older than this seq are not trusted. A scrub raises it when it finds that the members differ.
+  const oldestTrustedSeq = () => server.hosted(chain)?.store.scrubProgress?.copiesFrom
+  const oldestTrustedSeqAtStart = oldestTrustedSeq()
+  try {
+    const isDamaged = server.damage.reasonFor(chain) !== null
+    if (isDamaged || server.hosted(chain)?.status.lostRows)
+      await readWithoutSending(response, header, snapshot)
+    let { keys } = header
+    if (mustCountKeys) {
+      const sizes = await measureSlotSizes(snapshot, createHttpProcessingHeartbeat(response))
+      keys = sumOverSlots(header.slots, sizes.keys)
+    }
+    response.writeHead(200, { 'content-type': 'application/octet-stream' }).flushHeaders()
+    const items = await streamItems(response, { ...header, keys }, snapshot)
+    if (oldestTrustedSeq() !== oldestTrustedSeqAtStart)
+      throw new Error(`a scrub has found meanwhile that the members of ${chain} differ; try again`)
+    response.end(encodeJsonBlock('chain-end', { chain: header.chain, items }))
+    const ms = Math.round(performance.now() - begunMs)
+    logger.info({ event: 'backup', ...header, items, ms }, `${chain} was copied at seq ${header.seq}`)
+  } catch (error) {
+    if (error instanceof DamagedRowError && !response.headersSent)
+      return refuse(
+        response,
+        503,
+        `the data of ${chain} on ${server.id} is damaged: ${error.message}. See "Damaged data" in docs/operating/DAMAGED-FILES.md`,
+      )
+    logger.warn({ event: 'backup', ...header, err: error }, `the copy of ${chain} was aborted`)
+    endWithError(response, asError(error).message)
+  }
+}
+
 function refuse(response: ServerResponse, status: number, why: string): void {
-  response.writeHead(status, TEXT).end(`${why}\n`)
+  response.writeHead(status, PLAIN_TEXT).end(`${why}\n`)
 }
 
 /** Tells the reader why its backup ends early, if it still reads. */

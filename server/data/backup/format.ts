@@ -144,6 +144,8 @@ const ITEM_OFFSETS = { valueLength: 2, version: 6, expiry: 14 } as const
 const ITEM_HEADER_BYTES = 22
 /** The approximate size of the keys and values in one block of the backup file. */
 export const ITEM_BLOCK_TARGET_BYTES = 64 * 1024
+/** Every key has at least one byte, so a block reaches its target size with at most this many items. */
+const BLOCK_ITEMS_MAX = ITEM_BLOCK_TARGET_BYTES
 /**
  * The largest payload of a block. It is above `ITEM_BLOCK_TARGET_BYTES`, because the item that crosses that
  * size is still included.
@@ -153,7 +155,7 @@ const PAYLOAD_BYTES_MAX =
   ITEM_HEADER_BYTES +
   KEY_BYTES_MAX +
   VALUE_BYTES_MAX +
-  65_536 * ITEM_HEADER_BYTES
+  BLOCK_ITEMS_MAX * ITEM_HEADER_BYTES
 
 /** The file is not a backup, or it is damaged. */
 export class BackupDamagedError extends Error {

@@ -20,8 +20,6 @@ import { iterateSortedSetMembers } from '../../../protocol/sorted-set-layout.ts'
 import type { UncountedSnapshot } from '../../../storage/durable-store.ts'
 import { buildCollectionHeaderItem, buildCollectionMemberItem } from './format.ts'
 
-type Member = readonly [name: string, value: Uint8Array]
-
 /**
  * Yields the items of the backup in key order. It yields null for a key that it leaves out, so that the
  * caller can pause among many such keys.
@@ -42,33 +40,35 @@ export function* itemsToBackUp(
     if (root === null) yield item
     else {
       yield buildCollectionHeaderItem(item, root)
-      for (const member of membersOf(snapshot, item.key, root))
-        yield member && buildCollectionMemberItem(...member)
+      yield* memberItems(snapshot, item.key, root)
     }
   }
 }
 
-function* membersOf(
+/** Yields one item for each member of a collection, and null wherever the snapshot lets its reader pause. */
+function* memberItems(
   snapshot: UncountedSnapshot,
   key: Key,
   root: CollectionRoot,
-): Generator<Member | null, void> {
+): Generator<StoredItem | null, void> {
   const { type, body, counts } = root
   const partKeyPrefix = collectionPartKeyPrefix(key, root.born)
   const readPart = (suffix: string) => snapshot.get(asKey(partKeyPrefix + suffix))?.value ?? null
-  if (type === 'list') for (const item of iterateListItems(root, readPart)) yield ['', item]
-  else if (type === 'zset')
+  if (type === 'list') {
+    for (const value of iterateListItems(root, readPart)) yield buildCollectionMemberItem('', value)
+  } else if (type === 'zset') {
     for (const { name, score } of iterateSortedSetMembers(root, readPart))
-      yield [name, Buffer.from(String(score))]
-  else if (body !== undefined) {
+      yield buildCollectionMemberItem(name, Buffer.from(String(score)))
+  } else if (body !== undefined) {
     const packed = new PackedCollectionMembers(type, body, counts[0] ?? 0)
     for (let i = 0; i < packed.size; i++) {
       const { name, value } = packed.at(i)
-      yield [name, value]
+      yield buildCollectionMemberItem(name, value)
     }
   } else {
     const prefix = asKey(partKeyPrefix + MEMBER_KEY_TYPE_TAGS[type])
-    for (const item of snapshot.items(prefix))
-      yield item && [item.key.slice(prefix.length + MEMBER_NAME_HASH_BYTES), item.value]
+    const nameAt = prefix.length + MEMBER_NAME_HASH_BYTES
+    for (const part of snapshot.items(prefix))
+      yield part && buildCollectionMemberItem(part.key.slice(nameAt), part.value)
   }
 }

@@ -33,10 +33,8 @@ export class ChainHost extends ChainOutboxHost {
   constructor(options: ReplicaHostOptions & { readonly tailReadsOnly?: boolean }) {
     super(options)
     this.replica = createReplica(options)
-    const {
-      view,
-      options: { hasFastPath = true },
-    } = options.server
+    const { view } = options.server
+    const { hasFastPath = true } = options.server.options
     this.fastPath = hasFastPath ? new ChainFastPath(this.replica, view) : undefined
     this.#reconfigurations = new ReconfigurationLogger(options.self, options.server.environment.logger)
   }
@@ -131,6 +129,7 @@ export class ChainHost extends ChainOutboxHost {
     return this.#wasIdle && this.#isUnchanged
   }
 
+  /** Whether the replica has no work, and has had no new entry or configuration since the last tick. */
   get #isUnchanged(): boolean {
     const { log, config } = this.replica
     return (

@@ -43,6 +43,9 @@ import type { ReplicaHost } from '../hosting/replica-host.ts'
 type OwnEvent = ResumedRequestEvent | LogReadEvent | Extract<ReplicaEvent, { type: 'damaged-row' }>
 export type ChainHostEvent = ProtocolEvent<ChainMessage> | OwnEvent
 
+/** Damaged data is deleted only if at least this many other servers have the chain. */
+const COPIES_BEFORE_DISCARD_MIN = 2
+
 /** The servers' codec already knows the chain's messages, so they need no wrapping. */
 const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
   pack: (message) => message,
@@ -58,10 +61,12 @@ const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
  */
 export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> implements ReplicaOutbox {
   abstract readonly replica: Replica
-  /** Whether this iteration has had a reader that needs the server's lease, and one that wants to cache. */
+  /** Whether this iteration has had a reader that needs the server's lease. */
   #needsLease = false
+  /** Whether this iteration has had a reader that has asked for a delegation. */
   #isCaching = false
   #isDiscarding = false
+  /** Whether the replica has paused for its store, and so needs a flush when the store has written a batch. */
   #awaitsStore = false
 
   constructor(options: ReplicaHostOptions) {
@@ -92,18 +97,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
    */
   #discardIfReplaced(): void {
     const { replica, server } = this
-    const isReplaced = () => {
-      const wantedMemberCount = Math.max(
-        2,
-        server.environment.savedState?.options?.replicationFactor ?? Infinity,
-      )
-      const { members = [], joining = null, epoch = 0 } = this.config ?? {}
-      // A configuration from the disk may be older than this replica's last time as a member.
-      if (epoch <= this.store.meta.memberEpoch) return false
-      const areAllServingElsewhere = members.every((member) => member.serving && member.server !== server.id)
-      return areAllServingElsewhere && joining === null && members.length >= wantedMemberCount
-    }
-    if (this.#isDiscarding || !isReplaced()) return
+    if (this.#isDiscarding || !this.#isReplaced()) return
     if (replica.damage === null) return this.reportDamage('a row is damaged, and only members repair rows')
     if (awaitsDifferingKeys(replica)) return
     this.#isDiscarding = true
@@ -113,13 +107,25 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
       .then(
         () => {
           this.#isDiscarding = false
-          if (!isReplaced() || replica.incoming !== null || replica.log.last > 0) return
+          if (!this.#isReplaced() || replica.incoming !== null || replica.log.last > 0) return
           replica.damage = null
           server.damage.forget(this.chain)
         },
         (error) => server.failStorage(error),
       )
       .catch(server.environment.onBug)
+  }
+
+  /** Whether the chain has all the members that it wants, and this server is none of them. */
+  #isReplaced(): boolean {
+    const { server } = this
+    const replicationFactor = server.environment.savedState?.options?.replicationFactor ?? Infinity
+    const wantedMemberCount = Math.max(COPIES_BEFORE_DISCARD_MIN, replicationFactor)
+    const { members = [], joining = null, epoch = 0 } = this.config ?? {}
+    // A configuration from the disk may be older than this replica's last time as a member.
+    if (epoch <= this.store.meta.memberEpoch) return false
+    const areAllServingElsewhere = members.every((member) => member.serving && member.server !== server.id)
+    return areAllServingElsewhere && joining === null && members.length >= wantedMemberCount
   }
 
   /** Makes the next flush tell the server that it needs its lease. */

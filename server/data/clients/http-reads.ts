@@ -13,6 +13,7 @@ export function createLocalReader(server: DataServer): LocalReader {
   return (key) => new Promise((resolve) => queue.add(() => resolve(readAtOnce(server, key))))
 }
 
+/** @returns the value, null if the key is absent, or undefined if the read must be forwarded. */
 function readAtOnce(server: DataServer, key: Key): VersionedValue | null | undefined {
   const { view, local, native, scheduler } = server
   const slot = slotOfKey(key)

@@ -73,6 +73,7 @@ export interface OperationLatencies {
   readonly times: LatencyHistogram
 }
 
+/** The latencies and failures of one listener's requests. */
 export class ListenerTimes {
   readonly #histograms: (LatencyHistogram | null)[] = new Array<LatencyHistogram | null>(
     FIRST_WRITE_CATEGORY + WRITES.length,
@@ -80,6 +81,7 @@ export class ListenerTimes {
   readonly #failures = new Map<ErrorCode, number>()
   /** The categories of the requests answered in this iteration. */
   readonly #categories = new Uint8Array(ANSWERS_MAX)
+  /** The start times of those requests (see `MICROS_MASK`). */
   readonly #stamps = new Int32Array(ANSWERS_MAX)
   /** Number of successful requests since the start. */
   answerCount = 0

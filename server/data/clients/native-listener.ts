@@ -39,6 +39,7 @@ import {
   latencyCategoryOfWrite,
   STRONG_GET,
 } from './listener-times.ts'
+import { ClusterMapSubscribers } from './map-subscribers.ts'
 import { PendingCalls, type UserAwaitingReply, uncertainWriteFailure } from './pending-calls.ts'
 import type { ScanCommand, ScanQueue } from './scan-queue.ts'
 import type { WantedDelegation } from './slow-holders.ts'
@@ -376,6 +377,7 @@ export class NativeProtocolListener {
     return null
   }
 
+  /** Queues more work for a request behind its client's other work. It is dropped if the client has left. */
   later(request: RequestId, piece: () => void): void {
     const pending = this.#pending.get(request)
     if (pending === null) return
@@ -465,84 +467,5 @@ export class NativeProtocolListener {
     this.mapSubscribers.forget(client)
     this.activity.onDisconnected(client)
     this.#server.outgoing.forgetClient(client)
-  }
-}
-
-/**
- * Most clients that are remembered for updates of the cluster map. A limit is needed because over NATS the
- * server may not notice that a client is gone. At the limit, the client with the oldest map request is
- * forgotten.
- */
-const CLIENTS_MAX = 10_000
-/** Most maps that are sent in one iteration, so that many clients do not block the event loop. */
-const MAPS_AT_ONCE_MAX = 200
-/**
- * A map request counts as recent for this long. A client that waits for a failover asks every second at first,
- * and in a long outage about every five seconds (client/core/outages.ts).
- */
-const RECENT_REQUEST_MS = 6_000
-
-/**
- * Remembers the clients that have requested the map, and sends it again when a server is added or changes its
- * address. So even an idle client learns of new servers before the last server that it knows is stopped.
- *
- * A client that has asked lately may be waiting for a failover. It gets the map again as soon as a chain has
- * another head or tail.
- */
-export class ClusterMapSubscribers {
-  readonly #view: ClusterView
-  readonly #outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
-  readonly #nowMs: () => number
-  /** When each client last asked, oldest first. */
-  readonly #clients = new Map<string, number>()
-  #headOrTailChanges = 0
-  /** Clients that have not been sent the newest map yet. */
-  #outdated = new Set<string>()
-
-  constructor(view: ClusterView, outgoing: Pick<OutgoingMessageBatcher, 'toClient'>, nowMs: () => number) {
-    this.#nowMs = nowMs
-    this.#view = view
-    this.#outgoing = outgoing
-  }
-
-  /** Answers a client's request for the map. */
-  answer(client: string, call: number): void {
-    this.forget(client)
-    this.#clients.set(client, this.#nowMs())
-    if (this.#clients.size > CLIENTS_MAX) this.forget(this.#clients.keys().next().value ?? client)
-    this.#send(client, call)
-  }
-
-  forget(client: string): void {
-    this.#clients.delete(client)
-    this.#outdated.delete(client)
-  }
-
-  onAddressesChanged(): void {
-    this.#outdated = new Set(this.#clients.keys())
-  }
-
-  /**
-   * Sends the new map to some of the clients that have an outdated one.
-   * @returns whether others are left.
-   */
-  sendUpdates(): boolean {
-    if (this.#headOrTailChanges !== this.#view.headOrTailChanges) {
-      this.#headOrTailChanges = this.#view.headOrTailChanges
-      const sinceMs = this.#nowMs() - RECENT_REQUEST_MS
-      for (const [client, askedAtMs] of this.#clients) if (askedAtMs >= sinceMs) this.#outdated.add(client)
-    }
-    if (this.#outdated.size === 0) return false
-    let sent = 0
-    for (const client of this.#outdated) {
-      this.#outdated.delete(client)
-      this.#send(client, 0)
-      if (++sent === MAPS_AT_ONCE_MAX) break
-    }
-    return this.#outdated.size > 0
-  }
-
-  #send(client: string, call: number): void {
-    this.#outgoing.toClient(client, { type: 'map-reply', call, map: this.#view.map })
   }
 }

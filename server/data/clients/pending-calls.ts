@@ -14,7 +14,9 @@ interface PendingCall {
   readonly call: number
   /** The category of the request, as `ListenerTimes` counts it. */
   readonly category: RequestLatencyCategory
+  /** When the request began (`ListenerTimes.stamp`). */
   readonly stamp: number
+  /** Null for a process of the cluster, which has no limit of its own and needs no rights. */
   readonly user: UserAwaitingReply | null
   /** The command, if the request is a scan. */
   scan?: ScanCommand
@@ -66,6 +68,10 @@ export class PendingCalls {
     return this.#weightByUser.get(principal.name) ?? 0
   }
 
+  /**
+   * Records a request, and returns its new id. The parameters are the fields of `PendingCall`. They come one by
+   * one, so that a request allocates only one object here.
+   */
   add(
     client: string,
     call: number,

@@ -119,18 +119,22 @@ export class SlowHolders {
     const { principal, client } = request
     if (this.isOfOtherUser(principal, client)) return 'late-connection'
     const nowMs = this.#options.nowMs()
-    for (const [name, { askedAtMs }] of this.#connections) {
-      if (nowMs - askedAtMs < FORGET_AFTER_MS) break
-      this.#connections.delete(name)
-    }
+    this.#forgetIdleConnections(nowMs)
     const user = this.#userOf(principal)
     const known = this.#connections.get(client)
     if (nowMs < user.pausedUntilMs && (known?.user !== user || user.isWhollyPaused)) return 'late-user'
     const connection = known?.user === user ? known : new Connection(request, user, nowMs)
     connection.onRequest(request, nowMs)
-    this.#connections.delete(client)
+    this.#connections.delete(client) // this makes it the newest entry
     this.#connections.set(client, connection)
     return nowMs < connection.pausedUntilMs ? 'late-connection' : null
+  }
+
+  #forgetIdleConnections(nowMs: number): void {
+    for (const [client, { askedAtMs }] of this.#connections) {
+      if (nowMs - askedAtMs < FORGET_AFTER_MS) break
+      this.#connections.delete(client)
+    }
   }
 
   #userOf(principal: Principal): User {

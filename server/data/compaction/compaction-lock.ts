@@ -1,6 +1,7 @@
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
+import { nullIfNoNode } from '../../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { compactionLockPath } from '../../../runtime/compaction-znodes.ts'
 
@@ -26,7 +27,7 @@ export class CompactionLock {
   async take(chain: ChainId): Promise<string | null> {
     await this.release()
     const path = compactionLockPath(chain)
-    const znode = await this.#read(path)
+    const znode = await nullIfNoNode(this.#client.getData(path))
     if (znode !== null) return new TextDecoder().decode(znode.data)
     await this.#client.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     this.#path = path
@@ -44,15 +45,8 @@ export class CompactionLock {
     const path = this.#path
     if (path === null) return
     await this.#client.sync(path)
-    const znode = await this.#read(path)
+    const znode = await nullIfNoNode(this.#client.getData(path))
     if (znode?.stat.ephemeralOwner === this.#client.session.sessionId) await this.#client.delete(path)
     this.#path = null
-  }
-
-  #read(path: string) {
-    return this.#client.getData(path).catch((error: unknown) => {
-      if (isCoordinatorError(error, 'NO_NODE')) return null
-      throw error
-    })
   }
 }

@@ -18,6 +18,7 @@ export interface ClockSample {
   readonly atMs: number
 }
 
+/** The `trustedSinceMs` of a clock that is not trusted. */
 const NEVER = Number.POSITIVE_INFINITY
 
 export const toClockSample = ({ wallMs, trustedMs }: WallClockReading, nowMs: number): ClockSample => ({
@@ -106,7 +107,8 @@ function winningClock(own: ClockSample, others: readonly ClockSample[]): ClockSa
   const all = [own, ...others]
   const votesFor = (clock: ClockSample) => all.filter((other) => agree(clock, other)).length
   return all.reduce((best, clock) => {
-    const lead = votesFor(clock) - votesFor(best)
-    return lead > 0 || (lead === 0 && clock.trustedSinceMs < best.trustedSinceMs) ? clock : best
+    const extraVotes = votesFor(clock) - votesFor(best)
+    const winsTie = extraVotes === 0 && clock.trustedSinceMs < best.trustedSinceMs
+    return extraVotes > 0 || winsTie ? clock : best
   })
 }

@@ -34,7 +34,7 @@ export class CutOffDetector {
    * @returns what this server cannot reach, or null if it is not cut off.
    */
   onTick(stepMs: number, reachability: Reachability): string | null {
-    const { self, links, isReported, silenceMs } = reachability
+    const { self, isReported } = reachability
     const chains = reachability.chains.filter(({ members }) => members.length > 0)
     const ownChains = chains.filter(({ members }) => members.some(({ server }) => server === self))
     const blockersByChain = (ownChains.length > 0 ? ownChains : chains).map((chain) =>
@@ -48,9 +48,12 @@ export class CutOffDetector {
     this.#unreportedMs = isBlocked && !isReported ? this.#unreportedMs + stepMs : 0
     if (!isBlocked || isFailoverDue) this.#overruledMs = 0
     else if (isReported) this.#overruledMs += stepMs
-    if (!isBlocked) return null
+    return isBlocked ? this.#verdict(blockersByChain.flat(), reachability) : null
+  }
 
-    const names = [...new Set(blockersByChain.flat().map(({ server }) => server))].join(', ')
+  /** Returns what this server cannot reach, or null while its chains have not been blocked for long enough. */
+  #verdict(blockers: ChainConfig['members'], { links, silenceMs }: Reachability): string | null {
+    const names = [...new Set(blockers.map(({ server }) => server))].join(', ')
     const graceMs = HEALTH_LIMITS.cutOffSilences * silenceMs
     if (this.#overruledMs >= graceMs) return `it does not reach ${names}`
     // Wait longer if this server still hears most other servers. The coordinators' leader has then probably

@@ -6,7 +6,7 @@
 import type { ChainConfig } from '../../../protocol/chain-config.ts'
 import { type ClusterMap, type Durability, serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
 import type { HealthReport, LinkHealth } from '../../../protocol/health.ts'
-import { asMillis, type Incarnation, type ServerId } from '../../../protocol/ids.ts'
+import { asMillis, asServerId, type Incarnation, type ServerId } from '../../../protocol/ids.ts'
 import {
   type HealthProbe,
   type HealthProbeReply,
@@ -30,12 +30,14 @@ import type { WorkSigns } from './work-signs.ts'
 
 interface Link {
   readonly sensor: LinkSensor
+  /** Whether the two servers share a chain, or this one is a spare and the other one a head. */
   isNeeded: boolean
   /** The transport's count of the bytes from that server, as of the last tick. */
   receivedBytes: number
-  clock: ClockSample | null
   /** The last tick at which that count had grown. */
   receivedAtMs: number
+  /** The newest sample of that server's wall clock. */
+  clock: ClockSample | null
   /** When the newest probe that has been answered was sent. */
   answeredProbeMs: number
 }
@@ -74,6 +76,7 @@ export class HealthMonitor {
   readonly #heardUnregisteredMs = new Map<ServerId, number>()
   /** The map from which the links were chosen, or null if they must be chosen again. */
   #chosenFrom: ClusterMap | null = null
+  /** Whether this server is in no chain. */
   #isSpare = false
   /** The time from which the next tick is so late that the process must have been paused. */
   #tickLateAtMs = Number.POSITIVE_INFINITY
@@ -90,6 +93,7 @@ export class HealthMonitor {
   /** This server's measurements up to now. */
   get report(): HealthReport {
     const { id, replicas, durability } = this.#server
+    const hungMs = Math.max(HEALTH_LIMITS.hungMs, HEALTH_LIMITS.hungSilences * this.#silenceMs)
     const links: [ServerId, LinkHealth][] = []
     for (const [server, { sensor }] of this.#links) {
       const { health } = sensor
@@ -100,7 +104,7 @@ export class HealthMonitor {
       incarnation: replicas.incarnation,
       // With a weaker durability no write waits for a sync, so a slow disk does not slow the chain.
       syncMs: durability() === 'sync' ? Math.round(this.#disk.syncMs) : 0,
-      isDiskHung: this.#disk.runningMs >= Math.max(HEALTH_LIMITS.hungMs, 4 * this.#silenceMs),
+      isDiskHung: this.#disk.runningMs >= hungMs,
       lagMs: Math.round(this.#loop.lagMs),
       loadMs: Math.round(this.#loop.loadMs),
       isBusy: this.#loop.isBusy,
@@ -251,7 +255,7 @@ export class HealthMonitor {
   /** Notes which servers are registered. A server that has left the cluster is no longer probed. */
   learnRegistered(servers: readonly string[]): void {
     this.#registered = new Set(servers)
-    for (const server of servers) this.#heardUnregisteredMs.delete(server as ServerId)
+    for (const server of servers) this.#heardUnregisteredMs.delete(asServerId(server))
     this.#chosenFrom = null
   }
 
@@ -271,7 +275,7 @@ export class HealthMonitor {
    * 2. If both forgot their link, n2 would seem well, and join again. n3 would leave next, and n1 never.
    */
   #chooseLinks(): void {
-    const { id, view, options, work } = this.#server
+    const { id, view } = this.#server
     if (this.#chosenFrom === view.map) return
     this.#chosenFrom = view.map
     const chains = view.chains.map(serversOf)
@@ -284,21 +288,29 @@ export class HealthMonitor {
       const isNeeded = sharesChain || (this.#isSpare && heads.has(server))
       const known = this.#links.get(server)
       const isOfInterest = this.#isSpare || !inChains.has(server) || known?.sensor.health?.state === 'silent'
-      if (!sharesChain && !(isOfInterest && this.#registered.has(server))) this.#links.delete(server)
-      else if (known !== undefined) known.isNeeded = isNeeded
+      const isProbed = sharesChain || (isOfInterest && this.#registered.has(server))
+      if (!isProbed) this.#links.delete(server)
       else {
-        // The first sign opens the connection, so that it is ready when long work begins.
-        if (options.workSignCarrier?.isOnlyWay) work.send([server])
-        this.#links.set(server, {
-          sensor: new LinkSensor(incarnation, this.#nowMs),
-          isNeeded,
-          receivedBytes: 0,
-          clock: null,
-          receivedAtMs: Number.NEGATIVE_INFINITY,
-          answeredProbeMs: this.#nowMs,
-        })
+        const link = known ?? this.#addLink(server, incarnation)
+        link.isNeeded = isNeeded
       }
     }
+  }
+
+  #addLink(server: ServerId, incarnation: Incarnation): Link {
+    const { options, work } = this.#server
+    // The first sign opens the connection, so that it is ready when long work begins.
+    if (options.workSignCarrier?.isOnlyWay) work.send([server])
+    const link: Link = {
+      sensor: new LinkSensor(incarnation, this.#nowMs),
+      isNeeded: false,
+      receivedBytes: 0,
+      receivedAtMs: Number.NEGATIVE_INFINITY,
+      clock: null,
+      answeredProbeMs: this.#nowMs,
+    }
+    this.#links.set(server, link)
+    return link
   }
 
   /** Notes that a payload has arrived from a server. */

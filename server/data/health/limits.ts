@@ -29,10 +29,11 @@ export const HEALTH_LIMITS = {
   /** A link is saturated if more bytes than this wait for it. A round trip then shows its queue. */
   saturatedBytes: 64 * 1024,
   /**
-   * The disk counts as hung if a sync has run for this long, or for four times the cluster's silence timeout
-   * if that is more.
+   * The disk counts as hung if a sync has run for this long, or for `hungSilences` times the cluster's silence
+   * timeout if that is more.
    */
   hungMs: 2000,
+  hungSilences: 4,
   /**
    * One tick adds at most this much to the age of a running sync, because the process may have been paused.
    */

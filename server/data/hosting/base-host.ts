@@ -246,7 +246,9 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.store
       .flush()
       .then(
-        () => this.config?.removed || this.step({ type: 'store-flushed' }),
+        () => {
+          if (!this.config?.removed) this.step({ type: 'store-flushed' })
+        },
         (error) => this.server.failStorage(error),
       )
       .catch(this.server.environment.onBug)
@@ -269,6 +271,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.#listenerOf(request).later(request, piece)
   }
 
+  /** Requests from inside this process have negative ids, and those of native clients positive ones. */
   #listenerOf(request: RequestId) {
     return request < 0 ? this.server.local : this.server.native
   }

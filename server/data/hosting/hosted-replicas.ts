@@ -2,17 +2,16 @@ import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import type { Failure } from '../../../protocol/commands.ts'
 import { asMillis, type ChainId, type Incarnation, type Millis } from '../../../protocol/ids.ts'
-import type { HostedReplicaStatus, ScrubStatus, StoreFileStatus } from '../../../protocol/status.ts'
+import type { HostedReplicaStatus } from '../../../protocol/status.ts'
 import { UNDETECTED_SUSPEND_MS_MAX } from '../../../protocol/suspend-detector.ts'
 import type { Logger } from '../../../runtime/logger.ts'
-import type { DeferredStore } from '../../../storage/deferred-store.ts'
-import type { CompactableFile } from '../../../storage/durable-store.ts'
 import type { ServerContext } from '../context.ts'
 import type { DataServerEnvironment } from '../environment.ts'
 import type { WallClockSensor } from '../health/clock-sensor.ts'
 import type { RegistrationState } from '../membership/membership-options.ts'
 import { LogMemoryBudget } from './log-memory-budget.ts'
 import type { ReplicaHost, ReplicaHostEvent } from './replica-host.ts'
+import { scrubStatus, storeFileStatus } from './store-status.ts'
 
 /** Longest client-supplied chain name that we repeat in an error. */
 const QUOTED_NAME_LENGTH_MAX = 64
@@ -155,7 +154,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     return this.#incarnation
   }
 
-  // What the replicas report.
+  // The reports of the replicas.
 
   get holds(): ServerRegistration['holds'] {
     const holds: Record<ChainId, NonNullable<ReplicaHost['held']>> = {}
@@ -179,7 +178,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
       holdsData: hosted.held !== null,
       heldEpoch: hosted.held?.epoch ?? 0,
       storeBacklogBytes: hosted.store.overlayBytes,
-      ...(hosted.store.file !== undefined && { file: fileStatusOf(hosted.store.file) }),
+      ...(hosted.store.file !== undefined && { file: storeFileStatus(hosted.store.file) }),
       scrub: scrubStatus(hosted.store),
       adoptedConfigurations: hosted.configurationCount ?? 0,
     }))
@@ -187,49 +186,6 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
 
   get areIdle(): boolean {
     return [...this.values()].every(({ isIdle }) => isIdle)
-  }
-}
-
-function fileStatusOf({ size: { fileBytes, usedBytes }, compactions }: CompactableFile): StoreFileStatus {
-  const freeBytes = fileBytes - usedBytes
-  return {
-    bytes: fileBytes,
-    freeBytes,
-    freeShare: freeBytes / Math.max(fileBytes, 1),
-    compactions: compactions.count,
-    compactedShare: compactions.share,
-    compactionProblem: compactions.problem,
-  }
-}
-
-/** Describes the running or last scrub of a store. Returns null if the store knows of none. */
-function scrubStatus({ scrubProgress, rowCount, file }: DeferredStore): ScrubStatus | null {
-  if (scrubProgress === undefined) return null
-  const { cursor, differences, order, isRunning, rows, beganAtWallMs, endedAtWallMs } = scrubProgress
-  const { refusedRanges = [] } = scrubProgress
-  const device = file?.deviceScrub.progressIn(scrubProgress)
-  const share = cursor?.table === 'items' ? rows / Math.max(rowCount, 1) : 1
-  // A scrub has ended here only when the file has been read from the device, too.
-  const runningRead = device?.isRunning ? device : null
-  return {
-    order,
-    isRunning: isRunning || runningRead !== null,
-    ...(device && { deviceBytes: device.readBytes }),
-    rows,
-    beganAtWallMs,
-    endedAtWallMs: Math.min(endedAtWallMs, runningRead?.endedAtWallMs ?? Infinity),
-    share: Math.min(
-      1,
-      share,
-      runningRead === null ? 1 : runningRead.readBytes / Math.max(file?.size.fileBytes ?? 0, 1),
-    ),
-    differences: [
-      ...differences.map(({ text }) => text),
-      ...refusedRanges.map(
-        ({ witnesses }) => `a range of keys waits for a scrub of ${witnesses.join(' and ')}`,
-      ),
-    ],
-    ...(refusedRanges.length > 0 && { refusedRanges: refusedRanges.length }),
   }
 }
 

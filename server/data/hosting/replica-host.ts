@@ -203,7 +203,8 @@ export type ReplicaHostEvent =
   | { readonly type: 'tick' }
   /**
    * This replica's log records up to `position` are durable. The position is local: it need not mean anything
-   * at other replicas.
+   * at other replicas. `rewrites` counts the `truncate` and `reset` records up to there, so that the replica can
+   * ignore a sync from before the last of them.
    */
   | { readonly type: 'durable'; readonly position: LogPosition; readonly rewrites: number }
   /** The manager has written this configuration. It may be older than one that the replica knows. */

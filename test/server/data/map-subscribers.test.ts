@@ -2,7 +2,7 @@ import { expect, test } from 'vitest'
 import { OUTAGE_PAUSE_MS_MAX } from '../../../client/core/outages.ts'
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import { REPLICATION_PROTOCOLS } from '../../../protocol/replication.ts'
-import { ClusterMapSubscribers } from '../../../server/data/clients/native-listener.ts'
+import { ClusterMapSubscribers } from '../../../server/data/clients/map-subscribers.ts'
 import { ClusterView } from '../../../server/data/cluster-view.ts'
 import { fakeChain } from '../../support/fake-server.ts'
 
