@@ -5,8 +5,12 @@
 import { nextTick } from 'node:process'
 import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 
-/** A connection that asks for a handshake. Its two flags decide only the order. Everybody must log in. */
+/**
+ * A connection that asks for a handshake. A *member* is a process of the cluster, and is served before clients.
+ * The two flags decide only that order: every caller must still log in.
+ */
 export interface Caller {
+  /** Whether its first bytes offer `MEMBER_ALPN_PROTOCOL`. */
   readonly claimsToBeMember: boolean
   readonly isAtMemberAddress: boolean
   beginHandshake(): void
@@ -38,6 +42,7 @@ export class AdmissionQueue {
   readonly #unfinished = new Map<Caller, TimerHandle>()
   #begunCount = 0
   #isScheduled = false
+  /** Whether a port has accepted a connection since the last iteration. */
   #hasAccepted = false
 
   constructor(loop: Loop) {

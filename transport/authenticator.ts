@@ -58,6 +58,13 @@ interface LoginContext {
   readonly onFailed: (reason: string) => void
 }
 
+/** A login that has succeeded. */
+interface ProvedLogin {
+  readonly principal: Principal
+  /** Sends the last SCRAM message, which tells the peer that it is accepted. */
+  readonly welcome: () => void
+}
+
 interface LoginOrigin {
   readonly network: string
   readonly user: string
@@ -108,6 +115,7 @@ export class ScramAuthenticator {
     )
   }
 
+  /** Reports the outcome of a login for the metrics. */
   count(outcome: LoginOutcome): void {
     this.#options.onLogin?.(outcome)
   }
@@ -149,11 +157,10 @@ export class InboundConnectionLogin {
   }
 
   /**
-   * @returns null until the peer is authenticated, and then its principal. `welcome` sends the last SCRAM
-   * message.
+   * @returns null until the peer is authenticated.
    * @throws {FrameError} the frame is not a valid SCRAM message.
    */
-  onFrame(payload: Uint8Array): { readonly principal: Principal; readonly welcome: () => void } | null {
+  onFrame(payload: Uint8Array): ProvedLogin | null {
     try {
       return this.#onText(new TextDecoder().decode(payload))
     } catch (error) {
@@ -161,7 +168,7 @@ export class InboundConnectionLogin {
     }
   }
 
-  #onText(text: string): ReturnType<InboundConnectionLogin['onFrame']> {
+  #onText(text: string): ProvedLogin | null {
     const { connection } = this.#context
     if (this.#waitsFor === 'nothing') return null // the login has failed, and the refusal is being delayed
     if (this.#waitsFor === 'first') {
@@ -171,7 +178,13 @@ export class InboundConnectionLogin {
       return null
     }
     this.#waitsFor = 'nothing'
+    return this.#onFinalMessage(text)
+  }
+
+  #onFinalMessage(text: string): ProvedLogin | null {
+    const { connection } = this.#context
     const isThrottled = this.#authenticator.isThrottled(this.#origin)
+    // From a throttled address, only the cluster's secret and generated passwords are accepted.
     const onlyGenerated = isThrottled && this.#scram.user !== CLUSTER_MEMBER_PRINCIPAL.name
     const verdict = this.#scram.onFinal(text, { onlyGenerated })
     // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.

@@ -12,7 +12,7 @@ const RECONNECT_MS_MAX = 1000
  */
 export function reconnectBackoffMs(failures: number, random: number): number {
   if (failures <= 0) return 0
-  const full = Math.min(RECONNECT_MS_MAX, RECONNECT_MS_MIN * 2 ** Math.min(failures - 1, 10))
+  const full = Math.min(RECONNECT_MS_MAX, RECONNECT_MS_MIN * 2 ** (failures - 1))
   return withJitter(full, random)
 }
 

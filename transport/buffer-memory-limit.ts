@@ -51,8 +51,9 @@ export class BufferMemoryLimit {
 
   #closeLargest(): void {
     for (const connection of [...this.#bytesByConnection.keys()]) this.#note(connection)
+    const bytesOf = (connection: BufferingConnection) => this.#bytesByConnection.get(connection) ?? 0
     while (this.#total > this.#bytesMax) {
-      const [largest] = [...this.#bytesByConnection].reduce((a, b) => (b[1] > a[1] ? b : a))
+      const largest = [...this.#bytesByConnection.keys()].reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a))
       this.forget(largest)
       largest.giveUp(
         `has the largest buffer, and all connections together may buffer only ${this.#bytesMax} bytes`,

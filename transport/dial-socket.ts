@@ -151,10 +151,13 @@ export interface ConnectionTls {
   readonly tlsBinding: Uint8Array | null
 }
 
+/** The parameters of the channel binding `tls-exporter` (RFC 9266 §2). */
+const TLS_EXPORTER = { bytes: 32, label: 'EXPORTER-Channel-Binding' }
+
 export const connectionTlsOf = (socket: Socket): ConnectionTls => ({
   isEncrypted: socket instanceof TLSSocket,
   tlsBinding:
     socket instanceof TLSSocket && canBindToTls() && socket.getProtocol() === 'TLSv1.3'
-      ? socket.exportKeyingMaterial(32, 'EXPORTER-Channel-Binding', Buffer.alloc(0))
+      ? socket.exportKeyingMaterial(TLS_EXPORTER.bytes, TLS_EXPORTER.label, Buffer.alloc(0))
       : null,
 })

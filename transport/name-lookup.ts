@@ -89,9 +89,11 @@ function endsInTime({ result, beganMs }: Lookup): Promise<boolean> {
 }
 
 async function lookUpHereOrInChild(host: string, hints: number): Promise<Addresses> {
-  for (let other = running; other !== null; other = running) {
-    if ((await endsInTime(other)) || running !== other) continue
-    return (await lookUpInChild(host, hints)) ?? lookUpHere(host, hints)
+  // Wait until no other lookup runs in this process, unless one hangs.
+  while (running !== null) {
+    const other: Lookup = running
+    const hangs = !(await endsInTime(other)) && running === other
+    if (hangs) return (await lookUpInChild(host, hints)) ?? lookUpHere(host, hints)
   }
   const result = lookUpHere(host, hints).finally(() => {
     running = null

@@ -53,7 +53,8 @@ export async function connectNats(options: NatsConnectOptions): Promise<NatsConn
   try {
     return await connectWithLongerRetry(nats, settings, options.timeoutMs ?? TIMEOUT_MS)
   } catch (cause) {
-    const causeText = cause instanceof Error ? cause.message : String(cause)
+    const causeText = messageOf(cause)
+    // If the broker lacks an option that we require, the library's whole message is the name of that option.
     const why = causeText === 'tls' ? 'TLS is required, but the broker does not offer it' : causeText
     const message = `transport nats://${parsedUrl.servers}: no broker (${why}); is it running, and does it accept our credentials?`
     throw new StoreError('CONNECTION_LOST', message, { cause })
@@ -68,7 +69,7 @@ async function loadNatsLibrary(): Promise<NatsLibrary> {
   try {
     return await import('nats')
   } catch (cause) {
-    const [why] = (cause instanceof Error ? cause.message : String(cause)).split('\n')
+    const [why] = messageOf(cause).split('\n')
     const advice = 'run "npm install nats", and if your bundler cannot include it, mark it as external'
     throw new StoreError('BAD_ARGUMENT', `the nats transport cannot load its package (${why}): ${advice}`, {
       cause,
@@ -152,10 +153,12 @@ function readSecret(path: string): Uint8Array {
   try {
     return readFileSync(path)
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause)
+    const why = messageOf(cause)
     throw new StoreError('BAD_ARGUMENT', `credentials for NATS cannot be read (${why})`, { cause })
   }
 }
+
+const messageOf = (thrown: unknown): string => (thrown instanceof Error ? thrown.message : String(thrown))
 
 const trimmedText = (bytes: Uint8Array): string => Buffer.from(bytes).toString('utf8').trim()
 

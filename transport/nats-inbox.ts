@@ -36,6 +36,7 @@ interface Sender {
   incarnation: number
   /** The newest protocol version that both sides support. */
   version: number
+  /** The sender's earlier incarnations, the oldest first. */
   readonly retired: number[]
   /** The number of the next message that we expect. */
   next: number
@@ -93,8 +94,7 @@ export class NatsInbox {
 
   #addSender({ from, incarnation }: Envelope, version: number): Sender {
     checkSender(from)
-    // This is the first message that we get from this sender. It may have sent others before we subscribed,
-    // but we do not report those as lost (`onDown`).
+    // We expect the start of the sender's stream. If we have missed that, `#noteLoss` reports the gap.
     const sender: Sender = {
       incarnation,
       version,

@@ -56,6 +56,7 @@ const SWEEP_MS = 10_000
 const IDLE_MS = 10 * 60_000
 /** Invalid messages that the broker delivers to this node cause at most one log line in this interval. */
 const ERROR_REPORT_MS = 1000
+/** The limit on a message that we assume until the broker has announced its own. */
 const DEFAULT_PAYLOAD_BYTES = 1024 * 1024
 
 /** The sequence of messages from this node to one peer. */
@@ -129,11 +130,10 @@ class NatsTransport implements Transport {
   }
 
   async subscribe(): Promise<void> {
-    const { cluster, self } = this.#options
-    this.#connection.subscribe(this.#subjectOf(self), {
+    this.#connection.subscribe(this.#subjectOf(this.self), {
       callback: (error, message) => this.#guard(() => this.#onMessage(error, message)),
     })
-    this.#connection.subscribe(`catenary.${cluster}.gone.${self}.*`, {
+    this.#connection.subscribe(this.#noRespondersSubject('*'), {
       callback: (_, message) => this.#guard(() => this.#onNoResponders(message)),
     })
     await this.#connection.flush() // from here on, messages of peers reach us
@@ -166,7 +166,8 @@ class NatsTransport implements Transport {
     // loss was reported when the stream ended.
     if (stream === undefined || message.headers?.code !== NO_RESPONDERS_CODE) return
     this.#endStream(stream.peer)
-    this.#options.events.onDown(stream.peer, 'nobody listens on its subject', true)
+    const isRefused = true
+    this.#options.events.onDown(stream.peer, 'nobody listens on its subject', isRefused)
   }
 
   /**
@@ -188,6 +189,11 @@ class NatsTransport implements Transport {
 
   #subjectOf(node: string): string {
     return `catenary.${this.#options.cluster}.node.${node}`
+  }
+
+  /** Returns the reply subject of a stream's messages, at which the broker says that nobody has got them. */
+  #noRespondersSubject(incarnation: number | '*'): string {
+    return `catenary.${this.#options.cluster}.gone.${this.self}.${incarnation}`
   }
 
   versionOf(peer: string): number {
@@ -268,10 +274,9 @@ class NatsTransport implements Transport {
   }
 
   #publish(stream: Stream, payload: Uint8Array): void {
-    const { cluster, self } = this.#options
-    const reply = `catenary.${cluster}.gone.${self}.${stream.incarnation}`
+    const reply = this.#noRespondersSubject(stream.incarnation)
     const head = {
-      from: self,
+      from: this.self,
       versions: this.#versions,
       incarnation: stream.incarnation,
       id: stream.nextId++,

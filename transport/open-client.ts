@@ -21,7 +21,10 @@ export interface OpenTransportOptions {
   readonly tls?: TlsSource
   /** True: the process may exit while tcp connections are open. Default: false. */
   readonly unref?: boolean
-  /** True: a login at a peer named `@host:port` gets the longest timeout at once. Default: false. */
+  /**
+   * The timeout of a login normally grows with each failed attempt. If this is true, a login at an *alias* (a
+   * peer named `@host:port`, whose id is not known yet) gets the longest timeout at once. Default: false.
+   */
   readonly isPatientWithAliases?: boolean
   /**
    * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this

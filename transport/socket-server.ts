@@ -30,7 +30,7 @@ interface SocketServerOptions {
   readonly farewell?: string
   /** Replaces `WAITING_CONNECTIONS_MAX`. */
   readonly waitingMax?: number
-  /** Returns the hosts of the cluster's other processes. They go ahead at all ports of this process. */
+  /** Returns the hosts of the cluster's other processes. Their handshakes come first at all our ports. */
   readonly memberHosts?: () => readonly string[]
   /** Gets each admitted connection; with TLS, after the handshake. */
   readonly onSocket: (socket: Socket) => void
@@ -136,7 +136,9 @@ export class PortAdmission {
     this.#makeRoomFor(remote)
     this.#waiting.set(remote, connection)
     this.#counts.waiting++
-    const closeIfSilent = () => socket.bytesRead === 0 && this.#close(connection, 'silent')
+    const closeIfSilent = () => {
+      if (socket.bytesRead === 0) this.#close(connection, 'silent')
+    }
     // Let the event loop read the socket first. If this process has stood still, the bytes may wait there.
     const { timers, nextIteration } = nodeEventLoop
     const timer = timers.after(FIRST_BYTE_TIMEOUT_MS, () => nextIteration(closeIfSilent))

@@ -199,6 +199,7 @@ export class TcpConnection {
     if (this.#failure === null && this.waitingBytes === 0) this.#socket.write(SIGN_OF_LIFE)
   }
 
+  /** Notes that the peer is known to be busy, so that its silence does not close the connection yet. */
   excuseSilence(): void {
     if (this.#activity instanceof SilenceDetector) this.#activity.excuse()
   }
@@ -380,7 +381,8 @@ export class TcpConnection {
       if (this.#splitter.partialBytes !== partialBytes) this.#memoryLimit?.measure(this)
     } catch (error) {
       if (!(error instanceof FrameError)) throw error
-      this.refuse((this.#hello === null ? adviceIfPeerUsesTls(chunk) : null) ?? error.message)
+      const tlsAdvice = this.#hello === null ? adviceIfPeerUsesTls(chunk) : null
+      this.refuse(tlsAdvice ?? error.message)
     }
   }
 
@@ -392,7 +394,9 @@ export class TcpConnection {
     this.#readBytes = 0
     this.#readMs = 0
     this.#socket.pause()
-    setImmediate(() => this.#isPaused || this.#socket.resume())
+    setImmediate(() => {
+      if (!this.#isPaused) this.#socket.resume()
+    })
   }
 
   get isPaused(): boolean {
@@ -405,6 +409,7 @@ export class TcpConnection {
     this.#isPaused = isPaused
     if (isPaused) {
       this.#socket.pause()
+      // Bytes may now arrive unseen. Their sender needs signs of life, or it would take us for silent.
       this.#activity?.onReceived()
     } else this.#socket.resume()
     this.#updateFrameTimer(false)

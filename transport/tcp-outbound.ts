@@ -51,7 +51,7 @@ export interface TcpTransportOptions {
   readonly limits?: Partial<TransportLimits>
   /** Timeout of each round trip that opens a connection. It grows after a failed login. Default: 2000. */
   readonly connectTimeoutMs?: number
-  /** True: a login at a peer named `@host:port` gets the longest timeout at once. Default: false. */
+  /** True: a login at an alias (see `isAlias`) gets the longest timeout at once. Default: false. */
   readonly isPatientWithAliases?: boolean
   /**
    * Authenticates this node to the peers that it dials. They must in turn prove that they belong to the
@@ -89,6 +89,7 @@ interface DialledConnection {
 }
 
 const CONNECT_TIMEOUT_MS = 2000
+const NODE_ID_LENGTH_MAX = 64
 /** The timeout of a login doubles at most this often. A server needs less, because it is admitted first. */
 const LOGIN_DOUBLINGS_MAX = { client: 2, server: 1 }
 /** When a connection fails after it was up for this long, the backoff is reset. */
@@ -210,9 +211,12 @@ const isAlias = (peer: string) => peer.startsWith('@')
 /**
  * Returns a new id for one connection to an alias. A server keeps one connection for each id. So the client's
  * own id would close the connection that it may have to that server already, with the requests in flight.
- * The new id begins like the client's, because a prefix marks a tunnel. It has at most 64 characters.
+ * The new id begins like the client's, because a prefix marks a tunnel.
  */
-const idForAlias = (self: string) => `${self.slice(0, 55)}-${randomBytes(4).toString('hex')}`
+function idForAlias(self: string): string {
+  const suffix = `-${randomBytes(4).toString('hex')}`
+  return self.slice(0, NODE_ID_LENGTH_MAX - suffix.length) + suffix
+}
 
 /**
  * The outgoing connection to one peer. It dials when there is a payload to send, and queues payloads until
@@ -292,28 +296,23 @@ class TcpLink {
     if (this.#dialler.unref) this.#dialTimer.unref()
   }
 
-  #dial(): void {
-    const {
-      self,
-      cluster,
-      listens,
-      scramCredentials,
-      tls = null,
-      limits,
-      versions,
-      flusher,
-      events,
-    } = this.#dialler
+  #ownHello(): Hello {
+    const { self, cluster, listens, versions, scramCredentials } = this.#dialler
     const peer = this.#peer
-    const to = isAlias(peer) ? '' : peer
-    const own: Hello = {
+    return {
       from: isAlias(peer) ? idForAlias(self) : self,
-      to,
+      to: isAlias(peer) ? '' : peer,
       cluster,
       listens,
       versions,
       auth: scramCredentials === null ? 'none' : 'scram',
     }
+  }
+
+  #dial(): void {
+    const { listens, scramCredentials, tls = null, limits, flusher, events } = this.#dialler
+    const peer = this.#peer
+    const own = this.#ownHello()
     const remote = formatAddress(this.address)
     this.#dialledMs = performance.now()
     const tlsOptions = typeof tls === 'function' ? tls() : tls

@@ -78,12 +78,12 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #server: Server
   readonly #counts: ConnectionCounts
   readonly #authenticator: ScramAuthenticator | null
-  readonly #stopWatchingUsers: () => void
+  readonly #stopWatchingUsers: (() => void) | undefined
   /** The newest accepted connection of each peer. */
   readonly #inbound = new Map<string, InboundConnection>()
   readonly #unauthenticated = new Set<InboundConnection>()
   readonly #addresses: PerAddressConnectionLimiter
-  readonly #users: UserQuotas
+  readonly #userQuotas: UserQuotas
   /** Whether everybody must authenticate. */
   readonly #requiresLogin: boolean
   readonly #memoryLimit: BufferMemoryLimit
@@ -107,13 +107,13 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     })
     const { connectionsPerAddressMax = Math.ceil(MAIN_CONNECTION_SHARE * connectionsMax) } = options
     this.#addresses = new PerAddressConnectionLimiter(connectionsPerAddressMax, connectionsMax)
-    this.#users = new UserQuotas(connectionsMax, MAIN_CONNECTION_SHARE)
+    this.#userQuotas = new UserQuotas(connectionsMax, MAIN_CONNECTION_SHARE)
     this.#memoryLimit = new BufferMemoryLimit(options.heldBytesMax ?? HELD_BYTES_MAX)
     this.#authenticator = authenticator === undefined ? null : new ScramAuthenticator(authenticator)
-    this.#stopWatchingUsers =
-      (authenticator?.users ?? certificates?.users)?.onChange?.((principal, change) => {
-        if (change === 'gone') this.#disconnectUser(principal)
-      }) ?? (() => {})
+    const userDirectory = authenticator?.users ?? certificates?.users
+    this.#stopWatchingUsers = userDirectory?.onChange?.((principal, change) => {
+      if (change === 'gone') this.#disconnectUser(principal)
+    })
   }
 
   async listen(): Promise<void> {
@@ -233,9 +233,9 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     if (!this.#requiresLogin) return null
     if (!this.#addresses.admits(socket)) return this.#countRefusal(ADDRESS_LIMIT_REASON)
     const owner = sessionOwnerName(principal)
-    if (!this.#users.take(owner))
+    if (!this.#userQuotas.take(owner))
       return this.#countRefusal(`user "${principal.name}" has too many connections`)
-    socket.once('close', () => this.#users.leave(owner))
+    socket.once('close', () => this.#userQuotas.leave(owner))
     return null
   }
 
@@ -271,7 +271,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   override async close(): Promise<void> {
     this.closed = true
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()))
-    this.#stopWatchingUsers()
+    this.#stopWatchingUsers?.()
     for (const { connection } of this.#unauthenticated) connection.drop()
     const inbound = [...this.#inbound.values()]
     this.#inbound.clear()

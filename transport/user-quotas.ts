@@ -35,6 +35,7 @@ export class UserQuotas {
     const ofOtherUsers = this.#total - own - (this.#taken.get(NON_USER_SESSION_OWNER) ?? 0)
     const userShare = own >= ofOtherUsers ? this.#mainShare : 1 / 2
     const share = owner === NON_USER_SESSION_OWNER ? 1 : userShare
+    // Half is rounded up, so that a user can take the last unit.
     const quota = Math.max(Math.ceil(available / 2), Math.floor(share * available))
     if (own + amount > quota) return false
     this.#setTaken(owner, own + amount)

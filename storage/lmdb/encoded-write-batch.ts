@@ -19,7 +19,10 @@ export interface LongKeyMarkerRow {
 }
 
 const CHUNK_BYTES = 256 * 1024
-export const HEADER_BYTES = 7
+/** The offsets of the fields in the header of an encoded write, after its first byte. */
+export const WRITE_HEADER_OFFSETS = { keyBytes: 1, valueBytes: 3 } as const
+export const WRITE_HEADER_BYTES = 7
+/** The length of the value that marks a write as a removal. */
 const REMOVAL = -1
 /**
  * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
@@ -27,6 +30,9 @@ const REMOVAL = -1
  * `LongKeyMarkerRow`).
  */
 export const MARKER_FLAG = 0x80
+
+/** `PHYSICAL_KEY_ENCODER` puts one constant byte before every key. */
+const encodedKeyBytes = (key: PhysicalKey): number => 1 + key.length
 
 /**
  * The puts and removals of one transaction, as bytes that can be handed to another thread without a copy.
@@ -81,13 +87,14 @@ export class EncodedWriteBatch {
   }
 
   #addMarker({ database, row, branch }: LongKeyMarkerRow): void {
-    this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, row, 1 + branch.length)
-    PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#usedBytes - 1 - branch.length)
+    const valueBytes = encodedKeyBytes(branch)
+    this.#add(SUB_DATABASE_NAMES.indexOf(database) + MARKER_FLAG, row, valueBytes)
+    PHYSICAL_KEY_ENCODER.writeKey(branch, this.#chunk, this.#usedBytes - valueBytes)
   }
 
-  #add(kind: number, key: PhysicalKey, valueBytes: number): void {
-    const keyBytes = 1 + key.length
-    const bytes = HEADER_BYTES + keyBytes + Math.max(valueBytes, 0)
+  #add(databaseAndFlag: number, key: PhysicalKey, valueBytes: number): void {
+    const keyBytes = encodedKeyBytes(key)
+    const bytes = WRITE_HEADER_BYTES + keyBytes + Math.max(valueBytes, 0)
     if (this.#usedBytes + bytes > this.#chunk.length) {
       if (this.#usedBytes > 0) this.#fullChunks.push(this.#chunk.subarray(0, this.#usedBytes))
       this.#chunk = Buffer.allocUnsafeSlow(Math.max(bytes, CHUNK_BYTES))
@@ -95,10 +102,10 @@ export class EncodedWriteBatch {
     }
     const chunk = this.#chunk
     const at = this.#usedBytes
-    chunk.writeUInt8(kind, at)
-    chunk.writeUInt16LE(keyBytes, at + 1)
-    chunk.writeInt32LE(valueBytes, at + 3)
-    PHYSICAL_KEY_ENCODER.writeKey(key, chunk, at + HEADER_BYTES)
+    chunk.writeUInt8(databaseAndFlag, at)
+    chunk.writeUInt16LE(keyBytes, at + WRITE_HEADER_OFFSETS.keyBytes)
+    chunk.writeInt32LE(valueBytes, at + WRITE_HEADER_OFFSETS.valueBytes)
+    PHYSICAL_KEY_ENCODER.writeKey(key, chunk, at + WRITE_HEADER_BYTES)
     this.#usedBytes += bytes
   }
 }

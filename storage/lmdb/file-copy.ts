@@ -62,6 +62,8 @@ export interface IncrementalFileCopy {
   follow(changes: readonly RowChange[], clears: boolean): void
 }
 
+/** A step also copies this many times what batches have added since the last one, so the copy catches up. */
+const CATCH_UP_FACTOR = 2
 /** The most that one step copies, as a multiple of `stepBytes`. */
 const STEPS_AT_ONCE_MAX = 16
 
@@ -93,7 +95,7 @@ export function beginFileCopy(
     })
   }
 
-  /** Reads rows after the cursor, and moves the cursor past them. */
+  /** Reads rows after the cursor, and moves the cursor past them. Damaged ones are also added to `damaged`. */
   function nextRows(
     bytesMax: number,
     onRow: (database: number, key: Buffer) => void,
@@ -135,7 +137,8 @@ export function beginFileCopy(
     let rows: RowChange[]
     const damaged: DamagedRow[] = []
     try {
-      rows = nextRows(Math.min(stepBytes + 2 * addedBytes, STEPS_AT_ONCE_MAX * stepBytes), onRow, damaged)
+      const bytesMax = Math.min(stepBytes + CATCH_UP_FACTOR * addedBytes, STEPS_AT_ONCE_MAX * stepBytes)
+      rows = nextRows(bytesMax, onRow, damaged)
     } catch (error) {
       source.root.resetReadTxn()
       throw new DamagedRowError(`the store cannot be copied: ${(error as Error).message}`)

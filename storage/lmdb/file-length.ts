@@ -12,8 +12,12 @@ import { DATA_FILE, HEADER_BYTES, PAGE_BYTES, storeFileBytes } from './file-opti
 
 /** Where each of LMDB's two first pages has its magic number, and the number of the file's last page. */
 const META_PAGE = { magicAt: 24, magic: 0xbeefc0de, lastPageAt: 144 }
+/** A page number has eight bytes, little-endian. Six are the most that `readUIntLE` reads, and are enough. */
+const PAGE_NUMBER_BYTES = 6
 
 /**
+ * Tells whether a store's file is as long as its header says.
+ * - `whole`: it is, or it has no header yet, and so no rows.
  * - `unpadded`: the file lacks only pages of its last transaction, which may be free ones.
  * - `cut-short`: it lacks more, or its header is wrong. A sound file of release 0.3.0 may look like this,
  * too.
@@ -35,7 +39,9 @@ export function checkFileLength(path: string): 'whole' | 'unpadded' | 'cut-short
 export function padToLastPage(path: string): boolean {
   const fileBytes = storeFileBytes(path)
   if (fileBytes < HEADER_BYTES) return false
-  const bytes = Math.max(...(lengthsInHeader(path) ?? []))
+  const lengths = lengthsInHeader(path)
+  if (lengths === null) return false
+  const bytes = Math.max(...lengths)
   if (bytes > fileBytes) fs.truncateSync(join(path, DATA_FILE), bytes)
   return bytes > fileBytes
 }
@@ -51,5 +57,7 @@ function lengthsInHeader(path: string): number[] | null {
   }
   const pages = [0, PAGE_BYTES]
   if (pages.some((page) => header.readUInt32LE(page + META_PAGE.magicAt) !== META_PAGE.magic)) return null
-  return pages.map((page) => (header.readUIntLE(page + META_PAGE.lastPageAt, 6) + 1) * PAGE_BYTES)
+  return pages.map(
+    (page) => (header.readUIntLE(page + META_PAGE.lastPageAt, PAGE_NUMBER_BYTES) + 1) * PAGE_BYTES,
+  )
 }

@@ -32,6 +32,8 @@ export const storeFileBytes = (path: string, name = DATA_FILE): number =>
 
 /** The size of the lock file that LMDB creates itself. It also accepts a larger one. */
 const LOCK_BYTES_MIN = 8272
+/** We write the lock file in whole pages. */
+const LOCK_BYTES = Math.ceil(LOCK_BYTES_MIN / PAGE_BYTES) * PAGE_BYTES
 /** LMDB begins a file with two pages of its own. */
 export const HEADER_BYTES = 2 * PAGE_BYTES
 
@@ -49,7 +51,7 @@ export function prepareStoreDirectory(path: string): void {
   if (storeFileBytes(path) < HEADER_BYTES) fs.rmSync(join(path, DATA_FILE), { force: true })
   if (storeFileBytes(path, LOCK_FILE) >= LOCK_BYTES_MIN) return
   try {
-    fs.writeFileSync(join(path, LOCK_FILE), Buffer.alloc(3 * PAGE_BYTES))
+    fs.writeFileSync(join(path, LOCK_FILE), Buffer.alloc(LOCK_BYTES))
   } catch (cause) {
     throw new Error(`the store in ${path} cannot be created: ${asError(cause).message}`, { cause })
   }
@@ -59,11 +61,19 @@ export function prepareStoreDirectory(path: string): void {
 export const storeFileInode = (path: string): bigint | null =>
   fs.statSync(join(path, DATA_FILE), { bigint: true, throwIfNoEntry: false })?.ino ?? null
 
-/**
- * LMDB's errors for a file that makes no sense: PAGE_NOTFOUND, CORRUPTED, VERSION_MISMATCH, INVALID,
- * CURSOR_FULL, PAGE_FULL, INCOMPATIBLE, BAD_TXN (an earlier error), BAD_VALSIZE and PROBLEM.
- */
-const DAMAGE_CODES = [-30797, -30796, -30794, -30793, -30787, -30786, -30784, -30782, -30781, -30779]
+/** The codes of LMDB's errors for a file that makes no sense, from `lmdb.h`. */
+const DAMAGE_CODES = Object.values({
+  MDB_PAGE_NOTFOUND: -30797,
+  MDB_CORRUPTED: -30796,
+  MDB_VERSION_MISMATCH: -30794,
+  MDB_INVALID: -30793,
+  MDB_CURSOR_FULL: -30787,
+  MDB_PAGE_FULL: -30786,
+  MDB_INCOMPATIBLE: -30784,
+  MDB_BAD_TXN: -30782, // follows an earlier error
+  MDB_BAD_VALSIZE: -30781,
+  MDB_PROBLEM: -30779,
+})
 
 /** Whether the `code` of an error from LMDB blames the file, and not permissions, memory or disk space. */
 export const isDamageErrorCode = (code: unknown): boolean => DAMAGE_CODES.includes(code as number)

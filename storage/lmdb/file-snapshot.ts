@@ -17,14 +17,16 @@ import { removePath } from '../files/large-files.ts'
 import { CheckedDatabase, type StoredRow } from './checked-database.ts'
 import { SUB_DATABASE_NAMES, type SubDatabaseName } from './encoded-write-batch.ts'
 import { buildLmdbOpenOptions, prepareStoreDirectory } from './file-options.ts'
-import { SNAPSHOT_PROBLEMS } from './old-rows.ts'
+import { readSnapshotProblem } from './old-rows.ts'
 import { PHYSICAL_KEY_ENCODER } from './physical-keys.ts'
 import { PAYLOAD_OFFSET, ROW_LAYOUT } from './row-checksums.ts'
 import type { StoreReader } from './store-reader.ts'
 import { runInWriterThread, withExclusiveWriter } from './writer-thread.ts'
 
 const FOLDER_PREFIX = 'snapshot-'
-const KEPT_TABLES: readonly SubDatabaseName[] = ['items', 'tails']
+/** The sub-databases that hold items. A snapshot keeps only their old rows. */
+const KEPT_DATABASES: readonly SubDatabaseName[] = ['items', 'tails']
+/** The version in the old row of a key that did not exist when the snapshot was taken. */
 const ABSENT_VERSION = -1
 /**
  * The limits on the second file, as multiples of the disk's reserve. Up to `freelyUsed`, the file may use the
@@ -47,11 +49,11 @@ export class FileSnapshot {
   readonly #storePath: string
   readonly #reader: () => StoreReader
   readonly #options
-  /** The writer thread reports a problem in this shared number (see `SNAPSHOT_PROBLEMS`). */
+  /** The writer thread reports a problem in this shared number (see `readSnapshotProblem`). */
   readonly #state = new Int32Array(new SharedArrayBuffer(4))
   /** Null until the second file is open. No later batch is written before that. */
   #root: RootDatabase | null = null
-  readonly #tables = new Map<SubDatabaseName, CheckedDatabase>()
+  readonly #oldRows = new Map<SubDatabaseName, CheckedDatabase>()
   #failure: string | null = null
   /** These promises never reject. */
   readonly #opening: Promise<void>
@@ -82,7 +84,7 @@ export class FileSnapshot {
       absentRow.writeDoubleLE(ABSENT_VERSION, PAYLOAD_OFFSET)
       const options = {
         path: target.path,
-        databases: KEPT_TABLES.map((name) => SUB_DATABASE_NAMES.indexOf(name)),
+        databases: KEPT_DATABASES.map((name) => SUB_DATABASE_NAMES.indexOf(name)),
         absentRow,
         freelyUsedBytes: RESERVES.freelyUsed * reserveBytes,
         spareBytes: RESERVES.spare * reserveBytes,
@@ -90,13 +92,13 @@ export class FileSnapshot {
       }
       await run({ type: 'begin-snapshot', file: buildLmdbOpenOptions(this.#storePath), target, options })
       this.#root = open({ ...target, keyEncoder: PHYSICAL_KEY_ENCODER })
-      for (const name of KEPT_TABLES) this.#tables.set(name, new CheckedDatabase(this.#root, name, false))
+      for (const name of KEPT_DATABASES) this.#oldRows.set(name, new CheckedDatabase(this.#root, name, false))
     })
   }
 
   /** Why the snapshot can no longer be read, or null. */
   get problem(): string | null {
-    return this.#failure ?? SNAPSHOT_PROBLEMS[Atomics.load(this.#state, 0) - 1] ?? null
+    return this.#failure ?? readSnapshotProblem(this.#state)
   }
 
   /**
@@ -114,7 +116,7 @@ export class FileSnapshot {
       this.#root?.resetReadTxn()
       yield* items.from(start, (database, first) => {
         const present = database.from(first, transaction)
-        const old = this.#tables.get(database.name)
+        const old = this.#oldRows.get(database.name)
         return old === undefined ? present : withOldRows(present, old.from(first))
       })
     } finally {

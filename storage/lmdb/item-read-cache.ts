@@ -38,8 +38,8 @@ export class ItemReadCache {
    */
   read(key: Key): VersionedValue | null {
     if (this.#wasLastReadHit) {
-      const expected = this.get(key)
-      if (expected !== null) return expected
+      const hit = this.get(key)
+      if (hit !== null) return hit
       this.#wasLastReadHit = false
     }
     if (!doorkeeper.noteRead(key)) return this.#readFromFile(key)
@@ -51,6 +51,7 @@ export class ItemReadCache {
     return item
   }
 
+  /** Looks only in the cache, and returns null on a miss. A hit moves the item to the young generation. */
   get(key: Key): VersionedValue | null {
     const found = this.#young.get(key)
     if (found !== undefined) return found

@@ -39,17 +39,21 @@ export function takeLastKeys(path: string): LastKey[] {
     const at = slot * SLOT_BYTES + LENGTH_BYTES
     if (at > bytes.length) return []
     const length = bytes.readUInt16LE(at - LENGTH_BYTES) - 1 // -1 in an unused slot
-    return length < 0 || length > KEY_BYTES_MAX
-      ? []
-      : { table, key: bytes.toString('latin1', at, at + length) }
+    if (length < 0 || length > KEY_BYTES_MAX) return []
+    return [{ table, key: bytes.toString('latin1', at, at + length) }]
   })
 }
 
+interface KeyWriter {
+  write(slot: number, key: Buffer): void
+  close(): void
+}
+
 /** Opens the file, or returns null if the store does not note its keys. No failure reaches the caller. */
-export function createKeyWriter(path: string) {
+export function createKeyWriter(path: string): KeyWriter | null {
   const file = join(path, FILE_NAME)
   if (!fs.existsSync(file)) return null
-  const slot = Buffer.alloc(SLOT_BYTES)
+  const note = Buffer.alloc(SLOT_BYTES)
   let fd: number
   try {
     fd = fs.openSync(file, 'r+')
@@ -57,11 +61,11 @@ export function createKeyWriter(path: string) {
     return null
   }
   return {
-    write(index: number, key: Buffer): void {
-      slot.writeUInt16LE(key.length + 1)
+    write(slot, key) {
+      note.writeUInt16LE(key.length + 1)
       try {
-        const keyBytes = key.copy(slot, LENGTH_BYTES)
-        fs.writeSync(fd, slot, 0, LENGTH_BYTES + keyBytes, index * SLOT_BYTES)
+        const keyBytes = key.copy(note, LENGTH_BYTES)
+        fs.writeSync(fd, note, 0, LENGTH_BYTES + keyBytes, slot * SLOT_BYTES)
       } catch {
         // A read must not fail because the disk is full or read-only.
       }
@@ -73,7 +77,7 @@ export function createKeyWriter(path: string) {
 /** The notes of the main thread. */
 export class LastKeys {
   readonly #file: string
-  #writer: ReturnType<typeof createKeyWriter>
+  #writer: KeyWriter | null
   #count = 0
 
   static openIfWanted(path: string): LastKeys | null {

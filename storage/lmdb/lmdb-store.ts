@@ -65,7 +65,8 @@ import { Overlay, type SealedOverlay, type UnflushedItem } from './overlay.ts'
 import { StoreFile } from './store-file.ts'
 import { checkCount } from './store-reader.ts'
 
-const NEVER = asMillis(0)
+/** The expiry time of a key that never expires. */
+const NO_EXPIRY = asMillis(0)
 
 /** The version and expiry time of a stored item. */
 interface ItemHeader {
@@ -75,7 +76,10 @@ interface ItemHeader {
 
 /** Stands in for a damaged row, which every write replaces. */
 const DAMAGED_ROW: ItemHeader = { version: NO_SEQ, expiresAtWallMs: null }
-/** Stands in for a key that was not found, but may be hidden by damage. */
+/**
+ * Stands in for a key that was not found, but may be hidden by damage. It differs from `DAMAGED_ROW` only by
+ * its identity, and is not counted as a row.
+ */
 const HIDDEN_ROW: ItemHeader = { version: NO_SEQ, expiresAtWallMs: null }
 
 export interface LmdbStoreOptions {
@@ -142,7 +146,9 @@ export class LmdbStore implements DurableStore {
   #applied: LogPosition = EMPTY_LOG_POSITION
   #keyCount = 0
   #rowCount = 0
+  /** Whether some rows may be parts of collections. */
   hasParts = false
+  /** The size of the pages that the items use in the file. */
   storedBytes = 0
   #active = new Overlay()
   /** Batches that wait to be written, the newest first. */
@@ -279,7 +285,7 @@ export class LmdbStore implements DurableStore {
   }
 
   deleteSnapshotItem(key: Key): void {
-    this.#write(inPlace({ key, value: null, expiresAtWallMs: NEVER }), NO_SEQ, 'snapshot')
+    this.#write(inPlace({ key, value: null, expiresAtWallMs: NO_EXPIRY }), NO_SEQ, 'snapshot')
     this.#schedule()
   }
 
@@ -515,7 +521,7 @@ export class LmdbStore implements DurableStore {
     if (hadRow && isDeletion) this.#count(key, -1)
     if (!hadRow && !isDeletion) this.#count(key, 1)
     if (activeItem === undefined) this.#readCache.forget(key)
-    const item = activeItem ?? this.#active.add(key, stored === null ? NEVER : stored.expiresAtWallMs)
+    const item = activeItem ?? this.#active.add(key, stored === null ? NO_EXPIRY : stored.expiresAtWallMs)
     this.#active.change(item, write, version)
   }
 
@@ -708,6 +714,7 @@ export class LmdbStore implements DurableStore {
     this.#options.onFailure?.(this.#failure)
   }
 
+  /** @param sessions - the record of each session, or only its id if the record is damaged. */
   #load(sessions: readonly (ClientSessionRecord | SessionId)[]): void {
     const { meta } = this.#file
     if (meta === null) return

@@ -40,6 +40,7 @@ export function scanOverlaysAndLmdb(
   return found
 }
 
+/** Reads a range of the overlays and LMDB together, as `scanOverlaysAndLmdb` does. */
 export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>) => Row[]
 
 /**
@@ -53,7 +54,7 @@ export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (overlays, s
   for (const [key, newest] of newestVersions(overlays, stored, options)) {
     const { value } = newest
     if (key === after || value === null) continue
-    found.push('key' in newest ? checksumOfRow(newest) : checksumOfItem(key, value, newest))
+    found.push(isStoredRow(newest) ? checksumOfRow(newest) : checksumOfItem(key, value, newest))
     bytes += Math.min(key.length + value.length, PAGE_BYTES)
     if (found.length >= limit || bytes >= bytesMax) break
   }
@@ -96,9 +97,11 @@ function* newestVersions(
   }
 }
 
+const isStoredRow = (version: UnflushedItem | StoredRow): version is StoredRow => 'key' in version
+
 /** Returns null for a deleted key. */
 function itemOf(key: Key, newest: UnflushedItem | StoredRow, keysOnly: boolean): StoredItem | null {
-  if ('key' in newest) return decodeItemRow(newest, keysOnly)
+  if (isStoredRow(newest)) return decodeItemRow(newest, keysOnly)
   const { value, version, expiresAtWallMs } = newest
   return value === null
     ? null

@@ -3,19 +3,27 @@
  * time, the row is copied into the snapshot's own file.
  */
 import fs from 'node:fs'
+import { join } from 'node:path'
 import type { RawLmdbDatabase, RawLmdbFile, RowChange } from './file-copy.ts'
+import { DATA_FILE } from './file-options.ts'
 import { sealRow } from './row-checksums.ts'
 
-/** Why a snapshot has ended. Its state is the index in this list plus one, or 0 while it is intact. */
-export const SNAPSHOT_PROBLEMS = [
-  'the disk has no room for the old values of the keys that are being changed. Make room',
-  'the old values of the keys that are being changed cannot be written',
-  'the store was emptied',
-] as const
+/** The states of a snapshot. They are numbers, because the threads share them in memory. */
 const INTACT = 0
 const NO_ROOM = 1
 const FAILED = 2
 const CLEARED = 3
+
+/** Why a snapshot has ended, by its state. */
+const PROBLEMS: Readonly<Record<number, string>> = {
+  [NO_ROOM]: 'the disk has no room for the old values of the keys that are being changed. Make room',
+  [FAILED]: 'the old values of the keys that are being changed cannot be written',
+  [CLEARED]: 'the store was emptied',
+}
+
+/** Returns why a snapshot has ended, or null while it is intact. Any thread may call this. */
+export const readSnapshotProblem = (state: OldRowsOptions['state']): string | null =>
+  PROBLEMS[Atomics.load(state, 0)] ?? null
 
 /** One batch may delete gigabytes, so its old rows are written in transactions of this size. */
 const PENDING_BYTES_MAX = 4 * 1024 * 1024
@@ -68,7 +76,7 @@ export function createOldRowsWriter(
   }
 
   function hasRoom(): boolean {
-    if (fs.statSync(`${path}/data.mdb`).size + pendingBytes <= freelyUsedBytes) return true
+    if (fs.statSync(join(path, DATA_FILE)).size + pendingBytes <= freelyUsedBytes) return true
     const { bavail, blocks, bsize } = fs.statfsSync(path)
     // A file system without a size limit reports no blocks.
     return blocks === 0 || bavail * bsize - pendingBytes >= spareBytes

@@ -45,7 +45,7 @@ export class OrderedTable {
     this.#tails = tails
   }
 
-  /** Returns the value of a `StoredRow`. The next read reuses its memory. */
+  /** Returns a key's row with its checksums, or undefined. The next read reuses its memory. */
   get(key: string): Buffer | undefined {
     return isLongKey(key) ? this.#tails.get(pathOf(this.#name, key).row) : this.#database.get(key)
   }
@@ -58,7 +58,7 @@ export class OrderedTable {
     try {
       return database.getUnchecked(row) !== undefined
     } catch {
-      return false
+      return false // the pages above the row are damaged, so a write would not find it either
     }
   }
 

@@ -4,7 +4,8 @@ import { OrderedKeys } from '../../chain/store/ordered-keys.ts'
 import type { WriteInPlace } from '../../protocol/codec/entry-batch.ts'
 import { asMillis, type Key, type Millis, NO_SEQ, type Seq, type SessionId } from '../../protocol/ids.ts'
 
-const NEVER = asMillis(0)
+/** The expiry time of a key that never expires. */
+const NO_EXPIRY = asMillis(0)
 
 /**
  * The newest version of a key that has not been written to LMDB yet. Later writes change this object in
@@ -12,7 +13,7 @@ const NEVER = asMillis(0)
  */
 export class UnflushedItem {
   version: Seq = NO_SEQ
-  expiresAtWallMs = NEVER
+  expiresAtWallMs = NO_EXPIRY
   /**
    * The expiry time of the older version that this item replaces, or 0. It is needed to delete that version's
    * row from the expiry index. It is null if that version is damaged.
@@ -48,7 +49,7 @@ export class UnflushedItem {
     this.#from = from
     this.length = to - from
     this.version = version
-    this.expiresAtWallMs = bytes === null ? NEVER : expiresAtWallMs
+    this.expiresAtWallMs = bytes === null ? NO_EXPIRY : expiresAtWallMs
   }
 
   /**

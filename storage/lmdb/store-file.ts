@@ -28,7 +28,8 @@ import { runInWriterThread } from './writer-thread.ts'
 
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
 const ENCODED_AT_ONCE = { keys: 256, bytes: 256 * 1024 }
-const NEVER = asMillis(0)
+/** The expiry time of a key that never expires. */
+const NO_EXPIRY = asMillis(0)
 /** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
 const COMPACTION_STEP_BYTES = 2 * 1024 * 1024
 
@@ -100,7 +101,10 @@ export class StoreFile implements CompactableFile {
     return this.#meta
   }
 
-  /** @throws {DamagedRowError} after it has closed the file. */
+  /**
+   * Returns the record of each session, or only its id if the record is damaged.
+   * @throws {DamagedRowError} after it has closed the file.
+   */
   readSessions(): (ClientSessionRecord | SessionId)[] {
     try {
       return [...this.#reader.readSessions()]
@@ -149,11 +153,10 @@ export class StoreFile implements CompactableFile {
       this.#checkIsOwnFile()
       const writes = new EncodedWriteBatch()
       const clears = batch.overlay.cleared
-      const addedExpiryRows = await encodeBatch(batch, await this.#findLostExpiryTimes(batch), writes, {
-        isUrgent,
-        onWork,
-      })
-      meta = { ...batch.meta, expiryCount: (clears ? 0 : (meta?.expiryCount ?? 0)) + addedExpiryRows }
+      const lostTimes = await this.#findLostExpiryTimes(batch)
+      const addedExpiryRows = await encodeBatch(batch, lostTimes, writes, { isUrgent, onWork })
+      const keptExpiryRows = clears ? 0 : (meta?.expiryCount ?? 0)
+      meta = { ...batch.meta, expiryCount: keptExpiryRows + addedExpiryRows }
       putMeta(meta, writes)
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
     })
@@ -310,7 +313,7 @@ async function encodeBatch(
     addedExpiryRows += encodeItem(
       key,
       item,
-      item.replacedExpiresAtWallMs ?? lostTimes.get(key) ?? NEVER,
+      item.replacedExpiresAtWallMs ?? lostTimes.get(key) ?? NO_EXPIRY,
       writes,
     )
     onWork?.(1)
@@ -332,11 +335,11 @@ async function encodeBatch(
 /** @returns by how many rows the expiry index grows. */
 function encodeItem(key: Key, item: UnflushedItem, oldExpiry: Millis, writes: EncodedWriteBatch): number {
   const { value, version, expiresAtWallMs } = item
-  const at = value === null ? NEVER : expiresAtWallMs
+  const at = value === null ? NO_EXPIRY : expiresAtWallMs
   if (value === null) LmdbItemTable.remove(key, writes)
   else LmdbItemTable.put(key, { value, version, expiresAtWallMs }, writes)
   if (at === oldExpiry && !item.isRepair) return 0
-  if (oldExpiry !== NEVER) LmdbExpiryIndex.remove(key, oldExpiry, writes)
-  if (at !== NEVER) LmdbExpiryIndex.put(key, at, writes)
-  return Number(at !== NEVER) - Number(oldExpiry !== NEVER)
+  if (oldExpiry !== NO_EXPIRY) LmdbExpiryIndex.remove(key, oldExpiry, writes)
+  if (at !== NO_EXPIRY) LmdbExpiryIndex.put(key, at, writes)
+  return Number(at !== NO_EXPIRY) - Number(oldExpiry !== NO_EXPIRY)
 }

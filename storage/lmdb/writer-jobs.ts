@@ -17,21 +17,26 @@ export type Job =
       readonly chunks: readonly Uint8Array<ArrayBuffer>[]
     }
   | { readonly type: 'close'; readonly file: FileOptions }
-  // The jobs of a compaction: begin an `IncrementalFileCopy`, do one step of it, write to it alone from now on, close it.
+  /** Begins a compaction: an `IncrementalFileCopy` of `file` into `target`. */
   | {
       readonly type: 'begin-copy'
       readonly file: FileOptions
       readonly target: FileOptions
       readonly stepBytes: number
     }
+  /**
+   * `copy` does one step of the compaction of `file`. `adopt-copy` makes the finished copy the file that is
+   * written from now on. `drop-copy` abandons the copy.
+   */
   | { readonly type: 'copy' | 'adopt-copy' | 'drop-copy'; readonly file: FileOptions }
-  // The jobs of a snapshot: keep the old rows of `file` in `target` from now on, and close that second file.
+  /** Keeps the old rows of `file` in `target` from now on. */
   | {
       readonly type: 'begin-snapshot'
       readonly file: FileOptions
       readonly target: FileOptions
       readonly options: OldRowsOptions
     }
+  /** Ends a snapshot. Here `file` is the snapshot's own file, the `target` of `begin-snapshot`. */
   | { readonly type: 'drop-snapshot'; readonly file: FileOptions }
 
 export type JobOutcome =

@@ -6,7 +6,12 @@ import { open } from 'lmdb'
 import { DamagedRowError } from '../../chain/store/clean-store.ts'
 import { unreachable } from '../../protocol/invariants.ts'
 import { asError } from '../../runtime/as-error.ts'
-import { HEADER_BYTES, MARKER_FLAG, SUB_DATABASE_NAMES } from './encoded-write-batch.ts'
+import {
+  MARKER_FLAG,
+  SUB_DATABASE_NAMES,
+  WRITE_HEADER_BYTES,
+  WRITE_HEADER_OFFSETS,
+} from './encoded-write-batch.ts'
 import {
   beginFileCopy,
   type CopyProgress,
@@ -26,6 +31,9 @@ import {
   transferredBuffers,
   type WriterThreadOptions,
 } from './writer-jobs.ts'
+
+/** This increment of the nice value still leaves the thread a quarter of a busy core. */
+const NICE = { increment: 5, max: 19 }
 
 const port = parentPort as MessagePort
 const { busy }: WriterThreadOptions = workerData
@@ -64,24 +72,9 @@ function attempt(job: Job): JobOutcome {
 function run(job: Job, noteKey: (database: number, key: Buffer) => void): CopyProgress | null {
   const { path } = job.file
   switch (job.type) {
-    case 'write': {
-      const file = storeFile(job.file)
-      const { root, databases } = file
-      const openSnapshots = [...snapshots.values()].filter(({ source }) => source === path)
-      const beforeChange = (database: number, key: Buffer) => {
-        noteKey(database, key)
-        for (const snapshot of openSnapshots) snapshot.beforeChange(file, database, key)
-      }
-      if (job.clears) for (const snapshot of openSnapshots) snapshot.onCleared()
-      const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
-      root.transactionSync(() => {
-        if (job.clears) for (const database of databases) database.clearSync()
-        writeChunks(databases, job.chunks, beforeChange, changes)
-        for (const snapshot of openSnapshots) snapshot.commit()
-      })
-      if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
+    case 'write':
+      writeBatch(job, noteKey)
       return null
-    }
     case 'close':
       void files.get(path)?.root.close()
       files.delete(path)
@@ -117,6 +110,29 @@ function run(job: Job, noteKey: (database: number, key: Buffer) => void): CopyPr
   }
 }
 
+/** Writes a batch in one transaction, and keeps the file's snapshots and its compaction's copy up to date. */
+function writeBatch(
+  job: Extract<Job, { type: 'write' }>,
+  noteKey: (database: number, key: Buffer) => void,
+): void {
+  const { path } = job.file
+  const file = storeFile(job.file)
+  const { root, databases } = file
+  const openSnapshots = [...snapshots.values()].filter(({ source }) => source === path)
+  const beforeChange = (database: number, key: Buffer) => {
+    noteKey(database, key)
+    for (const snapshot of openSnapshots) snapshot.beforeChange(file, database, key)
+  }
+  if (job.clears) for (const snapshot of openSnapshots) snapshot.onCleared()
+  const changes: RowChange[] | undefined = copies.has(path) ? [] : undefined
+  root.transactionSync(() => {
+    if (job.clears) for (const database of databases) database.clearSync()
+    writeChunks(databases, job.chunks, beforeChange, changes)
+    for (const snapshot of openSnapshots) snapshot.commit()
+  })
+  if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
+}
+
 /**
  * Carries out encoded writes within a transaction. `EncodedWriteBatch` describes their layout.
  *
@@ -134,15 +150,15 @@ function writeChunks(
   for (const { buffer, length } of chunks) {
     const chunk = Buffer.from(buffer, 0, length)
     for (let at = 0; at < length; ) {
-      const kind = chunk.readUInt8(at)
-      const index = kind & ~MARKER_FLAG
+      const databaseAndFlag = chunk.readUInt8(at)
+      const index = databaseAndFlag & ~MARKER_FLAG
       const database = databases[index] as RawLmdbDatabase
-      const valueAt = at + HEADER_BYTES + chunk.readUInt16LE(at + 1)
-      const valueBytes = chunk.readInt32LE(at + 3)
-      const key = chunk.subarray(at + HEADER_BYTES, valueAt)
+      const valueAt = at + WRITE_HEADER_BYTES + chunk.readUInt16LE(at + WRITE_HEADER_OFFSETS.keyBytes)
+      const valueBytes = chunk.readInt32LE(at + WRITE_HEADER_OFFSETS.valueBytes)
+      const key = chunk.subarray(at + WRITE_HEADER_BYTES, valueAt)
       at = valueAt + Math.max(valueBytes, 0)
       let value: Buffer | null = valueBytes < 0 ? null : chunk.subarray(valueAt, at)
-      if (value !== null && (kind & MARKER_FLAG) !== 0) {
+      if (value !== null && (databaseAndFlag & MARKER_FLAG) !== 0) {
         // The value of a marker update is its branch. The marker exists only while that branch has rows.
         const [next] = tails.getKeys({ start: value, limit: 1 })
         const hasRows: boolean = next !== undefined && value.equals(next.subarray(0, valueBytes))
@@ -193,9 +209,8 @@ function measureDisk(path: string): StatsFs | null {
 
 function lowerPriority(): void {
   try {
-    // On other systems this would change the priority of the whole process. A nice value of +5 still leaves
-    // the thread a quarter of a busy core.
-    if (os.platform() === 'linux') os.setPriority(Math.min(os.getPriority() + 5, 19))
+    // On other systems this would change the priority of the whole process.
+    if (os.platform() === 'linux') os.setPriority(Math.min(os.getPriority() + NICE.increment, NICE.max))
   } catch {
     // A sandbox may forbid changing the priority. The thread then keeps its normal priority.
   }

@@ -20,7 +20,8 @@ export interface WalExtent {
   readonly syncedPosition: number
 }
 
-const FIELD_BYTES = 24
+const OFFSETS = { firstSegment: 0, lastSegment: 8, syncedPosition: 16, crc: 24 } as const
+const FILE_BYTES = 28
 
 export class WalExtentFile {
   readonly #files: FileSystem
@@ -43,12 +44,11 @@ export class WalExtentFile {
       throw error
     }
     const view = viewOf(bytes)
-    if (bytes.length < FIELD_BYTES + 4 || this.#checksum(bytes) !== view.getUint32(FIELD_BYTES, true))
-      return null
+    if (bytes.length < FILE_BYTES || this.#checksum(bytes) !== view.getUint32(OFFSETS.crc, true)) return null
     return {
-      firstSegment: view.getFloat64(0, true),
-      lastSegment: view.getFloat64(8, true),
-      syncedPosition: view.getFloat64(16, true),
+      firstSegment: view.getFloat64(OFFSETS.firstSegment, true),
+      lastSegment: view.getFloat64(OFFSETS.lastSegment, true),
+      syncedPosition: view.getFloat64(OFFSETS.syncedPosition, true),
     }
   }
 
@@ -70,16 +70,16 @@ export class WalExtentFile {
   }
 
   #encode({ firstSegment, lastSegment, syncedPosition }: WalExtent): Uint8Array {
-    const bytes = new Uint8Array(FIELD_BYTES + 4)
+    const bytes = new Uint8Array(FILE_BYTES)
     const view = viewOf(bytes)
-    view.setFloat64(0, firstSegment, true)
-    view.setFloat64(8, lastSegment, true)
-    view.setFloat64(16, syncedPosition, true)
-    view.setUint32(FIELD_BYTES, this.#checksum(bytes), true)
+    view.setFloat64(OFFSETS.firstSegment, firstSegment, true)
+    view.setFloat64(OFFSETS.lastSegment, lastSegment, true)
+    view.setFloat64(OFFSETS.syncedPosition, syncedPosition, true)
+    view.setUint32(OFFSETS.crc, this.#checksum(bytes), true)
     return bytes
   }
 
   #checksum(bytes: Uint8Array): number {
-    return crc32(bytes.subarray(0, FIELD_BYTES), this.#seed)
+    return crc32(bytes.subarray(0, OFFSETS.crc), this.#seed)
   }
 }

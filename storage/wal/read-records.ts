@@ -34,6 +34,14 @@ export interface RecordCursor {
   readonly salt: number
 }
 
+/** Offset 0 says that the segment's header must be read first. The header also gives the salt. */
+const cursorAtSegmentStart = (position: number): RecordCursor => ({
+  position,
+  segmentStart: position,
+  offset: 0,
+  salt: 0,
+})
+
 /**
  * Yields the records from a cursor or a position on, as one array for each read. It ends at the first record
  * that is damaged, missing or not written yet. The payloads are views of a larger buffer.
@@ -45,20 +53,14 @@ export async function* readRecords(
   from: RecordCursor | number,
 ): AsyncGenerator<(WalRecord & { readonly next: RecordCursor })[], void> {
   const firstWanted = typeof from === 'number' ? from : from.position
-  const cursorAtSegmentStart = (position: number) => ({
-    position,
-    segmentStart: position,
-    offset: 0,
-    salt: 0,
-  })
   let cursor = typeof from === 'number' ? cursorAtSegmentStart(segmentAt(from)?.firstPosition ?? from) : from
-  let length = CHUNK_BYTES
+  let readBytes = CHUNK_BYTES
   for (;;) {
     let { position, segmentStart, offset, salt } = cursor
     const segment = segmentAt(segmentStart)
     if (segment?.firstPosition !== segmentStart) return
     const file = files.open(segment.file, 'to-read')
-    const bytes = await file.readAsync(length, offset).finally(() => file.close())
+    const bytes = await file.readAsync(readBytes, offset).finally(() => file.close())
 
     let at = 0
     if (offset === 0) {
@@ -87,8 +89,8 @@ export async function* readRecords(
 
     const nextRecordBytes = claimedRecordBytes(bytes, at, salt)
     // If the read has ended inside a record, read again from that record. Otherwise try the next segment.
-    const endsInsideRecord = bytes.length === length && at + nextRecordBytes > length
-    if (endsInsideRecord) length = Math.max(CHUNK_BYTES, nextRecordBytes)
+    const endsInsideRecord = bytes.length === readBytes && at + nextRecordBytes > readBytes
+    if (endsInsideRecord) readBytes = Math.max(CHUNK_BYTES, nextRecordBytes)
     else if (position > segmentStart && segmentAt(position)?.firstPosition === position)
       cursor = cursorAtSegmentStart(position)
     else return

@@ -32,7 +32,7 @@ export interface NewSegmentOptions {
 
 /**
  * Returns a random number for a new log, which is mixed into the checksum of every record. A segment
- * gets the salt of the one before it.
+ * gets the salt of the one before it. The salt is never 0, or a run of zeros would be a valid length.
  */
 export const randomChecksumSalt = (environment: StorageEnvironment): number =>
   Number.parseInt(environment.randomId().slice(0, 8), 16) || 1
@@ -124,7 +124,10 @@ export function reopenSegment(
   return { ...segment, crc32, handle, bytes: validBytes, allocatedBytes: validBytes }
 }
 
-/** Returns the zeros to add to a segment, or null while it has at least as many left. */
+/**
+ * Returns the zeros to add to a segment, or null while it has at least as many left. A small segment grows by a
+ * quarter of its limit at a time.
+ */
 export function zerosToPreallocate(segment: WritableSegment, segmentBytesMax: number): Uint8Array | null {
   const count = Math.min(ZEROS.length, Math.ceil(segmentBytesMax / 4))
   return segment.allocatedBytes - segment.bytes < count ? ZEROS.subarray(0, count) : null

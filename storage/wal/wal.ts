@@ -31,6 +31,7 @@ import {
 
 export const SEGMENT_BYTES_MAX = 64 * 1024 * 1024
 const CHUNK_BYTES = 1024 * 1024
+const SYNC_INTERVAL_MS = 100
 const NO_BYTES = new Uint8Array(0)
 
 /**
@@ -97,7 +98,8 @@ interface Waiter {
  * torn tail.
  *
  * @throws {WalCorruptError} (from `replay`) records that were synced are lost, and there is no `onDamage`.
- * @throws {WalForeignError} (from `replay`) another owner's log, or another format.
+ * @throws {WalForeignError} (from `replay`) the log belongs to another owner.
+ * @throws {FormatError} (from `replay`) the log has another format.
  *
  * @example
  * const { wal, replay } = openWal({ ...dataDirectory.wal, onDurable: (p) => confirm(p) })
@@ -256,7 +258,7 @@ export class Wal {
 
   #setTimer(): void {
     this.#timer?.cancel()
-    const { intervalMs = 100 } = this.#options
+    const { intervalMs = SYNC_INTERVAL_MS } = this.#options
     const { timers } = this.#environment
     this.#timer = this.#policy === 'interval' ? timers.every(intervalMs, () => this.syncSoon()) : null
   }
@@ -406,7 +408,7 @@ export class Wal {
       if (this.#segment !== null && this.#failure === null) await this.flush()
     } finally {
       this.#closed = true
-      await this.#writeLoop // a new segment may be on its way
+      await this.#writeLoop // it may be creating a segment, which the extent file must name
       this.#inBackground(() => this.#writeExtent())
       await this.#housekeeping
       await this.#writeLoop // the file must not be closed while an fdatasync is running
@@ -451,8 +453,8 @@ export class Wal {
           await this.#backgroundSync // of two syncs at once, only one would report an error of the disk
           if (this.#failure === null) await this.#sync(this.#segment)
         } else if (this.#policy === 'sync') {
-          if (!isSyncRequested && this.#writeRequired <= this.#synced) continue
-          await this.#sync(this.#segment)
+          const hasUnsyncedRecords = this.#writeRequired > this.#synced // hints alone need no sync
+          if (isSyncRequested || hasUnsyncedRecords) await this.#sync(this.#segment)
         } else {
           if (isSyncRequested) this.#syncInBackground(this.#segment)
           this.#reportDurable(this.#written)
