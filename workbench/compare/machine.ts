@@ -66,7 +66,7 @@ function medianSyncUs(directory: string): number {
   const path = join(directory, 'fdatasync-probe')
   const file = openSync(path, 'w')
   try {
-    const block = Buffer.alloc(BLOCK_BYTES, 7)
+    const block = Buffer.alloc(BLOCK_BYTES, 7) // any byte but zero, which a file system might skip
     const durationsUs = Array.from({ length: SYNC_SAMPLE_COUNT }, () => {
       const startMs = performance.now()
       writeSync(file, block)

@@ -14,6 +14,13 @@ export function serializeResults({ slices, ...rest }: ExperimentResults): string
   return `{\n${fields.join(',\n')},\n"slices": [\n${lines.join(',\n')}\n]\n}\n`
 }
 
+/** The oldest format that can still be read, and the defaults with which its files were measured. */
+const OLD_FORMAT_VERSION = 2
+const OLD_FORMAT_DEFAULTS: ExperimentDescription = {
+  protocols: ['craq', 'raft-lease', 'abd'],
+  placement: 'given',
+}
+
 const { array, boolean, looseObject, nullable, number, optional, string } = v
 const latencies = nullable(
   looseObject({
@@ -29,7 +36,10 @@ const machine = { cpu: string(), cores: countSchema, node: string(), fdatasyncUs
 
 /** Checks the fields that a report uses. */
 const resultsSchema = looseObject({
-  version: v.picklist([2, RESULTS_FORMAT_VERSION], `version 2 or ${RESULTS_FORMAT_VERSION} of the results`),
+  version: v.picklist(
+    [OLD_FORMAT_VERSION, RESULTS_FORMAT_VERSION],
+    `version ${OLD_FORMAT_VERSION} or ${RESULTS_FORMAT_VERSION} of the results`,
+  ),
   description: v.pipe(v.unknown(), v.transform(parseExperimentDescription)),
   command: string(),
   began: string(),
@@ -70,7 +80,6 @@ export function parseResults(text: string): ExperimentResults {
     (problem) => new ExperimentError(`these are not the results of a comparison: ${problem}`),
   ) as Omit<ExperimentResults, 'version'> & { readonly version: number }
   // A file has only the settings that were given, so it needs the defaults with which it was measured.
-  const defaults: ExperimentDescription =
-    version === 2 ? { protocols: ['craq', 'raft-lease', 'abd'], placement: 'given' } : {}
+  const defaults: ExperimentDescription = version === OLD_FORMAT_VERSION ? OLD_FORMAT_DEFAULTS : {}
   return { ...rest, version: RESULTS_FORMAT_VERSION, description: { ...defaults, ...description } }
 }

@@ -7,7 +7,7 @@ import fs from 'node:fs'
 import { join } from 'node:path'
 import { readFileOrEmpty } from './process-cpu.ts'
 
-/** The variable that names the folder of these files. Each file has the name of its server's process id. */
+/** The environment variable that names the folder with the delays. It has one file for each server process. */
 export const SYNC_DELAY_FOLDER_VARIABLE = 'SYNC_DELAY_FOLDER'
 
 const fileOf = (folder: string, pid: number) => join(folder, `sync-delay-${pid}`)
@@ -16,6 +16,7 @@ export function setSyncDelay(folder: string, { pid, delayMs }: { pid: number; de
   fs.writeFileSync(fileOf(folder, pid), String(delayMs))
 }
 
+/** Patches `fs.fdatasync` in this process, so that it completes late by the delay that `setSyncDelay` has set. */
 export function delayLogSyncs(folder: string): void {
   const { fdatasync } = fs
   const delayed = (fd: number, done: fs.NoParamCallback) => {

@@ -4,6 +4,7 @@ import { AbdHost } from '../protocols/abd/host.ts'
 import type { TaggedRegister } from '../protocols/leaderless/register.ts'
 import { isHigherTag, sameTag } from '../protocols/leaderless/tag.ts'
 import { GenericGroupObserver } from './generic-group-observer.ts'
+import { sameBytes } from './observer/committed-log.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes ABD groups. Whenever an operation succeeds, it looks at the key's register at every member. */
@@ -30,7 +31,7 @@ export class AbdObserver extends GenericGroupObserver {
     const syncedRegisters = config.members.flatMap(
       ({ server }) => this.#hostAt(server, chain)?.registers.synced(key) ?? [],
     )
-    checkOneValue(serverName, register, syncedRegisters, describeOperation)
+    checkOneValuePerTag(serverName, register, syncedRegisters, describeOperation)
     // Without the write-back, reads break this invariant by design. The checker reports the stale reads.
     if (!isWrite && !abd.writesBack) return
     const holderCount =
@@ -49,14 +50,14 @@ export class AbdObserver extends GenericGroupObserver {
   }
 }
 
-function checkOneValue(
+function checkOneValuePerTag(
   serverName: string,
   register: TaggedRegister,
   syncedRegisters: readonly TaggedRegister[],
   describeOperation: () => string,
 ): void {
   const differs = ({ tag, value }: TaggedRegister) =>
-    sameTag(tag, register.tag) && !areBytesEqual(value, register.value)
+    sameTag(tag, register.tag) && !isSameValue(value, register.value)
   assertInvariant(
     'OneValuePerTag',
     !syncedRegisters.some(differs),
@@ -65,5 +66,5 @@ function checkOneValue(
   )
 }
 
-const areBytesEqual = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
-  a === null || b === null ? a === b : a.length === b.length && a.every((byte, i) => byte === b[i])
+const isSameValue = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
+  a === null || b === null ? a === b : sameBytes(a, b)

@@ -1,4 +1,4 @@
-/** Checks what a wrong wall clock does to the chains, and then sets the clocks. */
+/** Checks that a server with a wrong wall clock stops being a head, and synchronizes the servers' clocks. */
 import { CLOCK_OFFSET_MS_MAX } from '../../protocol/health.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
@@ -6,12 +6,12 @@ import type { SimCluster } from './cluster.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** The bound allows for a rotation that has failed during the faults, and the pause after it. */
+/** The time to replace such a head. It allows for a rotation that failed during the faults, and its backoff. */
 const HEAD_MOVES_WITHIN_S = 60
 
 /**
- * Call this when no chain lacks members. If one server's clock is far from all others, which agree, it must not
- * stay the head of a chain in which two members outvote it.
+ * Waits until no chain of three or more members has a head whose clock is far from those of all other servers,
+ * which agree. Fails the run if that takes too long. Call it when no chain lacks members.
  */
 export async function checkHeadsHaveRightClocks(cluster: SimCluster): Promise<void> {
   const { servers } = cluster

@@ -37,7 +37,7 @@ export interface CatenaryContender extends ContenderBase {
   readonly deployed?: 'tcp' | 'nats' | 'redis'
 }
 
-/** A third-party store. The results file fixes the name of its `kind`. */
+/** A third-party store. Its `kind` is `peer`, because saved results files have that word. */
 export interface ThirdPartyContender extends ContenderBase {
   readonly kind: 'peer'
 }
@@ -55,20 +55,19 @@ const TITLES: Readonly<Record<string, string>> = {
   'abd-no-write-back': 'ABD without write-back',
 }
 
-function protocol(
+function catenaryContender(
   replication: ReplicationProtocolName,
   overrides: Partial<CatenaryContender> = {},
 ): CatenaryContender {
+  // Raft's followers can serve reads too. That variant is a contender of its own, `raft-followers`.
+  const readsAtLeader = replication === 'raft' || replication === 'raft-lease'
   return {
     kind: 'catenary',
     name: replication,
     title: TITLES[replication] ?? replication,
     isLinearizable: isLinearizable(replication),
     replication,
-    readsAt:
-      replication === 'raft' || replication === 'raft-lease'
-        ? 'head'
-        : REPLICATION_PROTOCOLS[replication].readers,
+    readsAt: readsAtLeader ? 'head' : REPLICATION_PROTOCOLS[replication].readers,
     consistency: 'strong',
     leaderSendsAllCopies: /^(raft|primary-backup)/.test(replication),
     ...overrides,
@@ -83,28 +82,28 @@ const thirdParty = (name: string, title: string, reads: 'linearizable' | 'stale'
 })
 
 export const CONTENDERS: readonly Contender[] = [
-  ...REPLICATION_PROTOCOL_NAMES.map((replication) => protocol(replication)),
-  protocol('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
-  protocol('raft-lease', {
+  ...REPLICATION_PROTOCOL_NAMES.map((replication) => catenaryContender(replication)),
+  catenaryContender('raft-lease', { name: 'raft-followers', title: 'Raft, follower reads', readsAt: 'any' }),
+  catenaryContender('raft-lease', {
     name: 'raft-followers-only',
     title: 'Raft, only followers read',
     readsAt: 'any',
     sparesLeader: true,
   }),
-  protocol('primary-backup-local', {
+  catenaryContender('primary-backup-local', {
     name: 'primary-backup-spared',
     title: 'Primary/backup, only backups read',
     sparesLeader: true,
   }),
-  protocol('craq', {
+  catenaryContender('craq', {
     name: 'craq-eventual',
     title: 'CRAQ, eventual reads',
     isLinearizable: false,
     consistency: 'eventual',
   }),
-  protocol('craq', { name: 'catenary', title: 'Catenary', deployed: 'tcp' }),
-  protocol('craq', { name: 'catenary-nats', title: 'Catenary over NATS', deployed: 'nats' }),
-  protocol('craq', { name: 'catenary-redis', title: 'Catenary, Redis port', deployed: 'redis' }),
+  catenaryContender('craq', { name: 'catenary', title: 'Catenary', deployed: 'tcp' }),
+  catenaryContender('craq', { name: 'catenary-nats', title: 'Catenary over NATS', deployed: 'nats' }),
+  catenaryContender('craq', { name: 'catenary-redis', title: 'Catenary, Redis port', deployed: 'redis' }),
   thirdParty('etcd', 'etcd', 'linearizable'),
   thirdParty('etcd-serializable', 'etcd, serializable reads', 'stale'),
   thirdParty('zookeeper', 'ZooKeeper', 'stale'),

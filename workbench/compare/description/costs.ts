@@ -54,7 +54,7 @@ const FIELDS = {
 
 export const simulatedHardwareCostsSchema = v.pipe(
   nonArrayObjectSchema,
-  v.transform((data): unknown => data),
+  v.transform((data): unknown => data), // only widens the type, so that `strictObject` may follow
   v.strictObject(FIELDS, `one of the fields ${Object.keys(FIELDS).join(', ')}`),
 )
 

@@ -100,9 +100,7 @@ export function parseExperimentDescription(data: unknown): ExperimentDescription
   return parseWithSchemaOrThrow(
     descriptionSchema as v.GenericSchema<unknown, ExperimentDescription>,
     data,
-    ({ where, what }) => {
-      return new ExperimentError(where === '' ? what : `${where}: ${what}`)
-    },
+    ({ where, what }) => new ExperimentError(where === '' ? what : `${where}: ${what}`),
   )
 }
 
@@ -110,7 +108,7 @@ export function parseExperimentDescription(data: unknown): ExperimentDescription
 function strictObjectSchema<Entries extends v.ObjectEntries>(entries: Entries) {
   return v.pipe(
     nonArrayObjectSchema,
-    v.transform((data): unknown => data),
+    v.transform((data): unknown => data), // only widens the type, so that `strictObject` may follow
     v.strictObject(entries, `one of the fields ${Object.keys(entries).join(', ')}`),
   )
 }

@@ -103,6 +103,8 @@ export type SweepParameterInput = number | string | readonly (number | string)[]
 
 /** A range is divided into at most this many values. */
 const STEPS_MAX = 7
+/** A narrow range is divided into this many equal parts. */
+const EVEN_PARTS = 5
 /** The powers of ten from 0.001 to 10 million. */
 const DECADES = Array.from({ length: 11 }, (_, i) => 10 ** (i - 3))
 
@@ -139,7 +141,7 @@ export function parseSweepParameterValue(name: SweepParameterName, text: string)
 function divideRange(low: number, high: number): number[] {
   if (low === high) return [low]
   if (low === 0 || high < 10 * low)
-    return [0, 1, 2, 3, 4, 5].map((i) => rounded(low + ((high - low) * i) / 5))
+    return Array.from({ length: EVEN_PARTS + 1 }, (_, i) => rounded(low + ((high - low) * i) / EVEN_PARTS))
   const between = (factors: readonly number[]) =>
     DECADES.flatMap((decade) => factors.map((factor) => rounded(factor * decade))).filter(
       (value) => value > low && value < high,

@@ -57,9 +57,11 @@ export function writeLatencies(
 ): Latency[] {
   const { writePath } = protocol
   const { count, required } = confirmingReplicas(protocol, point)
+  // The value is sent once for each confirming replica but the first.
   const sendingMs = (Math.max(count, required.length) - 1) * transmissionMs(point)
   // The disks work while the messages travel.
   const syncMs = slowestConfirmation(point.syncDelaysMs, { count, required })
+  // ABD first asks a majority for the newest timestamp, and then writes.
   const rounds = writePath === 'anyone and majority' ? 2 : 1
   const at = writePath.startsWith('anyone') ? 'any' : 'head'
   return requestLatencies(protocol, point, { at, clients }, (replica, client) => {

@@ -11,6 +11,7 @@ export function throughputOf(protocol: ModelledProtocol, point: MeasurementPoint
   const { loop, workload } = point
   const reads = workloadReadFraction(workload)
   const shortestMs = (latencies: readonly Latency[]) => Math.min(...latencies.map(({ ms }) => ms))
+  // The result is an upper limit, so each request counts with its shortest time.
   const requestMs = (client: number) =>
     reads * shortestMs(readLatencies(protocol, point, [client])) +
     (1 - reads) * shortestMs(writeLatencies(protocol, point, [client]))
@@ -35,6 +36,7 @@ function valuesAtBusiestLink(protocol: ModelledProtocol, point: MeasurementPoint
   const { replicas, chains, clients } = point
   const reads = workloadReadFraction(point.workload)
   const writes = 1 - reads
+  // The shares of the chains of which a replica is the head, and the tail. A tail precedes its head in the ring.
   const headShare = (replica: number) => Math.ceil((chains - replica) / replicas) / chains
   const tailShare = (replica: number) => headShare((replica + 1) % replicas)
   const isLeaderless = writePath.startsWith('anyone')

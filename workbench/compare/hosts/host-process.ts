@@ -53,7 +53,8 @@ async function describe({ folder }: Request<'describe'>): Promise<void> {
   }
 }
 
-function forward({ prefix, folder, env }: Request<'forward'>, [, ...args]: readonly string[]): void {
+function forward({ prefix, folder, env }: Request<'forward'>, command: readonly string[]): void {
+  const args = command.slice(1) // the host runs them with its own Node.js
   const child = spawnOnHost(prefix, { type: 'run', args, folder, env })
   child.stdout.pipe(process.stdout)
   child.stderr.pipe(process.stderr)

@@ -22,6 +22,12 @@ interface Bottleneck {
   readonly bytesPerMs: number
 }
 
+/** The bandwidth of a bottleneck that is not given out yet, and the flows that still compete for it. */
+interface BottleneckUse<Item> {
+  spareBytesPerMs: number
+  readonly flows: Set<BandwidthLimitedFlow<Item>>
+}
+
 const BYTES_PER_MS_OF_MEGABIT = 125
 
 export class BandwidthLimiter<Item> {
@@ -111,10 +117,7 @@ export class BandwidthLimiter<Item> {
    * they leave of their other bottlenecks goes to the remaining flows in the same way.
    */
   #assignShares(): void {
-    const uses = new Map<
-      Bottleneck,
-      { spareBytesPerMs: number; readonly flows: Set<BandwidthLimitedFlow<Item>> }
-    >()
+    const uses = new Map<Bottleneck, BottleneckUse<Item>>()
     for (const flow of this.#busyFlows) {
       flow.bytesPerMs = Number.POSITIVE_INFINITY
       for (const bottleneck of this.#pathOf(flow.ends)) {
@@ -124,11 +127,9 @@ export class BandwidthLimiter<Item> {
       }
     }
     while (uses.size > 0) {
-      const { spareBytesPerMs, flows } = [...uses.values()].reduce((a, b) =>
-        a.spareBytesPerMs / a.flows.size <= b.spareBytesPerMs / b.flows.size ? a : b,
-      )
-      const share = spareBytesPerMs / flows.size
-      for (const flow of [...flows]) {
+      const narrowest = [...uses.values()].reduce((a, b) => (equalShareOf(a) <= equalShareOf(b) ? a : b))
+      const share = equalShareOf(narrowest)
+      for (const flow of [...narrowest.flows]) {
         flow.bytesPerMs = share
         for (const bottleneck of this.#pathOf(flow.ends)) {
           const use = uses.get(bottleneck)
@@ -162,6 +163,9 @@ export class BandwidthLimiter<Item> {
     return bottleneck
   }
 }
+
+const equalShareOf = <Item>({ spareBytesPerMs, flows }: BottleneckUse<Item>): number =>
+  spareBytesPerMs / flows.size
 
 const waitMsOf = ({ queue, bytesPerMs }: BandwidthLimitedFlow<unknown>): number =>
   (queue[0]?.bytesLeft ?? 0) / bytesPerMs

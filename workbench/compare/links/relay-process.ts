@@ -60,7 +60,7 @@ class PortRelay {
     caller.on('close', closeCallee)
     // A caller dials again as soon as its connection closes. By then the relay must know whether to refuse.
     callee.on('close', async () => {
-      if (!caller.destroyed && !(await accepts(port))) this.#refuseUntilBack()
+      if (!caller.destroyed && !(await accepts(port))) void this.#refuseUntilBack()
       closeCaller()
     })
   }

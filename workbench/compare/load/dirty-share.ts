@@ -13,7 +13,7 @@ export function dirtyShareBetween(
     statuses.reduce((sum, { counters }) => sum + (counters[name] ?? 0), 0)
   const growth = (name: keyof ReplicaStatus['counters']) => total(after, name) - total(before, name)
   const reads = growth('localReads') + growth('versionQueryReads') + growth('barrierReads')
-  const isCounted = after.some(({ counters }) => counters.versionQueryReads !== undefined)
-  if (!isCounted || before.length !== after.length || reads <= 0) return {}
+  const hasVersionQueries = after.some(({ counters }) => counters.versionQueryReads !== undefined)
+  if (!hasVersionQueries || before.length !== after.length || reads <= 0) return {}
   return { dirtyShare: growth('versionQueryReads') / reads }
 }

@@ -2,6 +2,7 @@
  * The process of a load generator. Its parent sends it one request at a time. It keeps its connections and
  * its operation generator for as long as the requests name the same ones.
  */
+import { asError } from '../../../runtime/as-error.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import { insertInitialRecords } from './initial-records.ts'
@@ -71,7 +72,6 @@ process.on('SIGINT', () => {}) // Ctrl-C reaches all processes; this one is ende
 process.on('message', (request: LoadProcessRequest) => {
   handleRequest(request).then(
     (result) => sendToParent({ type: 'done', result }),
-    (error: unknown) =>
-      sendToParent({ type: 'failed', message: error instanceof Error ? error.message : String(error) }),
+    (error: unknown) => sendToParent({ type: 'failed', message: asError(error).message }),
   )
 })

@@ -30,7 +30,8 @@ class Outcomes {
 
   add(isWrite: boolean, latencyMs: number | null, outcome: Outcome): void {
     if (outcome === 'failed') this.errors++
-    if (latencyMs !== null) (isWrite ? this.writes : this.reads).add(latencyMs)
+    const histogram = isWrite ? this.writes : this.reads
+    if (latencyMs !== null) histogram.add(latencyMs)
   }
 
   summary(): RequestStatistics {
@@ -98,6 +99,7 @@ export class RequestTally {
     if (this.#beganInSlice(request)) this.#completed[request.isWrite ? 'writes' : 'reads']++
   }
 
+  /** In an open loop, a failed request also counts with its latency, because it was due like any other. */
   failed(request: RequestTimingSample, nowMs: number): void {
     this.#add(request, this.#isOpenLoop ? nowMs - request.startedMs : null, 'failed')
   }
@@ -112,8 +114,9 @@ export class RequestTally {
   figures(): SliceFigures {
     const atMs = (i: number) => Math.round(i * this.#intervalMs)
     const sites = [...this.#bySite].map(([site, outcomes]) => [site, outcomes.summary()])
+    const perMs = this.#weightedSuccesses / this.#measureMs
     return {
-      perSecond: Math.round((this.#weightedSuccesses / this.#measureMs) * 1e5) / 100, // with two decimal places
+      perSecond: Math.round(perMs * (1000 * 100)) / 100, // with two decimal places
       ...this.#total.summary(),
       ...(sites.length > 0 && { sites: Object.fromEntries(sites) }),
       ...(!this.hasEnough && { isCapped: true }),

@@ -1,6 +1,10 @@
-/** Starts the system of one stage, warms it up, measures its sides in slices, and stops it. */
+/**
+ * Starts the system of one stage, warms it up, measures its sides in slices, and stops it. A *stage* is one run
+ * of one system. A *side* is a contender, or the control, that uses this system (see plan.ts).
+ */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
+import { asError } from '../../../runtime/as-error.ts'
 import type { Contender } from '../description/contenders.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { hasSlowDisk } from '../description/faults.ts'
@@ -36,7 +40,8 @@ type StageSide = PlannedSide & MeasuredSide
 
 /** The first slice at a point has a longer lead-in, in which the clients connect and learn the latencies. */
 const FIRST_LEAD_IN_MS = 100
-const AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
+/** How often, and for how long at most, we check whether the servers are idle again after the warm-up. */
+const SETTLING_AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
 
 /** @throws the signal's reason. A system that fails becomes a problem in the results. */
 export function runMeasurementStage(
@@ -124,16 +129,13 @@ class StageRun {
     const isRelayed = points.some(({ network }) => !hasNoDelaysOrLimits(network))
     const { durability, replicas, chains } = point
     try {
-      const options = {
+      const system = await systemOf(contender).start({
         directory: this.#directory,
         durability,
         replicas,
         chains,
         signal,
         hasSlowDisk: points.some(hasSlowDisk),
-      }
-      const system = await systemOf(contender).start({
-        ...options,
         ...(isRelayed && { relayedClients: clients }),
       })
       const deployment = new BenchmarkDeployment(system, signal)
@@ -179,7 +181,7 @@ class StageRun {
       )
     }
     // The servers' JIT compilers are still busy after the warm-up, which would slow the first slices down.
-    await this.#sides[0]?.deployment.settle(AFTER_WARM_UP)
+    await this.#sides[0]?.deployment.settle(SETTLING_AFTER_WARM_UP)
   }
 
   /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
@@ -258,7 +260,7 @@ class StageRun {
     if (this.#context.signal.aborted) return
     const { start, points } = this.#stage
     const when = `in start ${start + 1} with ${SWEEP_PARAMETERS.replicas.phrase(points[0]?.replicas ?? 0)}`
-    const why = error instanceof Error ? error.message : String(error)
+    const why = asError(error).message
     for (const { contender, isControl } of sides)
       this.#context.recorder.problem({
         contender: contender.name,

@@ -7,17 +7,19 @@ import type { LoadSpec, OpenOrClosedLoop, WorkloadSpec } from '../load/load-spec
 import type { LoadOperationType } from '../load/target.ts'
 import { isClimbing } from '../statistics.ts'
 
-/** A warm-up consists of turns of about this length. */
+/** A warm-up consists of *turns*: short loads of about this length, in which the contenders alternate. */
 const TURN_MS = 500
 /** The turns alternate between these: a high load warms the per-request code, a low one the per-batch code. */
 const OUTSTANDING = [64, 4]
 const BYTES_IN_FLIGHT_MAX = 4e6
+/** The limits of a turn with an open loop. With large values, few requests may be in flight, so its rate is lower. */
 const OPEN_LOOP = { perSecondMax: 5000, perSecondPerInFlight: 100, outstandingMax: 64 }
+/** *Levelling* is a point's own warm-up, which goes on until the rate no longer climbs. */
 const LEVELLING_TURNS_MIN = 8
 /** A point's own warm-up lasts at most this many times as long as that of the system. */
 const LEVELLING_WARM_UPS_MAX = 6
 
-/** Returns the turns of one side. They hold all kinds of requests of the points in equal shares. */
+/** Returns the turns of one side (a contender or the control). They hold all kinds of requests of the points in equal shares. */
 export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: number): LoadSpec[] {
   const [first] = points
   if (first === undefined) return []

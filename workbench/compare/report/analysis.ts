@@ -185,6 +185,7 @@ export class ResultsAnalysis {
     if (this.noise(experimentCase, point, metric) === null || !this.controlHolds(point, metric)) return null
     if (this.isClimbing(point)) return null
     const sign = signOf(metric)
+    // The latency of an overloaded contender means nothing, so it ranks behind all others.
     const isBehind = (contender: Contender) => isLatency(metric) && this.isOverloaded(point, contender)
     const [best, ...others] = this.contenders
       .flatMap((contender) => {

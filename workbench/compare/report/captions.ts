@@ -15,22 +15,29 @@ import { medianAndRange } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
 
+const STALE_WARNING = 'may be stale'
+
 /** Returns the name of a contender. It warns of reads that are not linearizable, which are cheaper. */
 export const contenderLabel = ({ title, isLinearizable }: Contender): string =>
-  isLinearizable ? title : `${title} (may be stale)`
+  isLinearizable ? title : `${title} (${STALE_WARNING})`
 
-/** Returns the name of a contender for use in a sentence, in which a comma would be misread. */
-export const contenderInSentence = (contender: Contender): string =>
-  contenderLabel(contender).replace(/, (.*?)(?: \((.*)\))?$/, (_, variant, warning) =>
-    warning === undefined ? ` (${variant})` : ` (${variant}; ${warning})`,
-  )
+/**
+ * Returns the name of a contender for use in a sentence, in which a comma would be misread. For example,
+ * `CRAQ, eventual reads (may be stale)` becomes `CRAQ (eventual reads; may be stale)`.
+ */
+export function contenderInSentence(contender: Contender): string {
+  const [system, ...variant] = contender.title.split(', ')
+  if (variant.length === 0) return contenderLabel(contender)
+  return `${system} (${variant.join(', ')}${contender.isLinearizable ? '' : `; ${STALE_WARNING}`})`
+}
 
 /** Joins words as in `a, b and c`. */
 export const listOf = (words: readonly string[], conjunction: 'and' | 'or' = 'and'): string =>
   words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} ${conjunction} ${words.at(-1)}`
 
 function routeText({ route, clients, replicas }: MeasurementPoint): string {
-  if (route !== 'own') return route === 'nearest' ? 'clients ask the nearest replicas' : ''
+  if (route === 'spread') return ''
+  if (route === 'nearest') return 'clients ask the nearest replicas'
   if (clients === 1 && replicas > 1) return 'the client asks n1'
   return clients === replicas ? 'one client for each replica' : 'each client asks one replica'
 }

@@ -20,6 +20,7 @@ import { describeContest } from './verdicts.ts'
 const WIDTH = { bars: 380, lines: 560 }
 const MARGIN = 14
 const LINE_HEIGHT = 16
+/** The title has a larger font, so fewer of its characters fit into a line. */
 const TITLE_WIDTH_SHARE = 0.88
 const TEXT = { baseline: 12, gapBelow: 3 }
 const LEGEND = {
@@ -33,6 +34,7 @@ const LEGEND = {
 }
 /** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
 const LINES_MAX = SERIES_STYLES.length
+/** These contenders always get the style with their index in `SERIES_STYLES`. */
 const FIXED_STYLE_CONTENDERS = ['craq', 'raft-lease', 'raft-followers', 'abd', 'hermes', 'raft-quorum-leases']
 
 /** Returns the charts of an experiment as SVG, in the order of its cases. */

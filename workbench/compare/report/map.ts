@@ -49,6 +49,11 @@ const WIDTH = 720
 const PLOT = { left: 50, right: 490, top: 56, bottom: 336 }
 const LEGEND = { left: 506, rowHeight: 18, markSize: 12, textLeft: 18 }
 const LINE_HEIGHT = 16
+const HEADING = { titleBaseline: 22, subtitleBaseline: 40 }
+/** The distances of texts from the plot. `titleLeft` is measured from the edge of the document. */
+const AXIS = { labelsBelow: 19, titleBelow: 36, captionBelow: 58, labelGap: 6, titleLeft: 16 }
+/** A text looks vertically centred on a point if its baseline is this many pixels lower. */
+const CENTRED_BASELINE = 4
 
 const DOT_STYLES = {
   craq: { colour: '#003a63', corners: 12, turn: 0 },
@@ -71,13 +76,17 @@ export function renderMap(options: MapOptions): string {
   const writeTimes = (side: 'craq' | 'rival') => describeRangeMs(cells.map(({ writeUs }) => writeUs[side]))
   const caption = `The mean write takes ${writeTimes('craq')} with CRAQ, and ${writeTimes('rival')} with ${rivalName}.`
   const captionLines = wrapTextToPixelWidth(caption, WIDTH - PLOT.left)
-  const captionTop = PLOT.bottom + 58
+  const captionTop = PLOT.bottom + AXIS.captionBelow
   return svgDocument(
     `${title}. ${caption}`,
     [WIDTH, captionTop + captionLines.length * LINE_HEIGHT],
     [
-      svgText([PLOT.left, 22], title, { fill: TEXT_COLOUR, 'font-weight': 'bold', 'font-size': 14 }),
-      svgText([PLOT.left, 40], `ESTIMATED for ${listOf(options.regions)}`),
+      svgText([PLOT.left, HEADING.titleBaseline], title, {
+        fill: TEXT_COLOUR,
+        'font-weight': 'bold',
+        'font-size': 14,
+      }),
+      svgText([PLOT.left, HEADING.subtitleBaseline], `ESTIMATED for ${listOf(options.regions)}`),
       ...renderCells(cells, options),
       ...renderAxes(),
       ...dots.map((dot) => renderDot(toSvgPoint(dot), dot.winner)),
@@ -113,14 +122,17 @@ function renderAxes(): string[] {
     svgRect([PLOT.left, PLOT.top], [PLOT.right, PLOT.bottom], { fill: 'none', stroke: DIM_TEXT_COLOUR }),
     ...MAP_WRITE_TICKS.map((writesPerSecond) => {
       const [x] = toSvgPoint(mapPositionOf({ writesPerSecond, skew: 0 }))
-      return svgText([x, PLOT.bottom + 19], formatCount(writesPerSecond), centred)
+      return svgText([x, PLOT.bottom + AXIS.labelsBelow], formatCount(writesPerSecond), centred)
     }),
     ...MAP_SKEW_TICKS.map((skew) => {
       const [, y] = toSvgPoint(mapPositionOf({ writesPerSecond: 1, skew }))
-      return svgText([PLOT.left - 6, y + 4], `${skew}`, { 'text-anchor': 'end' })
+      return svgText([PLOT.left - AXIS.labelGap, y + CENTRED_BASELINE], `${skew}`, { 'text-anchor': 'end' })
     }),
-    svgText([(PLOT.left + PLOT.right) / 2, PLOT.bottom + 36], 'writes a second', centred),
-    svgText([16, middle], 'skew of the keys', { ...centred, transform: `rotate(-90 16 ${middle})` }),
+    svgText([(PLOT.left + PLOT.right) / 2, PLOT.bottom + AXIS.titleBelow], 'writes a second', centred),
+    svgText([AXIS.titleLeft, middle], 'skew of the keys', {
+      ...centred,
+      transform: `rotate(-90 ${AXIS.titleLeft} ${middle})`,
+    }),
   ]
 }
 
@@ -129,6 +141,7 @@ const renderDot = (position: SvgPoint, winner: MapWinner) =>
 
 function renderLegend(winners: readonly MapWinner[]): string[] {
   const { left, rowHeight, markSize, textLeft } = LEGEND
+  // A row of the legend is a function that draws it at the baseline `y`.
   const heading = (text: string) => (y: number) => [
     svgText([left, y], text, { fill: TEXT_COLOUR, 'font-weight': 'bold' }),
   ]
@@ -141,7 +154,7 @@ function renderLegend(winners: readonly MapWinner[]): string[] {
   const dot =
     ({ winner, text }: (typeof MAP_WINNERS)[number]) =>
     (y: number) => [
-      renderDot([left + markSize / 2, y - 4], winner),
+      renderDot([left + markSize / 2, y - CENTRED_BASELINE], winner),
       svgText([left + textLeft, y], `${text}: ${winners.filter((one) => one === winner).length}`, {
         fill: TEXT_COLOUR,
       }),

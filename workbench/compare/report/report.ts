@@ -47,13 +47,12 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
     ...(note === undefined ? [] : [note]),
     ...results.problems.map(({ contender, what }) => `Not measured: ${contender}: ${what}`),
   ]
-  const charts = renderSvgCharts(analysis).map(
-    (svg, i) => [`${name}${i === 0 ? '' : `-${i + 1}`}.svg`, svg] as const,
-  )
+  const chartFile = (index: number) => (index === 0 ? `${name}.svg` : `${name}-${index + 1}.svg`)
+  const charts = renderSvgCharts(analysis).map((svg, i) => [chartFile(i), svg] as const)
   const markdown = [
     `# ${title}`,
     `\`${results.command}\``,
-    ...advice.map(({ caseName, sentences }) => `${caseName && `**${caseName}.** `}${sentences.join(' ')}`),
+    ...advice.map(formatAdvice),
     ...remarks,
     ...charts.map(([file]) => `![${title}](${encodeURI(file)})`),
     ...[...tables, ...buildEstimateTables(analysis.experiment)].flatMap(({ title, head, rows, notes }) => [
@@ -68,4 +67,9 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
     [`${name}.md`]: `${markdown.join('\n\n')}\n`,
   }
   return { tables, remarks, advice, files }
+}
+
+function formatAdvice({ caseName, sentences }: ComparisonReport['advice'][number]): string {
+  const text = sentences.join(' ')
+  return caseName === '' ? text : `**${caseName}.** ${text}`
 }

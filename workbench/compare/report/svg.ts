@@ -83,13 +83,16 @@ export const SERIES_STYLES: readonly SeriesStyle[] = [
   { colour: '#33383f', corners: 5, turn: 0 },
 ]
 
+/** A polygon with few corners needs a larger radius to look equally large, so it gets more of `extraRadius`. */
+const MARKER = { radius: 3.2, extraRadius: 5 }
+const CROSS_HALF_WIDTH = 4
+
 export function svgMarker(
   [x, y]: SvgPoint,
   { colour, corners, turn }: SeriesStyle,
   { isHollow = false, scale = 1 } = {},
 ): string {
-  // A polygon with few corners needs a larger radius to look equally large.
-  const radius = scale * (3.2 + 5 / corners)
+  const radius = scale * (MARKER.radius + MARKER.extraRadius / corners)
   const positions = Array.from({ length: corners }, (_, i): SvgPoint => {
     const angle = 2 * Math.PI * (turn + i / corners)
     return [x + radius * Math.sin(angle), y - radius * Math.cos(angle)]
@@ -99,8 +102,9 @@ export function svgMarker(
 
 /** Draws the mark of a prediction. */
 export function svgCross([x, y]: SvgPoint, colour: string): string {
-  const stroke = (dy: number) => `M${rounded(x - 4)} ${rounded(y - dy)}l8 ${2 * dy}`
-  return element('path', { d: stroke(4) + stroke(-4), stroke: colour, 'stroke-width': 1.4 })
+  const dx = CROSS_HALF_WIDTH
+  const diagonal = (dy: number) => `M${rounded(x - dx)} ${rounded(y - dy)}l${2 * dx} ${2 * dy}`
+  return element('path', { d: diagonal(dx) + diagonal(-dx), stroke: colour, 'stroke-width': 1.4 })
 }
 
 /** Breaks a text into lines that fit into this many pixels. */

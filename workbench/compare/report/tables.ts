@@ -46,6 +46,8 @@ interface Column {
 
 /** A process or machine that is busy for more than this share of the time was probably the bottleneck. */
 const BUSY_SHARE = 0.9
+/** A busy relay delivers late long before it is the bottleneck. */
+const RELAY_BUSY_SHARE = BUSY_SHARE / 2
 /** Further contenders go into another table, so that each table fits a terminal. */
 const CONTENDERS_PER_TABLE = 4
 
@@ -158,9 +160,9 @@ function figureCell(
 ): string {
   const figure = analysis.figure(point, contender, metric, site)
   if (figure === null) return 'none'
-  const outcome =
-    site === undefined && hasWinner(metric) && decideContest({ analysis, experimentCase, point, metric })
-  const isWinner = outcome && outcome.type === 'won' && outcome.leaders.includes(contender)
+  const isContested = site === undefined && hasWinner(metric)
+  const outcome = isContested ? decideContest({ analysis, experimentCase, point, metric }) : null
+  const isWinner = outcome?.type === 'won' && outcome.leaders.includes(contender)
   return `${METRIC_DEFINITIONS[metric].text(figure.median)}${isWinner ? '*' : ''}${deviationOf(figure)}`
 }
 
@@ -245,7 +247,7 @@ function remarksOn(analysis: ResultsAnalysis, point: MeasurementPoint, contender
   if (fault === undefined && changed > 0)
     remarks.push(`roles changed in ${changed} of ${slices.length} slices`)
   if (median((slice) => slice.clientCpuShare) > BUSY_SHARE) remarks.push('the load generator was busy')
-  if (median((slice) => slice.relayCpuShare ?? null) > BUSY_SHARE / 2) remarks.push('the relay was busy')
+  if (median((slice) => slice.relayCpuShare ?? null) > RELAY_BUSY_SHARE) remarks.push('the relay was busy')
   if (median((slice) => slice.machineCpuShare) > BUSY_SHARE) remarks.push('all cores were busy')
   return remarks
 }

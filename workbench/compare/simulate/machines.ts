@@ -74,7 +74,12 @@ export class SimulatedMachines implements TransmissionCostModel {
     }
   }
 
-  /** A message leaves when its sender has done all earlier work, so no effect precedes its cost. */
+  /**
+   * Charges the sender for a message. It leaves when its sender has done all earlier work, so no effect precedes
+   * its cost.
+   *
+   * @returns a function that charges the receiver, or null if the message is free, as a coordinator's are.
+   */
   carry(message: Parameters<TransmissionCostModel['carry']>[0], leave: () => void): (() => void) | null {
     const path = this.#paths.get(message.from)?.get(message.to)
     if (path === undefined || message.listener !== DATA_SERVER_LISTENER_NAME) {

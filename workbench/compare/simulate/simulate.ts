@@ -1,5 +1,6 @@
 /** Runs an experiment in the simulator. The same description gives the same results. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
+import { asError } from '../../../runtime/as-error.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
 import type { CatenaryContender } from '../description/contenders.ts'
 import { DEFAULT_SIMULATED_HARDWARE_COSTS, describeSimulatedHardwareCosts } from '../description/costs.ts'
@@ -85,12 +86,13 @@ class Simulation {
         } catch (error) {
           signal.throwIfAborted()
           run = null
-          this.#reportProblemOnce(contender, error instanceof Error ? error.message : String(error))
+          this.#reportProblemOnce(contender, asError(error).message)
         }
         this.#slicesDone++
       }
       const { recordCount } = point.workload
-      if (point !== this.#experiment.points[index])
+      const hasFewerRecords = point !== this.#experiment.points[index] // see `withFewerRecords`
+      if (hasFewerRecords)
         this.#reportProblemOnce(
           contender,
           `the simulator holds only ${recordCount.toLocaleString('en')} of the keys`,

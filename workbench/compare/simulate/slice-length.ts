@@ -1,3 +1,4 @@
+/** Chooses how long a slice, one uninterrupted period of measurement, lasts in the simulator. */
 import type { MeasurementPoint } from '../description/experiment.ts'
 import type { LoadSpec } from '../load/load-spec.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
@@ -15,9 +16,9 @@ const EXTENSION_MAX = { requests: 15_000, ms: 60_000 }
 
 /**
  * Returns the load with the lengths of a simulated slice. Like a real slice, it goes on until it has enough reads
- * and writes. But the wait for it grows with its requests, and hardly with its simulated time.
+ * and writes. Simulating it takes real time for each request, so its length is mostly bounded by requests.
  *
- * @param options.hasFullLength - whether the experiment has set the least length itself.
+ * @param options.hasFullLength - whether the experiment has set `measureMs` itself. It is then kept.
  */
 export function withSimulatedLength(
   load: LoadSpec,

@@ -55,6 +55,8 @@ const ITERATION_US = 10
 const SESSION_TIMEOUT_MS = 2000
 
 /**
+ * A simulated cluster with its clients. The example shows the order in which to call its methods.
+ *
  * @example
  * const testbed = new SimulatedTestbed({ contender, point, costs, rng })
  * await testbed.begin()
@@ -123,16 +125,14 @@ export class SimulatedTestbed {
     const areSpread = () => describeUnevenLeaders(leaders(), cluster.servers.length) === null
     if (!areSpread() && !(await cluster.until(() => cluster.isWhole && areSpread())))
       throw new Error(cluster.failure?.what ?? 'the leaders were not spread within a simulated minute')
-    this.replicas = cluster.members().map((server, i) => {
-      return {
-        name: replicaNameAtIndex(i),
-        server,
-        process: server.process,
-        isReplica: true,
-        cpuUs: 0,
-        slowness: 1,
-      }
-    })
+    this.replicas = cluster.members().map((server, i) => ({
+      name: replicaNameAtIndex(i),
+      server,
+      process: server.process,
+      isReplica: true,
+      cpuUs: 0,
+      slowness: 1,
+    }))
     this.clients = Array.from({ length: this.#options.point.clients }, (_, i) => this.#startClient(i))
   }
 

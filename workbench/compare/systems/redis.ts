@@ -58,6 +58,7 @@ const release = () => releaseVersionAndYear(findInstalledServer().product, findI
 
 const settings = ({ durability }: SystemUnderTestOptions): string[] => [
   // Disable periodic snapshots. They do not make writes durable, and are not part of the comparison.
+  // The trailing space becomes the empty argument that Redis needs for this.
   '--save ',
   ...DURABILITY[durability].flags,
   // Send a new replica its initial copy of the data without delay, directly over the socket.

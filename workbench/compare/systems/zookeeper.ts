@@ -4,6 +4,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { delimiter } from 'node:path'
 import {
   cachedExecutableOutput,
+  type ExecutableVersion,
   missingOrOutdatedExecutableMessage,
   parseExecutableVersion,
 } from './installed.ts'
@@ -27,6 +28,8 @@ const LOGGER_JAR = '/usr/share/java/slf4j-simple.jar'
 const customClassPath = () => process.env['ZOOKEEPER_CLASSPATH']
 const classPath = () => customClassPath() ?? [JAR, LOGGER_JAR].join(delimiter)
 const MAIN_CLASS = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
+const VERSION_MIN: ExecutableVersion = [3, 5, 0]
+const PORT_INDEX = { client: 0, quorum: 1, election: 2 }
 /** Generous, because three JVMs may have to start on two busy cores. */
 const READY_MS = 60_000
 
@@ -38,7 +41,7 @@ interface JavaOptions {
 /** ZooKeeper keeps its last 500 writes in memory. The heap must hold them even at one megabyte each. */
 const DEFAULT_JAVA_OPTIONS: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
-function missing(): string | null {
+function missingInstallationMessage(): string | null {
   const absent =
     customClassPath() === undefined ? [JAR, LOGGER_JAR].find((jar) => !existsSync(jar)) : undefined
   if (absent !== undefined)
@@ -46,7 +49,7 @@ function missing(): string | null {
   if (cachedExecutableOutput('java', ['-version']) === null)
     return `java is not installed: ${THIRD_PARTY_SERVER_INSTALL_HINT}`
   if (customClassPath() !== undefined && version() === null) return 'ZOOKEEPER_CLASSPATH has no ZooKeeper'
-  return missingOrOutdatedExecutableMessage('zookeeper', version(), [3, 5, 0])
+  return missingOrOutdatedExecutableMessage('zookeeper', version(), VERSION_MIN)
 }
 
 /** Asks the jar for its version. */
@@ -79,19 +82,21 @@ export const createZooKeeperStoreDefinition = (
   lacks: ['scan'],
   refusal: ({ durability }) =>
     durability === 'relaxed' ? 'it cannot sync periodically; use the durability durable or memory' : null,
-  missing: async () => missing(),
+  missing: async () => missingInstallationMessage(),
   portsPerMember: 3,
   readyMs: READY_MS,
   async command({ directory, ports }, all, options) {
     const index = all.findIndex((member) => member.directory === directory)
+    const serverLines = all.map(
+      (member, i) =>
+        `server.${i + 1}=127.0.0.1:${member.ports[PORT_INDEX.quorum]}:${member.ports[PORT_INDEX.election]}`,
+    )
     const lines = [
       `dataDir=${directory}/data`,
       'clientPortAddress=127.0.0.1',
-      `clientPort=${ports[0]}`,
+      `clientPort=${ports[PORT_INDEX.client]}`,
       ...settings(java),
-      ...(all.length === 1
-        ? []
-        : all.map((member, i) => `server.${i + 1}=127.0.0.1:${member.ports[1]}:${member.ports[2]}`)),
+      ...(all.length === 1 ? [] : serverLines),
     ]
     await mkdir(`${directory}/data`)
     await writeFile(`${directory}/data/myid`, `${index + 1}\n`)
@@ -100,9 +105,9 @@ export const createZooKeeperStoreDefinition = (
     const flags = [...javaFlags(java, options), logLevel, '-cp', classPath()]
     return ['java', ...flags, MAIN_CLASS, `${directory}/zoo.cfg`]
   },
-  isReady: async ({ ports }) => (await fetchZooKeeperMode(ports[0])) !== null,
+  isReady: async ({ ports }) => (await fetchZooKeeperMode(ports[PORT_INDEX.client])) !== null,
   async leads({ name, ports }) {
-    const mode = await fetchZooKeeperMode(ports[0])
+    const mode = await fetchZooKeeperMode(ports[PORT_INDEX.client])
     if (mode === null) throw new Error(`${name} does not serve`)
     return mode !== 'follower'
   },

@@ -3,6 +3,8 @@
  * significant first, with the sign removed. It is computed in 32-bit halves, because it runs for each
  * operation and a BigInt would cost more than the operation.
  */
+
+/** A 64-bit number as two unsigned 32-bit halves. */
 export interface Hash64 {
   high: number
   low: number

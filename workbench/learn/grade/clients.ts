@@ -23,7 +23,7 @@ export class GraderClients {
   #logicalTime = 0
 
   /** Starts a request from the first client that is not waiting for an answer. */
-  startRequest(at: string, key: string, isPut: boolean): GraderClientRequest {
+  startRequest(type: 'put' | 'get', { at, key }: { at: string; key: string }): GraderClientRequest {
     let number = 1
     while (this.requests.some((request) => request.client === `client-${number}` && isWaiting(request)))
       number++
@@ -34,7 +34,7 @@ export class GraderClients {
       client,
       at,
       key,
-      put: isPut ? `v${id}` : null,
+      put: type === 'put' ? `v${id}` : null,
       call: ++this.#logicalTime,
       state: 'open',
       value: null,
@@ -80,6 +80,7 @@ export class GraderClients {
   }
 }
 
+/** A client whose request was lost waits for ever, because the checker allows it only one open request. */
 const isWaiting = ({ state }: GraderClientRequest) => state === 'open' || state === 'lost'
 
 export const describeGraderRequest = ({ id, key, put }: GraderClientRequest): string =>

@@ -9,8 +9,9 @@ import type { RunnableSubmission } from './protocol.ts'
 import type { GraderMove, PropertyViolation, TestRunRecord } from './run-record.ts'
 import { StudentCluster } from './student-cluster.ts'
 
+/** The sizes of the runs, in client requests. Small runs give failures that are easy to read. */
 const OPERATION_COUNTS = [1, 2, 3, 4, 6, 8, 12]
-const CLIENTS = 3
+const OPEN_REQUESTS_MAX = 3
 /** One in this many runs uses several keys. The others use one key, so that more requests conflict. */
 const SEVERAL_KEYS_ONE_IN = 4
 /** One in this many requests may go to a replica that does not have to serve it. */
@@ -87,12 +88,14 @@ function createMovePicker(
 
   return (): GraderMove | undefined => {
     const { arrivals, changes, config } = cluster
-    // In lab 3, each new epoch of the chain allows some more client requests. Otherwise all requests could
-    // finish before the chain is reconfigured.
+    // In lab 3, the first epoch allows a quarter of the requests, and each later one another half. Otherwise
+    // all requests could finish before the chain is reconfigured.
     const requestsMax = lab === 3 ? (operations * (config.epoch - 0.5)) / 2 : operations
     const choices = [
       ...arrivals.filter((move) => isOnTime(move, config.epoch)),
-      ...(clients.requests.length < requestsMax && clients.open.length < CLIENTS ? [pickRequest()] : []),
+      ...(clients.requests.length < requestsMax && clients.open.length < OPEN_REQUESTS_MAX
+        ? [pickRequest()]
+        : []),
       ...['crash', 'join'].flatMap((type) => oneOf(changes.filter((move) => move.type === type)) ?? []),
     ]
     return oneOf(choices) ?? oneOf(arrivals)

@@ -7,7 +7,10 @@ import type { AppendEntries, LogEntry } from './contract.ts'
 import type { RunnableSubmission } from './protocol.ts'
 import { type GraderMove, TestRunRecord } from './run-record.ts'
 
+/** The processes that run the student's code for each role. */
+const PROCESS_NAMES = { leader: 'n1', follower: 'n2' } as const
 const SEED_COUNT = 400
+/** The random logs get longer after this many seeds. */
 const SEEDS_PER_LENGTH = 40
 
 interface LogPair {
@@ -87,7 +90,12 @@ async function converge(submission: RunnableSubmission, record: LogBacktrackingR
     if (answer === null) return false
     if (answer.reply.success) break
     record.deliver('leader', 'refused')
-    const turn = await submission.turn('n1', { type: 'refusal', log: leader, nextIndex, reply: answer.reply })
+    const turn = await submission.turn(PROCESS_NAMES.leader, {
+      type: 'refusal',
+      log: leader,
+      nextIndex,
+      reply: answer.reply,
+    })
     const next = record.recordTurn('leader', turn, 'next-index')?.nextIndex
     if (next === undefined) return false
     record.note(`leader: nextIndex ${nextIndex} becomes ${next}`)
@@ -125,11 +133,12 @@ async function repeatOldMessage(
   record.isComplete = true
 }
 
+/** Delivers an AppendEntries to the follower, and checks its reply. Returns null if the student's code failed. */
 async function append(submission: RunnableSubmission, message: AppendEntries, record: LogBacktrackingRecord) {
   const log = record.current.follower
   const { prevIndex, prevTerm, entries } = message
   record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
-  const turn = await submission.turn('n2', { type: 'append-entries', log, message })
+  const turn = await submission.turn(PROCESS_NAMES.follower, { type: 'append-entries', log, message })
   const answer = record.recordTurn('follower', turn, 'append-reply')
   if (answer === null) return null
   record.current = { ...record.current, follower: answer.log }
@@ -198,10 +207,10 @@ function randomPair(rng: Rng, length: number): LogPair {
   }
   const leader = [...shared]
   const follower = [...shared]
-  // One log may have more entries of the last shared term: the leader's (0), the follower's (1) or neither.
-  const longerLog = rng.below(3)
-  for (let i = rng.below(3); i > 0 && longerLog < 2 && shared.length > 0; i--)
-    (longerLog === 0 ? leader : follower).push(term)
+  // One of the logs, or neither, has more entries of the last shared term.
+  const longerLog = [leader, follower, null][rng.below(3)]
+  const extraCount = rng.below(3)
+  if (shared.length > 0) for (let i = 0; i < extraCount; i++) longerLog?.push(term)
   for (let runs = rng.below(length + 1); runs > 0; runs--) {
     term++
     const log = rng.below(2) === 0 ? leader : follower

@@ -1,4 +1,5 @@
 /** Adapts the exports of a JavaScript or TypeScript file to the grader's line protocol. */
+import { unreachable } from '../../../protocol/invariants.ts'
 import {
   type CreateReplica,
   type LabNumber,
@@ -42,16 +43,29 @@ export function adaptModuleToLineProtocol(
   }
   let replica: StudentReplica
   const handle = (event: StudentReplicaInputEvent): StudentReplicaEffect => {
-    if (event.type === 'append-entries')
-      return { ...code.onAppendEntries(event.log, event.message), type: 'append-reply' }
-    if (event.type === 'refusal')
-      return { type: 'next-index', nextIndex: code.nextIndexAfter(event.log, event.nextIndex, event.reply) }
-    if (event.type === 'start') replica = code.createReplica(event.self, out)
-    else if (event.type === 'config')
-      replica.onConfig({ epoch: event.epoch, members: event.members, joining: event.joining })
-    else if (event.type === 'put') replica.onPut(event.request, event.key, event.value)
-    else if (event.type === 'get') replica.onGet(event.request, event.key)
-    else replica.onMessage(event.from, event.message)
+    switch (event.type) {
+      case 'append-entries':
+        return { ...code.onAppendEntries(event.log, event.message), type: 'append-reply' }
+      case 'refusal':
+        return { type: 'next-index', nextIndex: code.nextIndexAfter(event.log, event.nextIndex, event.reply) }
+      case 'start':
+        replica = code.createReplica(event.self, out)
+        break
+      case 'config':
+        replica.onConfig({ epoch: event.epoch, members: event.members, joining: event.joining })
+        break
+      case 'put':
+        replica.onPut(event.request, event.key, event.value)
+        break
+      case 'get':
+        replica.onGet(event.request, event.key)
+        break
+      case 'message':
+        replica.onMessage(event.from, event.message)
+        break
+      default:
+        return unreachable(event)
+    }
     return { type: 'done', log: replica.log(), versions: replica.versions?.() ?? [] }
   }
   return (line) => {

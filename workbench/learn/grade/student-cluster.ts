@@ -132,7 +132,7 @@ export class StudentCluster {
     switch (move.type) {
       case 'put':
       case 'get':
-        return this.#sendRequest(move, move.key)
+        return this.#sendRequest(move)
       case 'deliver': {
         const node = this.node(move.at)
         const oldestIndex = node.inbox.findIndex(({ from }) => from === move.from)
@@ -156,10 +156,10 @@ export class StudentCluster {
     }
   }
 
-  async #sendRequest(move: GraderMove, key: string): Promise<void> {
+  async #sendRequest(move: Extract<GraderMove, { key: string }>): Promise<void> {
     const wasQuiet = this.arrivals.length === 0
-    const started = this.clients.startRequest(move.at, key, move.type === 'put')
-    const { id: request, put: value, at } = started
+    const started = this.clients.startRequest(move.type, move)
+    const { id: request, put: value, at, key } = started
     this.record.begin(`${started.client} asks ${at}: ${describeGraderRequest(started)}`, move)
     await this.#deliverEvent(
       this.node(at),

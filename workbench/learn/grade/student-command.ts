@@ -27,7 +27,8 @@ export function compileSubmissionToCommandLine(file: string, directory: string):
   // Without a fixed seed, the order of Python's sets would differ from one grading to the next.
   if (path.endsWith('.py')) return ['env', 'PYTHONHASHSEED=0', 'python3', '-u', '-B', path]
   if (path.endsWith('.go')) return [compileGo(path, directory)]
-  if ((found.mode & 0o111) !== 0) return [path]
+  const isExecutable = (found.mode & 0o111) !== 0
+  if (isExecutable) return [path]
   throw new NotGradableError(`${file} must end in .ts, .js, .py or .go, or be executable (chmod +x)`)
 }
 
@@ -43,14 +44,20 @@ function compileGo(path: string, directory: string): string {
   return program
 }
 
-/** Node before 22.18 cannot read TypeScript, so a compiler on this machine removes the types. */
+/** Writes the file without its types into `directory`, and returns the path of that script. */
 function compileTypeScript(path: string, directory: string): string {
   const { stripTypeScriptTypes } = nodeModule as { readonly stripTypeScriptTypes?: StripTypes }
   const script = join(directory, `${basename(path).replace(/\.[mc]?ts$/, '')}.mjs`)
-  if (stripTypeScriptTypes !== undefined) {
-    writeFileSync(script, stripTypeScriptTypes(readFileSync(path, 'utf8')))
-    return script
-  }
+  const source =
+    stripTypeScriptTypes === undefined
+      ? stripTypesWithCompiler(path, directory)
+      : stripTypeScriptTypes(readFileSync(path, 'utf8'))
+  writeFileSync(script, source)
+  return script
+}
+
+/** An older Node cannot remove types itself, so a compiler on this machine does it. Returns the JavaScript. */
+function stripTypesWithCompiler(path: string, directory: string): string {
   const compiler = findTypeScriptCompiler(path)
   if (compiler === null)
     throw new NotGradableError(
@@ -81,19 +88,16 @@ function compileTypeScript(path: string, directory: string): string {
   const hasSyntaxError = /error TS1\d{3}:/.test(stdout)
   if (outputFile === undefined || hasSyntaxError)
     throw new NotGradableError(`TypeScript cannot read it:\n${stdout.trim()}`)
-  writeFileSync(script, readFileSync(join(directory, outputFile), 'utf8'))
-  return script
+  return readFileSync(join(directory, outputFile), 'utf8')
 }
 
 /**
  * Looks for the compiler beside the file, in the current folder, and where the grader itself is installed.
  */
 function findTypeScriptCompiler(path: string): string | null {
-  for (const from of [
-    pathToFileURL(path).href,
-    pathToFileURL(join(process.cwd(), 'x')).href,
-    import.meta.url,
-  ]) {
+  // `createRequire` searches from the folder of a file, which need not exist.
+  const inCurrentFolder = pathToFileURL(join(process.cwd(), 'placeholder.js')).href
+  for (const from of [pathToFileURL(path).href, inCurrentFolder, import.meta.url]) {
     try {
       const found = nodeModule.createRequire(from).resolve('typescript/package.json')
       const compiler = join(found, '..', 'bin', 'tsc')

@@ -30,6 +30,7 @@ export const compareTags = (a: LogicalTimestampTag, b: LogicalTimestampTag): num
 export const isHigherTag = (a: LogicalTimestampTag, b: LogicalTimestampTag): boolean => compareTags(a, b) > 0
 export const sameTag = (a: LogicalTimestampTag, b: LogicalTimestampTag): boolean => compareTags(a, b) === 0
 
+// The low 16 bits of a version break ties: 5 bits for the member, and 11 for the incarnation.
 const MEMBERS_MAX = 32
 const INCARNATION_MODULUS = 2048
 

@@ -32,11 +32,12 @@ export function updateBackupLinks(state: PrimaryBackupState, config: ChainConfig
   for (const server of links.keys())
     if (!others.some((other) => other.server === server)) links.delete(server)
   for (const { server, incarnation } of others) {
-    const link = links.get(server)
-    if (link === undefined || (link.downstream !== null && link.downstream.incarnation !== incarnation))
-      links.set(server, newLink(replica))
-    const currentLink = links.get(server)
-    if (currentLink !== undefined) currentLink.config = configAsChain(config, server)
+    let link = links.get(server)
+    if (link === undefined || (link.downstream !== null && link.downstream.incarnation !== incarnation)) {
+      link = newLink(replica)
+      links.set(server, link)
+    }
+    link.config = configAsChain(config, server)
   }
 }
 

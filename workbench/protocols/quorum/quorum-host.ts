@@ -294,7 +294,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
         if (event.options.consistency.type === 'strong') this.#readAtMs = this.#nowMs
         return this.#reads.onRead(event)
       case 'durable':
-        if (this.#log.hasForgotten(event.position.seq)) this.flushStore()
+        if (this.#log.takeForgetCompletion(event.position.seq)) this.flushStore()
         return this.#withRaftHost((host) =>
           this.#recovered?.storage.onDurable(event.position.seq, (write) => host.onDurable(write)),
         )
@@ -365,13 +365,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const sending = [...raft.role.progress.values()].some(({ mode }) => mode.type === 'snapshot')
     if (!sending) this.#snapshots.drop()
     if (raft.commit < raft.role.noopIndex) return
-    for (const command of this.#garbageCollector.takeDueCommands(
-      this.store,
-      this.limits,
-      this.#nowMs,
-      this.wallMs,
-    ))
-      this.#propose(command, null)
+    const cleanups = this.#garbageCollector.takeDueCommands(this.store, this.limits, this.#nowMs, this.wallMs)
+    for (const command of cleanups) this.#propose(command, null)
     if (this.server.replicas.size > 1) this.#handOverToFirstMember(raft.role, raft.log.last)
   }
 
@@ -642,6 +637,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.store.apply(entry)
     this.#reads.onApplied(at.seq)
     if (command !== null && command.type !== 'write') this.#garbageCollector.onCommandEnded()
+    // The id of a session is the seq of the entry that opens it.
     if (entry.sessions?.opens)
       this.#garbageCollector.onSessionUsed(at.seq as number as SessionId, this.#nowMs)
     const proposal = this.#proposalAt(at)

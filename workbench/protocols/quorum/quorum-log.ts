@@ -23,8 +23,9 @@ export class QuorumLog implements RaftRecordLog {
   readonly #persist: (record: WriteAheadLogRecord) => void
   readonly #release: (position: number) => void
   #lastPosition = 0
-  /** The bytes of the newest record of term and vote, as text. */
+  /** The bytes of the newest record of term and vote, as text so that they compare with `===`. */
   #termAndVote = ''
+  /** The position of the record that `forget` wrote, until it is durable. */
   #forgetRecordPosition: number | null = null
   /**
    * Log records that are held back while a snapshot from the leader is written to the disk, with one list for
@@ -127,7 +128,7 @@ export class QuorumLog implements RaftRecordLog {
    * Whether the record that `forget` wrote, which cancels all earlier records, has just become durable. It
    * returns true only once. The caller may then write the emptied store to the disk.
    */
-  hasForgotten(durable: number): boolean {
+  takeForgetCompletion(durable: number): boolean {
     if (this.#forgetRecordPosition === null || durable < this.#forgetRecordPosition) return false
     this.#forgetRecordPosition = null
     return true

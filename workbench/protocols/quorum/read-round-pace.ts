@@ -25,15 +25,15 @@ export class ReadRoundPace {
   /** Begins a round for the waiting reads, if its time has come. Call it when an iteration ends. */
   onFlush(raft: RaftNodeState, host: PacingHost, out: RaftOutbox): void {
     if (hasReadsAwaitingRound(raft)) {
-      const inFlight = readRoundsInFlight(raft).map((round) => this.#timeOf(round, host.nowMs))
+      const inFlight = readRoundsInFlight(raft).map((round) => this.#recordStart(round, host.nowMs))
       if (mayBeginQuery(inFlight, host, host)) beginReadRound(raft, out)
     }
     const newest = readRoundsInFlight(raft).at(-1)
-    if (newest !== undefined) this.#timeOf(newest, host.nowMs)
+    if (newest !== undefined) this.#recordStart(newest, host.nowMs)
   }
 
-  /** Returns when a round began. A round that is new here has begun in this iteration. */
-  #timeOf(round: object, nowMs: Millis): { readonly askedAt: Millis } {
+  /** Records that a round began now, unless its start is recorded already. Returns the recorded start. */
+  #recordStart(round: object, nowMs: Millis): { readonly askedAt: Millis } {
     const time = this.#timesByRound.get(round) ?? { askedAt: nowMs }
     this.#timesByRound.set(round, time)
     return time

@@ -43,7 +43,7 @@ import type { QuorumCommand } from './commands.ts'
  * Everything that a command's effect depends on besides the store and the command itself. It must be the same
  * at every replica.
  */
-interface Rules {
+interface EvaluationRules {
   readonly limits: ChainLimits
   readonly programRunner: ProgramRunner
 }
@@ -66,7 +66,7 @@ export function raftCommandToStoreEntry(
   store: CleanStore,
   at: LogPosition,
   command: QuorumCommand | null,
-  rules: Rules,
+  rules: EvaluationRules,
 ): CommandResult {
   if (command === null) return { entry: emptyEntry(at), answer: null }
   switch (command.type) {
@@ -103,16 +103,18 @@ const emptyEntry = ({ epoch, seq }: LogPosition): Entry => ({
 
 function withCollectionTombstones(store: CleanStore, writes: readonly KeyWrite[]): readonly KeyWrite[] {
   // If the store has no parts of collections, no write has to delete any. That saves a read of each key.
-  if (!store.hasParts && !writes.some(isInternal)) return writes
+  if (!store.hasParts && !writes.some(({ key }) => isReservedKey(key))) return writes
   const tombstones = tombstonesForDeletedCollections(writes, (key) => store.get(key))
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-const isInternal = ({ key }: KeyWrite): boolean => isReservedKey(key)
-
 const deletionOf = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: asMillis(0) })
 
-function trimWrites(store: CleanStore, { seq }: LogPosition, { limits, programRunner }: Rules): KeyWrite[] {
+function trimWrites(
+  store: CleanStore,
+  { seq }: LogPosition,
+  { limits, programRunner }: EvaluationRules,
+): KeyWrite[] {
   const [record] = store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 })
   if (record === undefined) return []
   const keys: TrimCleanupStoreView = {
@@ -127,7 +129,7 @@ function evaluateWrite(
   store: CleanStore,
   at: LogPosition,
   { owner, identity, command, wallMs }: Extract<QuorumCommand, { type: 'write' }>,
-  rules: Rules,
+  rules: EvaluationRules,
 ): CommandResult {
   const { limits } = rules
   const opensSession = command.type === 'open-session'
@@ -155,6 +157,7 @@ function evaluateWrite(
 
 /** The state that every replica evaluates a committed command against. */
 class CommittedContext implements EvaluationContext, ProgramStoreView {
+  /** Tells the program runner that every replica runs the program, so it must be deterministic. */
   readonly isRepeated = true
   readonly seq: Seq
   readonly wallMs: Millis
@@ -165,7 +168,11 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
   readonly #store: CleanStore
   readonly #programRunner: ProgramRunner
 
-  constructor(store: CleanStore, rules: Rules, write: { seq: Seq; wallMs: Millis; keepsResult: boolean }) {
+  constructor(
+    store: CleanStore,
+    rules: EvaluationRules,
+    write: { seq: Seq; wallMs: Millis; keepsResult: boolean },
+  ) {
     this.#store = store
     this.#programRunner = rules.programRunner
     this.limits = rules.limits

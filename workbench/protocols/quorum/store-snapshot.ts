@@ -3,8 +3,7 @@
  * snapshot is built in memory at once. That is enough for a comparison, but not for a store of gigabytes.
  */
 
-import type { CleanStore } from '../../../chain/store/clean-store.ts'
-import { DamagedRowError } from '../../../chain/store/clean-store.ts'
+import { type CleanStore, DamagedRowError } from '../../../chain/store/clean-store.ts'
 import type { SnapshotStore } from '../../../coordinator/process/raft-host.ts'
 import type { SnapshotMeta } from '../../../coordinator/raft/entry.ts'
 import type { SnapshotChunkFromDisk } from '../../../coordinator/raft/events.ts'
@@ -13,6 +12,7 @@ import { CodecError } from '../../../protocol/codec/field-reader.ts'
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-codec.ts'
 import { concatBytes } from '../../../protocol/concat-bytes.ts'
 import { asChainId, asEpoch, asKey, asSeq, asSessionId, type Key, NO_SEQ } from '../../../protocol/ids.ts'
+import type { PeerMessage } from '../../../protocol/peer-messages.ts'
 
 const PAGE_BYTES = 256 * 1024
 const ITEMS_PER_PAGE = 1_000
@@ -51,7 +51,7 @@ export function encodeStoreSnapshot(store: CleanStore): Uint8Array {
   return joinWithLengthPrefixes(pages)
 }
 
-type Page = Extract<Parameters<typeof encodePeerBatch>[0][number]['message'], { type: 'snapshot-page' }>
+type Page = Extract<PeerMessage, { type: 'snapshot-page' }>
 
 function encodePage({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'sessions'>>): Uint8Array {
   const message: Page = {

@@ -62,7 +62,7 @@ export const BREAKABLE_CHAIN_RULES = {
   'no-fence': {
     rule: 'a message of an older epoch changes nothing',
     replica: { step: stepWithoutEpochFence },
-    mutant: { change: exceptAcks, noticed: { profile: 'failover' } },
+    mutant: { change: fencingAllButAcks, noticed: { profile: 'failover' } },
   },
   'handoff-to-commit': {
     rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
@@ -96,7 +96,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
   'last-one-dropped': {
     rule: 'the manager never drops the last serving member',
-    manager: { proposes: withoutTheDead },
+    manager: { proposes: droppingAllDeadMembers },
     mutant: { change: 'remove', noticed: { profile: 'failover' } },
   },
   'dirty-reads': {
@@ -110,7 +110,7 @@ export const BREAKABLE_CHAIN_RULES = {
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
-/** Only a mutant can leave these rules out. They have a table of their own, which the page does not carry. */
+/** Only a mutant can disable these rules. They are in a separate table, which the teaching page omits. */
 export const CHAIN_RULES_FOR_MUTANTS = {
   'asker-does-not-look-again': {
     rule: 'a replica that asked the tail looks at its lease again when the answer comes',
@@ -188,7 +188,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
   },
   'share-query-in-flight': {
     rule: 'a read never joins a version query that is already on its way',
-    mutant: { change: joiningTheQuery, noticed: { profile: 'reads' } },
+    mutant: { change: joiningQueryInFlight, noticed: { profile: 'reads' } },
   },
   'reply-answers-later-queries': {
     rule: 'the reply to a query answers no read of a later query',
@@ -270,12 +270,16 @@ const withAllServing = (config: ChainConfig, members: readonly Member[] = config
 const nextEpoch = (config: ChainConfig): ChainConfig => ({ ...config, epoch: asEpoch(config.epoch + 1) })
 
 /** Drops all dead members, even the last serving one, and marks the remaining members as serving. */
-function withoutTheDead(config: ChainConfig, isAlive: (server: string) => boolean): ChainConfig | null {
+function droppingAllDeadMembers(
+  config: ChainConfig,
+  isAlive: (server: string) => boolean,
+): ChainConfig | null {
   const alive = config.members.filter(({ server }) => isAlive(server))
   if (alive.length === 0 || alive.some(({ serving }) => serving)) return null
   return nextEpoch(withAllServing(config, alive))
 }
 
+/** Turns every step of a reordering into the rotation itself, so that the head does not yield first. */
 function rotatingAtOnce(real: typeof reorder, chain: AssessedChain): ChainConfigChange | null {
   const change = real(chain)
   return change && { ...change, step: 'rotate', members: rotateHeadToTail(chain.config.members) }
@@ -286,16 +290,24 @@ function resettingUpstreamDurable(real: () => unknown, replica: Replica): unknow
   return real()
 }
 
-function exceptAcks(isOld: () => boolean, _config: unknown, _from: unknown, message: ChainMessage): boolean {
+/** Lets the acks of an older epoch pass the epoch fence. */
+function fencingAllButAcks(
+  isOld: () => boolean,
+  _config: unknown,
+  _from: unknown,
+  message: ChainMessage,
+): boolean {
   return message.type !== 'ack' && isOld()
 }
 
-function joiningTheQuery(wait: () => void, { queries, waitingReads }: Replica): void {
+/** Moves a read that has just begun to wait into the version query that was already sent. */
+function joiningQueryInFlight(wait: () => void, { queries, waitingReads }: Replica): void {
   wait()
   const query = queries.at(-1)
   if (query !== undefined) (query.reads as WaitingRead[]).push(...waitingReads.splice(-1))
 }
 
+/** Hides the uncommitted versions from a program. */
 function withCleanStoreForPrograms(newRun: () => ProgramStoreView, replica: Replica): ProgramStoreView {
   const run = newRun()
   run.newest = (key: Key) => replica.store.get(key)
@@ -303,10 +315,12 @@ function withCleanStoreForPrograms(newRun: () => ProgramStoreView, replica: Repl
   return run
 }
 
+/** Hides the uncommitted versions from the cleanup of a trim. */
 function withCleanVersions(view: () => object, replica: Replica): object {
   return { ...view(), newest: (key: Key) => replica.store.get(key) }
 }
 
+/** Claims that an existing client session belongs to whoever has sent the write. */
 function ownedByTheSender(
   ownerOf: () => unknown,
   _replica: Replica,

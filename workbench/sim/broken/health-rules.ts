@@ -81,6 +81,7 @@ export const BREAKABLE_HEALTH_RULES = {
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
+/** Hides the spares from the search for the quickest chain. */
 function withoutSpares(
   real: (chain: unknown, servers: readonly ListedServer[], size: number) => unknown,
   chain: unknown,

@@ -103,11 +103,11 @@ export const BREAKABLE_LEASE_RULES = {
   // At the manager.
   'dropped-under-its-lease': {
     rule: 'the manager drops a member only when its stated lease has run out',
-    mutant: { change: onceFenced, noticed: RESTARTS_STORY },
+    mutant: { change: droppingOnceFenced, noticed: RESTARTS_STORY },
   },
   'lease-read-before-fence': {
     rule: 'the manager reads the length of a lease after its fence has committed',
-    mutant: { change: readingOnce, noticed: RESTARTS_STORY },
+    mutant: { change: readingLeaseOnce, noticed: RESTARTS_STORY },
   },
   'wait-of-an-earlier-fence': {
     rule: 'the wait for a lease begins anew with each raise of the fence',
@@ -139,17 +139,21 @@ function readingTheClockLate(now: () => number): object {
   return { valueOf: now }
 }
 
+/** A mutant of `readAfterSync` claims that its sync was linearizable. */
+const IS_LINEARIZABLE = true
+
 async function readingWithoutSync(_real: unknown, _client: unknown, read: () => Promise<unknown>) {
-  return [true, await read()]
+  return [IS_LINEARIZABLE, await read()]
 }
 
 /** Sends the reads when the `sync` has ended, even if it has ended with its connection. */
 async function readingAfterLostSync(_real: unknown, client: CoordinatorClient, read: () => Promise<unknown>) {
   await client.sync().catch(() => {})
-  return [true, await read()]
+  return [IS_LINEARIZABLE, await read()]
 }
 
-function onceFenced(
+/** Allows the drop of a member as soon as its fence is raised, without a wait for its lease. */
+function droppingOnceFenced(
   _real: unknown,
   { fences }: ManagerClusterView,
   _state: unknown,
@@ -161,7 +165,7 @@ function onceFenced(
 const firstLeaseLengths = new Map<ServerId, unknown>()
 
 /** Reads the lease of a server only at its first fence, and so before every later one. */
-function readingOnce(read: (server: ServerId) => unknown, server: ServerId): unknown {
+function readingLeaseOnce(read: (server: ServerId) => unknown, server: ServerId): unknown {
   if (!firstLeaseLengths.has(server)) firstLeaseLengths.set(server, read(server))
   return firstLeaseLengths.get(server)
 }

@@ -1,4 +1,4 @@
-/** The rules of the Redis listener (REDIS, "Guarantees"), and how to disable each. */
+/** The rules of the Redis listener (docs/using/REDIS-GUARANTEES.md), and how to disable each. */
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_REDIS_RULES = {
@@ -90,15 +90,17 @@ export const BREAKABLE_REDIS_RULES = {
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
+/** The fields of a batch of Redis commands that `untrackedInTransaction` uses. */
 export interface RedisBatchFields {
   readonly isTracked: boolean
   readonly transaction: object | null
 }
 
+/** Treats a batch within MULTI as if its client had not asked for invalidations. */
 function untrackedInTransaction(
-  show: (batch: RedisBatchFields, ...rest: unknown[]) => void,
+  real: (batch: RedisBatchFields, ...rest: unknown[]) => void,
   batch: RedisBatchFields,
   ...rest: unknown[]
 ): void {
-  show(batch.transaction === null ? batch : { ...batch, isTracked: false }, ...rest)
+  real(batch.transaction === null ? batch : { ...batch, isTracked: false }, ...rest)
 }

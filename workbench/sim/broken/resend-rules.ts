@@ -1,4 +1,4 @@
-/** The rules for narrow links (docs/internals/server.md), and how to disable each. */
+/** The rules against needless resends on a slow link (docs/internals/server.md), and how to disable each. */
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_RESEND_RULES = {

@@ -48,14 +48,17 @@ export const BREAKABLE_RESTORE_RULES = {
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
+/** Ranks a returning member only by the length of its log. The longest log sorts first. */
 function byLengthAlone(_real: unknown, { config }: ChainContext, { holds }: ServerRegistration) {
   return [-(holds[config.chain]?.last ?? 0)]
 }
 
+/** Remembers only the member that restores the chain as one of its last members. */
 function onlyTheRestorer(_real: unknown, _chain: unknown, { registration }: Restorer) {
   return [registration.server]
 }
 
+/** Keeps a joiner's log only up to the commit point, even where later entries match. */
 function atTheCommitPoint(
   _real: unknown,
   { log }: Replica,

@@ -159,6 +159,7 @@ function ownStoredKeys(
   return ownsKeys() || (!config?.moving && keysOfCommand(command).every((key) => store.get(key) !== null))
 }
 
+/** Answers as if the queried move were still under way, although it may have ended. */
 function pretendMoveIsActive(_real: unknown, { chain }: Replica, _from: unknown, query: SlotsQuery): object {
   return { number: query.move, from: 'c0', to: chain }
 }
@@ -172,6 +173,7 @@ function reportSourceDoneEarly(real: () => unknown, { slots: { completeMove } }:
   return { move: completeMove.move, epoch: completeMove.epoch }
 }
 
+/** Appends the items of a page that the real code drops as outdated. */
 function appendOutdatedPage(
   isOld: () => boolean,
   replica: Replica,
@@ -182,6 +184,7 @@ function appendOutdatedPage(
   return isOld()
 }
 
+/** Answers a `settle` as soon as its entry is in the log, instead of when that entry commits. */
 function answerSettleBeforeCommit(
   answerOnCommit: () => void,
   { log, writesAwaitingCommit }: Replica,

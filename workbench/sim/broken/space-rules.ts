@@ -24,6 +24,7 @@ function rethrow(_real: unknown, error: unknown): never {
   throw error
 }
 
+/** Returns the ack without the space limits that the real code adds. */
 function withoutLimits(_real: unknown, _replica: unknown, ack: unknown): unknown {
   return ack
 }

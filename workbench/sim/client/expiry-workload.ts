@@ -46,6 +46,9 @@ const PAUSE_MS_MAX = 300
 const READ_PAUSE_DIVISOR = 10
 const EXPIRY_WAIT_MS_MAX = 5 * PAUSE_MS_MAX
 const TIMEOUT_MS = 5_000
+/** The size with which a request counts towards the client's limits. */
+const REQUEST_BYTES = 64
+/** Share of the keys whose value is stored in a hash. */
 const HASH_SHARE = 0.3
 
 /** Lengthens a wait a little, to allow for clocks that drift and round. */
@@ -183,5 +186,5 @@ export class ExpiryWorkload {
 const requestOptions = (key: Key) => ({
   destination: { type: 'slot', slot: slotOfKey(key) } as const,
   timeoutMs: TIMEOUT_MS,
-  bytes: 64,
+  bytes: REQUEST_BYTES,
 })

@@ -14,6 +14,8 @@ import type { SimClient } from './sim-client.ts'
  */
 const KEY_COUNT = 6
 const OPEN_MAX = 60
+/** The size with which a request counts towards the client's limits. */
+const REQUEST_BYTES = 64
 const INVALID_WRITE_SHARE = 0.05
 /** Share of the valid writes that are puts. The others are transactions. */
 const PUT_SHARE = 0.8
@@ -91,7 +93,13 @@ export class PipelinedWriteWorkload {
     process.note('invoke', () => `pipelined ${call}: ${keysOfCommand(command).join(', ')}`)
     this.open++
     this.#client.submit(
-      { type: 'write', destination, command, timeoutMs: this.#rng.scale(...TIMEOUT_MS), bytes: 64 },
+      {
+        type: 'write',
+        destination,
+        command,
+        timeoutMs: this.#rng.scale(...TIMEOUT_MS),
+        bytes: REQUEST_BYTES,
+      },
       {
         done: (result) => {
           this.open--

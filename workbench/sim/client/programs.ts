@@ -61,6 +61,7 @@ export function runKvOperationProgram(
   { keys, payload }: ProgramCall,
   state: ProgramStoreView,
 ): ProgramOutcome {
+  // A call with a trim budget comes from the head's cleanup, and not from a client.
   if (state.trimBudget !== undefined)
     return { writes: keys.flatMap((key) => new RegistersInHashes(state).cleanupOf(key)), reply: payload }
   const reader = new FieldReader(payload)
@@ -121,7 +122,7 @@ class RegistersInHashes {
       const changefeedHint = toMutation({
         key: changefeedHintKey(fieldKey(key, seq, 0)),
         value,
-        expiresAtWallMs: NEVER,
+        expiresAtWallMs: NO_EXPIRY,
       })
       return [changefeedHint, toMutation({ key, value: packed, expiresAtWallMs })]
     }
@@ -129,9 +130,9 @@ class RegistersInHashes {
     const old = replacesHash ? null : this.#rootOf(key)
     const [born, fieldIndex] = old === null ? [seq, 0] : [old.born, 1 - currentFieldIndex(old)]
     const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, fieldIndex] })
-    const record = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NEVER }
+    const record = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NO_EXPIRY }
     return [
-      toMutation({ key: fieldKey(key, born, fieldIndex), value, expiresAtWallMs: NEVER }),
+      toMutation({ key: fieldKey(key, born, fieldIndex), value, expiresAtWallMs: NO_EXPIRY }),
       toMutation({ key, value: root, expiresAtWallMs }),
       ...(old === null ? [] : [toMutation(record)]),
     ]
@@ -143,7 +144,7 @@ class RegistersInHashes {
     const deletion = { type: 'delete', key } as const
     if (root?.body === undefined) return [deletion]
     return [
-      toMutation({ key: fieldKey(key, root.born, 0), value: root.body, expiresAtWallMs: NEVER }),
+      toMutation({ key: fieldKey(key, root.born, 0), value: root.body, expiresAtWallMs: NO_EXPIRY }),
       deletion,
     ]
   }
@@ -162,13 +163,19 @@ class RegistersInHashes {
   }
 }
 
-const NEVER = asMillis(0)
+const NO_EXPIRY = asMillis(0)
 
 /** Returns which of the two field names is in use, 0 or 1. The root's second count stores it. */
 const currentFieldIndex = (root: CollectionRoot): number => root.counts[1] ?? 0
 
+/** The key of a field has a hash of the field's name before that name. Any four bytes will do here. */
+const FIELD_NAME_HASH = '1234'
+
+/** @param born - the seq of the entry that created the hash. */
 const fieldKey = (key: Key, born: Seq, fieldIndex: number): Key =>
-  asKey(`${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}1234value${fieldIndex}`)
+  asKey(
+    `${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}${FIELD_NAME_HASH}value${fieldIndex}`,
+  )
 
 /** Converts a program's result into the result that the plain command would have returned. */
 export function programResultToOperationResult(

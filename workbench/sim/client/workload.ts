@@ -1,3 +1,4 @@
+import type { OperationResult } from '../../../client/core/events.ts'
 import { READ_POLICIES } from '../../../client/core/read-policy.ts'
 import { keysOfCommand } from '../../../protocol/command-keys.ts'
 import type { Consistency } from '../../../protocol/commands.ts'
@@ -9,6 +10,7 @@ import {
   supportsFeature,
 } from '../../../protocol/replication.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
+import type { KvOutput } from '../checker/operations.ts'
 import type { SimProcess } from '../kernel/process.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { padToBoundaryLength, withBoundaryValues } from './boundary-values.ts'
@@ -25,7 +27,7 @@ import {
   toCheckerOutput,
 } from './kv-operations.ts'
 import { operationToProgram, programResultToOperationResult } from './programs.ts'
-import type { SimClient } from './sim-client.ts'
+import type { OperationCallbacks, SimClient } from './sim-client.ts'
 import { type CommittedWritesByKey, WeakReadChecker } from './weak-reads.ts'
 
 /** A client, and the process in which it runs. */
@@ -80,6 +82,8 @@ const REPEATED_READS = { share: 0.4, times: 8, withinMs: 300 } as const
 const RIVAL_SHARE = 0.5
 /** Range of an operation's timeout, which is drawn on a logarithmic scale. */
 const TIMEOUT_MS = [2_000, 8_000] as const
+/** The size with which a request counts towards the client's limits. */
+const REQUEST_BYTES = 64
 
 /**
  * A process in the checker's sense: it runs one operation at a time. After an operation with an unknown
@@ -112,7 +116,7 @@ export class KvClientWorkload {
   readonly #protocol: ReplicationProtocolTraits
   readonly #kinds: readonly KvOperationKind[]
   readonly #echoRng: Rng
-  readonly #edgeRng: Rng
+  readonly #boundaryRng: Rng
   readonly #programRng: Rng
   readonly #repeatRng: Rng
   #weakReadChecker: WeakReadChecker | null = null
@@ -127,12 +131,12 @@ export class KvClientWorkload {
     this.#protocol = options.protocol ?? REPLICATION_PROTOCOLS.craq
     this.#kinds = supportedKindsRepeatedByWeight(this.#protocol)
     this.#echoRng = options.rng.fork('echoes')
-    this.#edgeRng = options.rng.fork('edges')
+    this.#boundaryRng = options.rng.fork('edges')
     this.#programRng = options.rng.fork('procedures') // keep this label: it is part of the rng's seed
     this.#repeatRng = options.rng.fork('again')
     this.#history = options.history
     const { name } = options.client.process
-    this.#callers = [{ number: 0, name: `${name}/0`, nameCount: 1, open: null, incarnation: 0 }]
+    this.#callers = [this.#newCaller(0, `${name}/0`)]
   }
 
   /** Boots the client and starts the workload. It is called again after a crash of the client's process. */
@@ -161,14 +165,7 @@ export class KvClientWorkload {
     if (this.#isFinishing || !this.#client.process.alive) return
     for (let i = 0; i < operations; i++) {
       const number = this.#callers.length
-      const name = `${this.#client.process.name}/${number}`
-      const caller: Caller = {
-        number,
-        name,
-        nameCount: 1,
-        open: null,
-        incarnation: this.#incarnation,
-      }
+      const caller = this.#newCaller(number, `${this.#client.process.name}/${number}`)
       this.#callers.push(caller)
       const { groups } = this.#options
       const group = groups.of(this.#rng.pick(groups.chains))
@@ -233,16 +230,16 @@ export class KvClientWorkload {
   }
 
   #draw(group: WorkloadKeyGroup, value: string): DrawnKvOperation {
-    const edgeRng = this.#edgeRng
+    const boundaryRng = this.#boundaryRng
     const share = this.#options.edgeShare
     const drawn = drawKvOperation(
       this.#rng,
       group,
-      edgeRng.chance(share / 2) ? padToBoundaryLength(edgeRng, value) : value,
+      boundaryRng.chance(share / 2) ? padToBoundaryLength(boundaryRng, value) : value,
       this.#kinds,
     )
-    const withEdges = edgeRng.chance(share) ? withBoundaryValues(edgeRng, drawn) : drawn
-    const supported = findUnsupportedFeature(this.#protocol, withEdges.command) === null ? withEdges : drawn
+    const atBoundary = boundaryRng.chance(share) ? withBoundaryValues(boundaryRng, drawn) : drawn
+    const supported = findUnsupportedFeature(this.#protocol, atBoundary.command) === null ? atBoundary : drawn
     const hasPrograms = this.#options.programs && supportsFeature(this.#protocol, 'call')
     const isProgram = hasPrograms && this.#programRng.chance(PROGRAM_SHARE)
     return isProgram && !group.inHashes ? operationToProgram(supported, false) : supported
@@ -282,10 +279,13 @@ export class KvClientWorkload {
     const idle = this.#echoCallers.find(({ open }) => open === null)
     if (idle !== undefined) return idle
     const number = this.#echoCallers.length
-    const name = `${this.#client.process.name}/echo-${number}`
-    const caller: Caller = { number, name, nameCount: 1, open: null, incarnation: this.#incarnation }
+    const caller = this.#newCaller(number, `${this.#client.process.name}/echo-${number}`)
     this.#echoCallers.push(caller)
     return caller
+  }
+
+  #newCaller(number: number, name: string): Caller {
+    return { number, name, nameCount: 1, open: null, incarnation: this.#incarnation }
   }
 
   /** Creates a value that no other write of the run uses. */
@@ -297,6 +297,7 @@ export class KvClientWorkload {
     return this.#rng.scale(...TIMEOUT_MS)
   }
 
+  /** Submits an operation, records it in the history, and calls `then` when it has ended. */
   #run(
     caller: Caller,
     group: WorkloadKeyGroup,
@@ -316,18 +317,12 @@ export class KvClientWorkload {
     const common = {
       destination: { type: 'slot', slot: slotOfKey(key) } as const,
       timeoutMs: this.#timeoutMs(),
-      bytes: 64,
+      bytes: REQUEST_BYTES,
     }
-    const callbacks = {
-      done: (result: Parameters<typeof toCheckerOutput>[1]) => {
+    const callbacks: OperationCallbacks = {
+      done: (result) => {
         closeOperation(caller)
-        // Without a leader, a delete may store a tombstone even if the key is absent. The checker's model
-        // gives such a delete no version.
-        const isUnversionedDelete = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
-        const output =
-          isUnversionedDelete && result.type === 'written'
-            ? {}
-            : toCheckerOutput(drawn.input, programResultToOperationResult(drawn, result))
+        const output = this.#checkerOutput(drawn, result)
         process.note('ok', () => `${op} ${JSON.stringify(output)}`)
         this.#weakReadChecker?.saw(group.chain, result)
         if (output === null) this.#history.fail(op, result.type)
@@ -337,7 +332,7 @@ export class KvClientWorkload {
         }
         then(true)
       },
-      failed: (error: { readonly code: string; readonly outcome: 'definite' | 'indefinite' }) => {
+      failed: (error) => {
         process.note('failed', () => `${op} ${error.code}`)
         if (isRead || error.outcome === 'definite') {
           closeOperation(caller)
@@ -358,6 +353,15 @@ export class KvClientWorkload {
     )
   }
 
+  #checkerOutput(drawn: DrawnKvOperation, result: OperationResult): KvOutput | null {
+    // Without a leader, a delete may store a tombstone even if the key is absent. The checker's model gives
+    // such a delete no version.
+    const isUnversionedDelete = this.#protocol.writers === 'any' && drawn.input.f === 'delete'
+    if (isUnversionedDelete && result.type === 'written') return {}
+    return toCheckerOutput(drawn.input, programResultToOperationResult(drawn, result))
+  }
+
+  /** Ends a caller's operation that has no known outcome. After a write, the caller takes a new name. */
   #endUnknown(caller: Caller, reason: string): void {
     const { open } = caller
     if (open === null) return
@@ -378,7 +382,7 @@ export class KvClientWorkload {
         type: 'read',
         destination: { type: 'slot', slot: slotOfKey(keyOf(read)) },
         timeoutMs: this.#timeoutMs(),
-        bytes: 64,
+        bytes: REQUEST_BYTES,
         command: read.command,
         consistency: drawWeakConsistency(this.#rng),
         policy: this.#rng.pick(READ_POLICIES),
@@ -407,13 +411,7 @@ function keyOf({ command }: DrawnKvOperation): Key {
 }
 
 /** Remembers the returned values and versions, for the conditions of later writes. */
-function rememberVersions(
-  group: WorkloadKeyGroup,
-  drawn: DrawnKvOperation,
-  output: ReturnType<typeof toCheckerOutput>,
-): void {
-  const { input } = drawn
-  if (output === null) return
+function rememberVersions(group: WorkloadKeyGroup, { input }: DrawnKvOperation, output: KvOutput): void {
   const remember = (key: string, value: string | null, version: number | undefined) => {
     if (value === null || version === undefined) group.lastSeen.delete(key)
     else group.lastSeen.set(key, { version, value })

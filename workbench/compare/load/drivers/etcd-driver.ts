@@ -43,6 +43,7 @@ interface UnsentRequest {
   window: number
 }
 
+/** A client's streams have odd ids (RFC 9113 §5.1.1). */
 const streamOf = (call: number) => 2 * call + 1
 const callOf = (streamId: number) => (streamId - 1) / 2
 
@@ -119,8 +120,8 @@ export class EtcdDriver implements StoreProtocolDriver {
    */
   #encode(operation: SingleRequestLoadOperation): Uint8Array {
     const out = this.#message
-    out.byte(0)
-    out.int32(0)
+    out.byte(0) // not compressed
+    out.int32(0) // the length, which is filled in below
     out.byte(FIELD.key)
     this.#putVarint(operation.key.length)
     out.text(operation.key)

@@ -30,13 +30,16 @@ const WINDOW_MAX = 0x7fff_ffff
  */
 export function writeConnectionPreface(out: ByteQueue): void {
   out.text('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
-  const settings = Buffer.alloc(12)
-  settings.writeUInt16BE(HTTP2_SETTING_IDS.enablePush, 0)
-  settings.writeUInt16BE(HTTP2_SETTING_IDS.initialWindow, 6)
-  settings.writeUInt32BE(WINDOW_MAX, 8)
+  const settings = Buffer.concat([
+    encodeSetting(HTTP2_SETTING_IDS.enablePush, 0),
+    encodeSetting(HTTP2_SETTING_IDS.initialWindow, WINDOW_MAX),
+  ])
   writeHttp2Frame(out, HTTP2_FRAME_TYPES.settings, 0, 0, settings)
   writeWindowUpdate(out, WINDOW_MAX - HTTP2_WINDOW_BYTES_DEFAULT)
 }
+
+const encodeSetting = (id: number, value: number): Uint8Array =>
+  Uint8Array.of(id >>> 8, id, ...encodeUint32BigEndian(value))
 
 export function writeHttp2Frame(
   out: ByteQueue,
@@ -45,7 +48,7 @@ export function writeHttp2Frame(
   streamId: number,
   payload: Uint8Array,
 ): void {
-  out.int32((payload.length << 8) | type)
+  out.int32((payload.length << 8) | type) // three bytes of length, and one of type
   out.byte(flags)
   out.int32(streamId)
   out.put(payload)
@@ -79,7 +82,10 @@ export function encodeGrpcHeaders(path: string, authority: string): Uint8Array {
   ])
 }
 
+/** The longest string whose length fits into one byte (RFC 7541 §5.1). */
+const LITERAL_BYTES_MAX = 126
+
 function literal(text: string): Buffer {
-  if (text.length > 126) throw new Error(`header of ${text.length} bytes: ${text}`)
+  if (text.length > LITERAL_BYTES_MAX) throw new Error(`header of ${text.length} bytes: ${text}`)
   return Buffer.concat([Buffer.from([text.length]), Buffer.from(text, 'latin1')])
 }

@@ -1,7 +1,6 @@
 /** One ZooKeeper session. Requests are buffered for one event-loop iteration; replies come in order. */
 import { OPEN_ACL } from '../../../../coordinator/znodes/acl.ts'
-import type { ZkRequest } from '../../../../protocol/zookeeper/ops.ts'
-import { RESERVED_XIDS } from '../../../../protocol/zookeeper/ops.ts'
+import { RESERVED_XIDS, type ZkRequest } from '../../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../../protocol/zookeeper/packets.ts'
 import type { SingleRequestLoadOperation } from '../target.ts'
 import {

@@ -29,6 +29,9 @@ const WIDEN_MARGIN_MS = 2
  * of requests.
  */
 const REQUEST_BYTES = 1024
+/** Rounds count from 1, so this number in a header marks a probe. */
+const PROBE_ROUND = 0
+const NO_MEMBERS: MemberBitmask = 0
 
 export function openRound(
   abd: AbdState,
@@ -41,7 +44,7 @@ export function openRound(
     number: ++abd.lastRound,
     phase,
     operations,
-    replied: 0,
+    replied: NO_MEMBERS,
     serials,
     widensAtMs: 0,
     givesUpAtMs,
@@ -84,7 +87,7 @@ export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, ou
 export function probeIdlePeers(abd: AbdState, out: AbdOutbox): void {
   for (const peer of abd.peers) {
     if (!peer.needsProbe(abd.nowMs)) continue
-    const request: AbdRequest = { type: 'query', header: nextHeader(abd, 0), items: [] }
+    const request: AbdRequest = { type: 'query', header: nextHeader(abd, PROBE_ROUND), items: [] }
     peer.onSent(request, 0)
     out.send(peer.member, request)
   }
@@ -99,16 +102,17 @@ function sendRound(
   if (peers.length === 0) return
   const header = nextHeader(abd, round.number)
   // A member that has shown the register of a write-back does not get it again. All others share one request.
-  const holders = round.phase === 'store' ? holdersOfAny(round) : 0
+  const holders = round.phase === 'store' ? holdersOfAny(round) : NO_MEMBERS
   let shared: SizedRequest | null = null
   for (const peer of peers) {
-    const holdsSomeRegister = bitmaskHasMember(holders, peer.member)
-    if (!holdsSomeRegister)
-      shared ??= round.phase === 'query' ? buildQuery(round, header) : buildStore(round, header, 0)
-    const { request, bytes } =
-      holdsSomeRegister || shared === null
-        ? buildStore(round, header, singleMemberBitmask(peer.member))
-        : shared
+    let sized: SizedRequest
+    if (bitmaskHasMember(holders, peer.member))
+      sized = buildStore(round, header, singleMemberBitmask(peer.member))
+    else {
+      shared ??= round.phase === 'query' ? buildQuery(round, header) : buildStore(round, header, NO_MEMBERS)
+      sized = shared
+    }
+    const { request, bytes } = sized
     if (request.items.length === 0) continue
     round.serials[peer.member] = header.serial
     peer.onSent(request, bytes)

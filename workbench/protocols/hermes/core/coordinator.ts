@@ -118,12 +118,14 @@ function beginRmws(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
+  // After an abort, the round ends `RMWS_PER_ROUND_MAX + aborts` above the old counter if all updates write.
+  // That beats every first attempt, and stays below `TAG_COUNTER_STEP_PER_WRITE`, so a plain write still wins.
   const retryBonus = aborts === 0 ? 0 : RMWS_PER_ROUND_MAX + aborts - updates.length
   let counter = register.tag.counter + retryBonus
   const answers: Answer[] = []
   for (const update of updates) {
     const tag = ownTag(state, counter + 1)
-    const { writes, result } = evaluateWriteCommand(update.command, contextOf(state, register, tag))
+    const { writes, result } = evaluateWriteCommand(update.command, evaluationContext(state, register, tag))
     const [write] = writes
     if (write !== undefined) {
       register = { tag, value: write.value, isRmw: true }
@@ -136,7 +138,7 @@ function beginRmws(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   if (answers.length > 0) beginRound(state, busy, register, answers)
 }
 
-const contextOf = (
+const evaluationContext = (
   { limits }: HermesState,
   register: TaggedRegister,
   tag: LogicalTimestampTag,

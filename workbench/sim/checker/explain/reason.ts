@@ -221,35 +221,47 @@ function explainLostUpdate(
     ({ operation, facts }) => isOperationCompleted(operation) && facts.writes.length > 0,
   )
   for (const [i, one] of conditional.entries())
-    for (const two of conditional.slice(i + 1))
-      for (const base of one.facts.observations) {
-        const isSame = two.facts.observations.some(
-          ({ key, value }) => key === base.key && value === base.value,
-        )
-        const replaced = (each: OperationWithFacts) =>
-          each.facts.writes.some((write) => write.key === base.key && write.value !== base.value)
-        const writers = writersOf(base, all, one)
-        if (isSame && replaced(one) && replaced(two) && writers !== null && writers.length <= 1)
-          return `both ${describeCall(one)} and ${describeCall(two)} replaced ${describeObserved(base)}, which was there only once: one of the two updates is lost`
-      }
+    for (const two of conditional.slice(i + 1)) {
+      const base = one.facts.observations.find(
+        (observed) =>
+          replaces(one, observed) &&
+          replaces(two, observed) &&
+          (writersOf(observed, all, one)?.length ?? Infinity) <= 1,
+      )
+      if (base !== undefined)
+        return `both ${describeCall(one)} and ${describeCall(two)} replaced ${describeObserved(base)}, which was there only once: one of the two updates is lost`
+    }
   return null
 }
+
+/** Whether an operation found this value, and wrote another one to its key. */
+const replaces = ({ facts }: OperationWithFacts, old: ObservedKeyValue): boolean =>
+  facts.observations.some(({ key, value }) => key === old.key && value === old.value) &&
+  facts.writes.some(({ key, value }) => key === old.key && value !== old.value)
 
 /** Describes writes of one key whose versions contradict the order in which they were made. */
 function explainVersionOrder(shrunk: readonly OperationWithFacts[]): string | null {
   for (const one of shrunk)
-    for (const two of shrunk)
-      for (const a of one.facts.writes)
-        for (const b of two.facts.writes) {
-          if (one === two || a.key !== b.key || a.version === undefined || b.version === undefined) continue
-          if (a.version === b.version)
-            return `${describeCall(one)} and ${describeCall(two)} were given the same version`
-          if (endedBefore(one.operation, two.operation) && b.version < a.version)
-            return `${describeCall(two)} was given an older version than ${describeCall(one)}, which had ended before`
-        }
+    for (const two of shrunk) {
+      const explanation = one === two ? null : explainVersionsOfPair(one, two)
+      if (explanation !== null) return explanation
+    }
   return null
 }
 
+function explainVersionsOfPair(one: OperationWithFacts, two: OperationWithFacts): string | null {
+  for (const a of one.facts.writes)
+    for (const b of two.facts.writes) {
+      if (a.key !== b.key || a.version === undefined || b.version === undefined) continue
+      if (a.version === b.version)
+        return `${describeCall(one)} and ${describeCall(two)} were given the same version`
+      if (endedBefore(one.operation, two.operation) && b.version < a.version)
+        return `${describeCall(two)} was given an older version than ${describeCall(one)}, which had ended before`
+    }
+  return null
+}
+
+/** Describes two positive increments of one key that returned the same sum. */
 function explainLostIncrement(shrunk: readonly OperationWithFacts[]): string | null {
   const increments = shrunk.filter(
     ({ operation, facts }) =>

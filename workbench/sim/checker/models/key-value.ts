@@ -25,11 +25,8 @@ export const registerModel: SequentialModel = {
   machine: keyValueModel.machine,
 }
 
-/**
- * Splits a history into parts that can be checked independently. Operations that share a key, directly or
- * through other operations, are in the same part.
- */
-function partitionByKeys(operations: readonly KvOperation[]): readonly HistoryPartition[] {
+/** Returns a function that maps all keys that operations connect, directly or indirectly, to one of them. */
+function connectKeys(operations: readonly KvOperation[]): (key: string) => string {
   // This is a union-find structure over the keys, with path compression.
   const parents = new Map<string, string>()
   const rootOf = (key: string): string => {
@@ -51,6 +48,15 @@ function partitionByKeys(operations: readonly KvOperation[]): readonly HistoryPa
       parents.set(rootOf(other), rootOf(first))
     }
   }
+  return rootOf
+}
+
+/**
+ * Splits a history into parts that can be checked independently. Operations that share a key, directly or
+ * through other operations, are in the same part.
+ */
+function partitionByKeys(operations: readonly KvOperation[]): readonly HistoryPartition[] {
+  const rootOf = connectKeys(operations)
   const parts = new Map<string, { keys: Set<string>; operations: KvOperation[] }>()
   for (const operation of operations) {
     const keys = kvOperationKeys(operation.input)
@@ -202,7 +208,11 @@ function versionOrder(operations: readonly KvOperation[]): Int32Array {
   return prerequisites
 }
 
+/** Whether an operation has a condition on a version, or an answer with a version above 0. */
 function mentionsVersions({ input, output }: KvOperation): boolean {
-  if (JSON.stringify(input).includes('"version":')) return true
-  return output !== null && /"version":[1-9]/.test(JSON.stringify(output))
+  if (input.f === 'cas' && 'version' in input.expect) return true
+  if (input.f === 'txn' && input.compares.some(({ expect }) => 'version' in expect)) return true
+  if (output === null) return false
+  const versioned = [output, output.found, output.current, ...(output.values ?? []), ...(output.reads ?? [])]
+  return versioned.some((each) => (each?.version ?? 0) > 0)
 }

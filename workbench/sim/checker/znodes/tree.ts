@@ -22,6 +22,8 @@ export const INITIAL_MODEL_ZNODE_TREE: ModelZnodeTree = new Map(
 )
 
 const ANY_VERSION = -1
+/** The name of a sequential znode ends with a number of this many digits, as in ZooKeeper. */
+const SEQUENCE_DIGITS = 10
 /** Errors that this model predicts. Other errors, about permissions or arguments, are accepted as no-ops. */
 const PREDICTED_ERRORS = ['NO_NODE', 'NODE_EXISTS', 'BAD_VERSION', 'NOT_EMPTY']
 
@@ -74,6 +76,7 @@ export function modelOutcomeMatchesAnswer(outcome: ModelZnodeOutcome, reported: 
   )
 }
 
+/** Sorts the names of children. It omits the built-in `zookeeper`, so that a history may list it or not. */
 const sortedNames = (names: readonly string[]): readonly string[] =>
   names.filter((name) => name !== 'zookeeper').sort()
 
@@ -86,7 +89,7 @@ function create(tree: ModelZnodeTree, input: Extract<ZnodeInput, { f: 'create' }
   const parentPath = parentZnodePath(input.path)
   const parent = tree.get(parentPath)
   if (parent === undefined) return failed(tree, ['NO_NODE'])
-  const suffix = input.sequential === true ? String(parent.createCount).padStart(10, '0') : ''
+  const suffix = input.sequential === true ? String(parent.createCount).padStart(SEQUENCE_DIGITS, '0') : ''
   const path = `${input.path}${suffix}`
   if (tree.has(path)) return failed(tree, ['NODE_EXISTS'])
   const next = new Map(tree)
