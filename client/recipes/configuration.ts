@@ -133,17 +133,19 @@ export function watchConfiguration(
 ): Stop {
   const stopping = new AbortController()
   const ready = `${path}/${READY}`
-  const stopWatching = client.watchData(ready, (znode) => {
-    if (znode === null) return
-    const readAndDeliver = async () => {
-      const configuration = await retryOnConnectionLoss(() => tryReadWithReady(client, path), stopping.signal)
-      if (configuration !== null && !stopping.signal.aborted) deliver(configuration)
-    }
-    readAndDeliver().catch((error: unknown) => {
+  const readAndDeliver = async () => {
+    let configuration: Configuration | null
+    try {
+      configuration = await retryOnConnectionLoss(() => tryReadWithReady(client, path), stopping.signal)
+    } catch (error) {
       // A read may fail, as in `watchData`, for example because the session has ended.
-      const wasStopped = stopping.signal.aborted && error === stopping.signal.reason
-      if (!wasStopped && !isCoordinatorError(error)) crashOnBug(error)
-    })
+      if (stopping.signal.aborted || isCoordinatorError(error)) return
+      throw error
+    }
+    if (configuration !== null && !stopping.signal.aborted) deliver(configuration)
+  }
+  const stopWatching = client.watchData(ready, (znode) => {
+    if (znode !== null) readAndDeliver().catch(crashOnBug)
   })
   return () => {
     stopping.abort()

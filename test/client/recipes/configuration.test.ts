@@ -141,7 +141,8 @@ test('an error of a watcher’s callback becomes an unhandled rejection', async 
   const onRejection = vi.fn()
   process.on('unhandledRejection', onRejection)
   onTestFinished(() => void process.off('unhandledRejection', onRejection))
-  const error = new Error('in a callback')
+  // The watcher must not mistake this for a failure of its own read, which it would ignore.
+  const error = new CoordinatorError('NO_NODE', 'in a callback')
   const throwError = () => {
     throw error
   }
