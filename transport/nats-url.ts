@@ -38,12 +38,22 @@ export function parseNatsUrl(url: string): ParsedNatsUrl {
       `transport ${JSON.stringify(withoutUrlLogin(url))}: use nats://host:port[,host:port...]`,
     )
   }
-  const [user = '', ...passwordParts] = userInfo.split(':').map(decodeURIComponent)
+  const [user = '', ...passwordParts] = userInfo.split(':').map(decodeLoginPart)
   const login = passwordParts.length === 0 ? { token: user } : { user, password: passwordParts.join(':') }
   return {
     servers: servers.filter((server) => server !== null),
     ...(user === '' ? {} : login),
     ...parseQuery(query),
+  }
+}
+
+function decodeLoginPart(text: string): string {
+  try {
+    return decodeURIComponent(text)
+  } catch (cause) {
+    throw new StoreError('BAD_ARGUMENT', 'the login in the NATS URL has an invalid escape: write % as %25', {
+      cause,
+    })
   }
 }
 

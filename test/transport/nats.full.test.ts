@@ -171,6 +171,7 @@ test('a NATS URL gives servers and credentials', () => {
 test('a malformed NATS URL is refused with advice', () => {
   expect(() => parseNatsUrl('nats://h?pass=x')).toThrow(/has no option "pass"/)
   expect(() => parseNatsUrl('nats://h?tls=1')).toThrow(/use true or false/)
+  expect(() => parseNatsUrl('nats://u:50%@h')).toThrow(/write % as %25/)
   expect(() => parseNatsUrl('nats://h?cert=/c')).toThrow(/needs its key/)
   for (const bad of ['nats://', 'nats://h:99999', 'http://h', 'nats://h:1,,h:2', 'nats://a b']) {
     expect(() => parseNatsUrl(bad), bad).toThrow(/use nats:\/\/host:port/)
