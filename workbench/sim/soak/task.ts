@@ -34,7 +34,7 @@ function withoutVerdict({
 }
 
 export function toSoakRunReport(result: SimulationResult, wallMs: number): SoakRunReport {
-  const { failure, plan, history: _, ...numbers } = result
+  const { failure, plan, history: _history, znodeHistory: _znodeHistory, ...numbers } = result
   const reportedFailure = failure === null ? null : withoutVerdict(failure)
   return { ...numbers, failure: reportedFailure, plan: failure === null ? null : plan, wallMs }
 }
