@@ -52,9 +52,11 @@ export class ZnodeCopier {
   /**
    * Copies a znode and everything below it, overwriting existing znodes. Ephemeral znodes are skipped,
    * because they belong to their sessions.
+   * @throws if the source has no znode at `path`.
    */
   async copyTree(path: string): Promise<void> {
     await this.#from.sync(path)
+    if ((await this.#from.exists(path)) === null) throw new Error(`the source has no znode ${path}`)
     await this.#to.ensurePath(path.slice(0, path.lastIndexOf('/')))
     for (let level = [path]; level.length > 0; ) {
       const nextLevel: string[] = []

@@ -145,6 +145,7 @@ test.each<[args: string[], expectedError: RegExp]>([
   [['znode', 'get', 'chains'], /begin with \//],
   [['znode', 'get', '/a', '--coordinator', ':x'], /not host:port/],
   [['znode', 'delete', '/'], /the root/],
+  [['znode', 'acl', '/a', '--version', '1'], /--version needs a new access list/],
 ])('%j is a usage error', async (args, expectedError) => {
   const commands = await commandModules()
   const top = commands.filter(({ words }) => words.length === 1).map(({ module }) => module)

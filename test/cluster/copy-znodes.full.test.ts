@@ -30,6 +30,11 @@ test('znode copy imports data, ACLs and sequence numbers from Apache ZooKeeper, 
     try {
       await createTree(from)
 
+      expect(await copy('/missing')).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining('the source has no znode /missing'),
+      })
+
       // Without Ann's login, the command fails and names what it could not read.
       const unauthenticated = await copy('/app')
       expect(unauthenticated.status).toBe(1)

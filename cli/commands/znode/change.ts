@@ -157,6 +157,8 @@ export const aclZnodeCommand = defineCommand({
     const path = parseZnodePath(args.path)
     const version = parseDataVersionOption(args.version)
     const newAcl = args.acl === undefined ? null : parseAclText(args.acl)
+    if (newAcl === null && args.version !== undefined)
+      throw new UsageError('--version needs a new access list')
     return withDiscoveredCoordinatorSession(args, async (client) => {
       if (newAcl !== null) await client.setAcl(path, newAcl, version)
       else await client.sync(path)
