@@ -78,7 +78,7 @@ describe('subscribers', () => {
 
     // Isolate n3, and publish there in three ways.
     const { server } = cluster.node('n3')
-    const sent = vi.spyOn(server.peers, 'tell').mockImplementation(() => {})
+    const sent = vi.spyOn(server.peers, 'tellBroadcasts').mockImplementation(() => {})
     const published = vi.spyOn(proxyOf('n3').channels, 'publish')
     for (const request of [['MULTI'], ['PUBLISH', 'news', 'queued']]) await transaction.ask(...request)
     const replies = [
@@ -238,6 +238,12 @@ describe('sentinels', () => {
     }
   }
 
+  /** Makes all servers ready for long enough to get clients, whether or not their reports have arrived. */
+  const settleServers = () => {
+    fakePresence('n2', 'ready')
+    cluster.skip(10_000)
+  }
+
   /** Returns the masters that n1 names for the client addresses 10.0.0.0, 10.0.0.1 and so on. */
   const mastersOfAddresses = (count: number) =>
     Array.from({ length: count }, (_, i) => masterOfAddress(`10.0.${Math.floor(i / 256)}.${i % 256}:5000`))
@@ -249,6 +255,7 @@ describe('sentinels', () => {
   })
 
   test('they spread the clients over the servers', () => {
+    settleServers()
     const masters = mastersOfAddresses(300)
     // An even share would be 100 of the 300 addresses.
     for (const id of IDS) expect(masters.filter((master) => master === id).length).toBeGreaterThan(70)
@@ -259,6 +266,7 @@ describe('sentinels', () => {
   })
 
   test('only the clients of a silent server get another master', () => {
+    settleServers()
     const before = mastersOfAddresses(300)
     expect(before).toContain('n2')
     fakePresence('n2', 'silent')
