@@ -65,7 +65,11 @@ const SECTIONS = {
     ['protocol', 'BASE_LEASE_MS', 'the shortest lease'],
     ['protocol', 'HIGH_LATENCY_LEASE_MS_MAX', 'a lease where the coordinators are far'],
     ['protocol', 'CACHE_DELEGATION_MS_MAX', 'what `--delegation-time` may add to a lease'],
-    ['server/data', 'READERS_MS', 'the time for which a server keeps its lease after its last reader'],
+    [
+      'server/data',
+      'KEEP_AFTER_READER_MS',
+      'the time for which a server keeps its lease after its last reader',
+    ],
   ],
   'The health of a server': [
     [
@@ -171,7 +175,7 @@ const SECTIONS = {
     ['coordinator', 'watchMemoryMax', 'the memory for the watches of all connections'],
     ['coordinator', 'pendingBytesPause', 'unanswered requests at which a connection is no longer read'],
     ['coordinator', 'OUTPUT_BYTES_MAX', 'unsent data at which a connection is closed'],
-    ['coordinator', 'GREETING_MS', 'the time for the first packet of a connection'],
+    ['coordinator', 'HANDSHAKE_MS', 'the time for the first packet of a connection'],
     ['coordinator', 'SNAPSHOT_ENTRIES', 'log entries after which a snapshot is taken'],
     ['coordinator', 'SNAPSHOT_BYTES', 'the size of log entries after which a snapshot is taken'],
   ],

@@ -1,10 +1,10 @@
+import { sameBytes } from '../../chain/commands/evaluate.ts'
 import type { ChainId } from '../../protocol/ids.ts'
 import type { AbdOperation } from '../protocols/abd/core/state.ts'
 import { AbdHost } from '../protocols/abd/host.ts'
 import type { TaggedRegister } from '../protocols/leaderless/register.ts'
 import { isHigherTag, sameTag } from '../protocols/leaderless/tag.ts'
 import { GenericGroupObserver } from './generic-group-observer.ts'
-import { sameBytes } from './observer/committed-log.ts'
 import { assertInvariant } from './rules/violation.ts'
 
 /** Observes ABD groups. Whenever an operation succeeds, it looks at the key's register at every member. */
