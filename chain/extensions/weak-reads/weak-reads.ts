@@ -39,8 +39,13 @@ declare module '../../state.ts' {
      * Eventual and bounded reads that wait for this replica to catch up, because their client has already
      * seen a newer version.
      */
-    readsAwaitingCatchUp: WaitingRead[]
+    readsAwaitingCatchUp: ReadAwaitingCatchUp[]
   }
+}
+
+interface ReadAwaitingCatchUp extends WaitingRead {
+  /** Set if the read has found an expired value that is too old, so that only a strong read can answer it. */
+  readonly hasFoundExpired?: true
 }
 
 /**
@@ -99,7 +104,8 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Replica
     return dirtyVersionToValue(dirty)
   })
   if (values === null) return out.reply(read.request, replyTooLargeFailure(replica))
-  if (isTooOld(replica, consistency, values)) return fallBackToStrongRead(replica, read, out)
+  if (isTooOld(replica, consistency, values))
+    return fallBackToStrongRead(replica, { ...read, hasFoundExpired: true }, out)
   const at = committed ? versionAtCommitPoint(replica) : versionOfLastEntry(replica)
   out.reply(read.request, { type: 'values', values, committed, at })
 }
@@ -108,7 +114,7 @@ export function answerWeakRead(replica: Replica, read: WaitingRead, out: Replica
  * Handles a bounded read as a strong read, because this replica cannot guarantee that its data is as fresh as
  * the read requires.
  */
-function fallBackToStrongRead(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
+function fallBackToStrongRead(replica: Replica, read: ReadAwaitingCatchUp, out: ReplicaOutbox): void {
   if (read.options.atLeast <= versionAtCommitPoint(replica)) return serveStrongRead(replica, read, out)
   // A strong read returns only committed data, but the client has already seen a newer version. Wait until
   // that version has committed here.
@@ -184,7 +190,8 @@ function answerWeakScan(replica: Replica, read: WaitingRead, out: ReplicaOutbox)
   const { items, more, committed, skippedTo } = scanPageWithDirtyVersions(replica, range, (key) =>
     visibleDirtyVersion(replica, key, read.options),
   )
-  if (isTooOld(replica, read.options.consistency, items)) return fallBackToStrongRead(replica, read, out)
+  if (isTooOld(replica, read.options.consistency, items))
+    return fallBackToStrongRead(replica, { ...read, hasFoundExpired: true }, out)
   out.reply(read.request, {
     type: 'page',
     keys: items.map(({ key }) => key),
@@ -202,11 +209,9 @@ export function answerWeakReadsAfterCatchUp(replica: Replica, out: ReplicaOutbox
 }
 
 function answerCaughtUpReads(replica: Replica, out: ReplicaOutbox): void {
-  const ready = replica.readsAwaitingCatchUp.filter((read) => !isBehind(replica, read.options))
+  const ready = replica.readsAwaitingCatchUp.filter((read) => !isBehind(replica, read))
   if (ready.length === 0) return
-  replica.readsAwaitingCatchUp = replica.readsAwaitingCatchUp.filter((read) =>
-    isBehind(replica, read.options),
-  )
+  replica.readsAwaitingCatchUp = replica.readsAwaitingCatchUp.filter((read) => isBehind(replica, read))
   for (const read of ready) {
     const { request, command, options } = read
     if (out.defer === undefined) onWeakRead(replica, read, out)
@@ -215,9 +220,12 @@ function answerCaughtUpReads(replica: Replica, out: ReplicaOutbox): void {
 }
 
 /** Whether a weak read still has to wait for entries, or for their commit. */
-function isBehind(replica: Replica, { consistency, atLeast }: ReadOptions): boolean {
+function isBehind(replica: Replica, { options, hasFoundExpired }: ReadAwaitingCatchUp): boolean {
+  const { consistency, atLeast } = options
   if (!hasVersionSeenByClient(replica, atLeast)) return true
-  const mustBeStrong = consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs)
+  const mustBeStrong =
+    hasFoundExpired === true ||
+    (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
   return mustBeStrong && atLeast > versionAtCommitPoint(replica)
 }
 
