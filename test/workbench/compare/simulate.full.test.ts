@@ -106,6 +106,22 @@ test('reads of a key that is written all the time go to the tail, so few of them
   expect(sliceOf('craq', 1).dirtyShare).toBeLessThan(0.03)
 })
 
+test('each point of a sweep over the skew draws its keys with its own skew', async () => {
+  const load = {
+    protocols: ['raft-quorum-leases'],
+    reads: 90,
+    rate: 1000,
+    delay: 5,
+    route: 'own',
+    seconds: 1,
+  }
+  const { of: sliceOf } = await simulatedSlices({ ...load, records: 1000, skew: [0, 2] })
+  // Without skew, a key is written once in ten seconds. With a skew of 2, one key gets most reads and writes.
+  const [even, skewed] = [sliceOf('raft-quorum-leases', 0), sliceOf('raft-quorum-leases', 1)]
+  expect(even.dirtyShare).toBeLessThan(0.03)
+  expect(skewed.dirtyShare).toBeGreaterThan(0.1)
+})
+
 test('reads avoid the leader only if writes fill its link', async () => {
   const load = {
     replicas: 3,

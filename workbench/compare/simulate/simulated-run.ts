@@ -102,10 +102,10 @@ export class SimulatedBenchmarkRun {
    */
   async #prime({ workload, replicas }: MeasurementPoint): Promise<number> {
     const generator = new WorkloadOperationGenerator(workload, this.#rng.fork('priming'))
-    const share = workloadReadFraction(workload)
+    const readShare = workloadReadFraction(workload)
     const records = Array.from({ length: replicas }, (_, i) => generator.insertOf(i % workload.recordCount))
-    const writes = share < 1 ? records : []
-    const reads = share > 0 ? records.map(({ key }) => ({ type: 'read', key }) as const) : []
+    const writes = readShare < 1 ? records : []
+    const reads = readShare > 0 ? records.map(({ key }) => ({ type: 'read', key }) as const) : []
     const targets = this.#targets()
     for (const wave of [writes, reads, reads]) await this.#sendWave(targets, wave)
     return Math.max(await this.#sendWave(targets, writes), await this.#sendWave(targets, reads))
@@ -162,36 +162,38 @@ export class SimulatedBenchmarkRun {
     let members = testbed.members()
     while (!runner.isDrained) {
       await this.#step(Math.min(1, Math.max(0, testbed.nowMs - beganMs) / load.measureMs))
-      const now = testbed.members()
-      if (now.join() === members.join()) continue
-      members = now
-      const what = describeMemberChange(initialMembers, now) ?? 'the members were as in the beginning'
+      const membersBefore = members
+      members = testbed.members()
+      if (members.join() === membersBefore.join()) continue
+      const what = describeMemberChange(initialMembers, members) ?? 'the members were as in the beginning'
       events.push({ atMs: Math.max(0, Math.round(testbed.nowMs - beganMs)), what })
     }
 
     const figures = runner.finish()
-    if (load.hasTimeline || events.length > 0 || runner.inFlight + figures.errors > 0) this.isReusable = false
+    const hadFaults = load.hasTimeline
+    const hasAllSucceeded = runner.inFlight === 0 && figures.errors === 0
+    if (hadFaults || events.length > 0 || !hasAllSucceeded) this.isReusable = false
     // The lead-in and the last answers count too, because a batch is charged long before it is answered.
     const { succeeded } = runner
     const cpuUs =
       succeeded === 0 ? null : testbed.replicas.map((one) => roundToHundredths(one.cpuUs / succeeded))
-    const dirty = load.hasTimeline ? {} : dirtyShareBetween(statuses.atBegin, statuses.atEnd)
+    const dirty = hadFaults ? {} : dirtyShareBetween(statuses.atBegin, statuses.atEnd)
     return { ...figures, ...dirty, cpuUs, clientCpuShare: null, machineCpuShare: null, events }
   }
 
   #statuses(): ReplicaStatus[] {
-    const hosts = this.#testbed.replicas.flatMap(({ server }) => [
+    const replicas = this.#testbed.replicas.flatMap(({ server }) => [
       ...(server.server?.replicas.values() ?? []),
     ])
-    return hosts.map(({ status }) => status)
+    return replicas.map(({ status }) => status)
   }
 
   /** Slices of the same workload share their generator, so that no insert is repeated. */
   #generatorFor({ workload }: LoadSpec): WorkloadOperationGenerator {
+    const key = JSON.stringify(workload) // the name does not tell the skew
     const generator =
-      this.#generators.get(workload.name) ??
-      new WorkloadOperationGenerator(workload, this.#rng.fork(workload.name))
-    this.#generators.set(workload.name, generator)
+      this.#generators.get(key) ?? new WorkloadOperationGenerator(workload, this.#rng.fork(workload.name))
+    this.#generators.set(key, generator)
     return generator
   }
 
