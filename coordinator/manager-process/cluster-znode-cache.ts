@@ -108,7 +108,7 @@ export class ClusterZnodeCache {
   }
 
   async #readTree(): Promise<TreeView> {
-    const chainIds = (await this.#list(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
+    const chainIds = (await this.#listOrCreate(CLUSTER_ZNODE_PATHS.chains)).map(asChainId)
     const configViews = await Promise.all(chainIds.map((chain) => this.#readChain(chain)))
     const servers = await this.#readServers()
     const [fences, health, probations, drains, orders, slotOrders, ...reports] = await Promise.all([
@@ -125,7 +125,7 @@ export class ClusterZnodeCache {
       const configView = configViews[i]
       if (configView) chains.set(chain, { ...configView, reports: reports[i] ?? [] })
     }
-    this.#forgetExcept(chainIds, { servers, fences, drains, slotOrders })
+    this.#forgetExcept(chainIds, fences)
     return { chains, servers, drains, orders, fences, health, probations, slotOrders }
   }
 
@@ -146,7 +146,7 @@ export class ClusterZnodeCache {
   }
 
   async #readServers(): Promise<Map<ServerId, ServerRegistration>> {
-    const ids = await this.#list(CLUSTER_ZNODE_PATHS.servers)
+    const ids = await this.#listOrCreate(CLUSTER_ZNODE_PATHS.servers)
     const znodes = await Promise.all(ids.map((id) => this.#read(serverRegistrationPath(id))))
     const servers = new Map<ServerId, ServerRegistration>()
     for (const [i, id] of ids.entries()) {
@@ -161,7 +161,7 @@ export class ClusterZnodeCache {
   }
 
   async #readFences(): Promise<Map<ServerId, LeaseFenceView>> {
-    const servers = (await this.#list(CLUSTER_ZNODE_PATHS.fences)).map(asServerId)
+    const servers = (await this.#listOrCreate(CLUSTER_ZNODE_PATHS.fences)).map(asServerId)
     const fences = await Promise.all(servers.map((server) => this.#readFence(server)))
     return new Map(servers.flatMap((server, i) => (fences[i] ? [[server, fences[i]] as const] : [])))
   }
@@ -188,7 +188,7 @@ export class ClusterZnodeCache {
   }
 
   async #readHealth(servers: TreeView['servers']): Promise<Map<ServerId, HealthReport>> {
-    const ids = await this.#list(CLUSTER_ZNODE_PATHS.health)
+    const ids = await this.#listOrCreate(CLUSTER_ZNODE_PATHS.health)
     const znodes = await Promise.all(ids.map((id) => this.#read(healthReportPath(id))))
     const health = new Map<ServerId, HealthReport>()
     for (const [i, id] of ids.entries()) {
@@ -206,7 +206,7 @@ export class ClusterZnodeCache {
   }
 
   async #readDrains(): Promise<Map<ServerId, ServerDrainMode>> {
-    const ids = await this.#list(CLUSTER_ZNODE_PATHS.drain)
+    const ids = await this.#listOrCreate(CLUSTER_ZNODE_PATHS.drain)
     const znodes = await Promise.all(ids.map((id) => this.#read(drainOrderPath(id))))
     return new Map(
       ids.map((id, i) => {
@@ -217,7 +217,7 @@ export class ClusterZnodeCache {
   }
 
   async #readSlotOrders(): Promise<SlotMoveOrder[]> {
-    const names = await this.#list(CLUSTER_ZNODE_PATHS.slotOrders)
+    const names = await this.#listOrCreate(CLUSTER_ZNODE_PATHS.slotOrders)
     const znodes = await Promise.all(names.map((name) => this.#read(slotMoveOrderPath(name))))
     return names.flatMap((name, i) => {
       const znode = znodes[i]
@@ -226,7 +226,7 @@ export class ClusterZnodeCache {
   }
 
   async #readOrders(): Promise<OperatorOrders> {
-    const names = await this.#list(CLUSTER_ZNODE_PATHS.orders)
+    const names = await this.#listOrCreate(CLUSTER_ZNODE_PATHS.orders)
     const znodes = await Promise.all(names.map((name) => this.#read(`${CLUSTER_ZNODE_PATHS.orders}/${name}`)))
     return parseOperatorOrders(
       new Map(names.map((name, i) => [name, decoder.decode(znodes[i]?.data)] as const)),
@@ -235,7 +235,7 @@ export class ClusterZnodeCache {
 
   async #readReports(chain: ChainId): Promise<ReplicaReport[]> {
     const path = replicaReportsParentPath(chain)
-    const ids = await this.#list(path)
+    const ids = await this.#listOrCreate(path)
     const znodes = await Promise.all(ids.map((id) => this.#read(`${path}/${id}`)))
     return znodes
       .map((znode) => (znode ? this.#parse(znode, replicaReportFromJson) : null))
@@ -255,7 +255,7 @@ export class ClusterZnodeCache {
    * Returns the names of a znode's children, in byte order. If the znode is missing, it is created. If its
    * parent is missing too, the parent was deleted, and the result is empty.
    */
-  async #list(path: string): Promise<readonly string[]> {
+  async #listOrCreate(path: string): Promise<readonly string[]> {
     const entry = getOrAddEntry(this.#children, path)
     if (!entry.isStale) return entry.value ?? []
     const names = await this.#fill(entry, async (watch) => {
@@ -332,15 +332,7 @@ export class ClusterZnodeCache {
   }
 
   /** Drops the entries of znodes that are no longer read. They would otherwise keep the cache stale for ever. */
-  #forgetExcept(
-    chains: readonly ChainId[],
-    {
-      servers,
-      fences,
-      drains,
-      slotOrders = [],
-    }: Pick<TreeView, 'servers' | 'fences' | 'drains' | 'slotOrders'>,
-  ): void {
+  #forgetExcept(chains: readonly ChainId[], fences: TreeView['fences']): void {
     const keptChains = new Set<string>(chains)
     const isChildOf = (parent: string, name: string) =>
       this.#children.get(parent)?.value?.includes(name) === true
@@ -351,20 +343,17 @@ export class ClusterZnodeCache {
       const [kind, id, , reporter] = path.slice(`${CLUSTER_ROOT_PATH}/`.length).split('/')
       if (!id) return true
       switch (kind) {
+        // A listed znode is kept even if its content is invalid, so that its watch reports a correction.
         case 'servers':
-          return servers.has(asServerId(id))
+        case 'slots':
+        case 'orders':
+        case 'health':
+        case 'drain':
+          return isChildOf(`${CLUSTER_ROOT_PATH}/${kind}`, id)
         case 'fences':
           return fences.has(asServerId(id))
         case 'leases':
           return fences.get(asServerId(id))?.isRaised === true
-        case 'slots':
-          return slotOrders.some(({ name }) => name === id)
-        case 'orders':
-          return isChildOf(CLUSTER_ZNODE_PATHS.orders, id)
-        case 'health':
-          return isChildOf(CLUSTER_ZNODE_PATHS.health, id)
-        case 'drain':
-          return drains.has(asServerId(id))
         case 'chains':
           return keptChains.has(id) && (reporter === undefined || hasReport(id, reporter))
         default:

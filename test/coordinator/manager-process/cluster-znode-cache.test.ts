@@ -63,3 +63,16 @@ test('wherever the connection breaks while the tree is read, the next refresh sh
   }
   expect(failedRefreshes, 'at the list of servers, and at the new registration').toBe(2)
 })
+
+test('an invalid order that is corrected in place appears at the next refresh', async () => {
+  const path = '/catenary/slots/order-1'
+  await client.ensurePath('/catenary/slots')
+  await client.create(path, 'not an order')
+  let changes = 0
+  const cache = new ClusterZnodeCache(client, () => changes++)
+  expect((await cache.refresh()).slotOrders).toEqual([])
+
+  await client.setData(path, JSON.stringify({ to: 'c1', slots: [[0, 99]] }))
+  await expect.poll(() => changes).toBe(1)
+  expect((await cache.refresh()).slotOrders).toEqual([{ name: 'order-1', to: 'c1', slots: [[0, 99]] }])
+})
