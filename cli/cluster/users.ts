@@ -6,6 +6,7 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { type AccessGrant, grantFromText, grantToText } from '../../protocol/access.ts'
 import { escapeLine } from '../../protocol/escape-text.ts'
 import { describeWaitForUpgrade, mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
+import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS, userZnodePath } from '../../runtime/cluster-znodes.ts'
 import { hashPassword, isSamePassword } from '../../runtime/security/passwords.ts'
 import {
@@ -117,16 +118,14 @@ interface ListedUser {
 
 export async function listUsers(client: CoordinatorClient): Promise<readonly ListedUser[]> {
   await client.sync(CLUSTER_ZNODE_PATHS.users)
-  const names = await client.getChildren(CLUSTER_ZNODE_PATHS.users).catch((error: unknown) => {
-    if (isCoordinatorError(error, 'NO_NODE')) return []
-    throw error
-  })
-  return Promise.all(
+  const names = (await nullIfNoNode(client.getChildren(CLUSTER_ZNODE_PATHS.users))) ?? []
+  const users = await Promise.all(
     [...names].sort().map(async (name) => {
-      const { data } = await client.getData(userZnodePath(name))
-      return { name, znode: userFromJson(new TextDecoder().decode(data)) }
+      const found = await nullIfNoNode(client.getData(userZnodePath(name))) // null: removed since the listing
+      return found && { name, znode: userFromJson(new TextDecoder().decode(found.data)) }
     }),
   )
+  return users.filter((user) => user !== null)
 }
 
 export async function addUser(client: CoordinatorClient, name: string, znode: UserZnode): Promise<void> {
