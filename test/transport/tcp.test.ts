@@ -1,5 +1,8 @@
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net'
-import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
+import { subscribe, unsubscribe } from 'node:diagnostics_channel'
+import { syncBuiltinESMExports } from 'node:module'
+import { type AddressInfo, connect, createServer, type Server, Socket } from 'node:net'
+import timers from 'node:timers'
+import { afterEach, beforeEach, describe, expect, onTestFinished, test, vi } from 'vitest'
 import { encodeFrame, encodeHello, FrameSplitter, type Hello } from '../../protocol/frame.ts'
 import type { Transport } from '../../protocol/transport.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
@@ -93,18 +96,34 @@ async function silentServer(onSocket: (socket: Socket) => void = () => {}) {
   return { host: '127.0.0.1', port: (server.address() as AddressInfo).port }
 }
 
-/** Starts a server that sends n1's hello, and counts its reads from the socket. */
+/** Starts a server that sends n1's hello, and counts the bytes that it receives. */
 async function countingServer() {
-  const received = { reads: 0, bytes: 0 }
+  const received = { bytes: 0 }
   const address = await silentServer((socket) => {
     socket.write(helloFrame('n1', { to: '', listens: true }))
     socket.on('data', (chunk) => {
-      received.reads++
       received.bytes += chunk.length
     })
   })
   return { address, received }
 }
+
+/** Resolves with the listener's end of the next connection that this process accepts. */
+function nextAcceptedSocket(): Promise<Socket> {
+  return new Promise((resolve) => {
+    const onAccepted = (message: unknown) => resolve((message as { socket: Socket }).socket)
+    subscribe('net.server.socket', onAccepted)
+    onTestFinished(() => void unsubscribe('net.server.socket', onAccepted))
+  })
+}
+
+/** Vitest fakes only the global timers, but the transport imports its timers from `node:timers`. */
+function copyGlobalTimersToModule(): void {
+  Object.assign(timers, { setTimeout, clearTimeout })
+  syncBuiltinESMExports()
+}
+
+const nextImmediate = () => new Promise((resolve) => setImmediate(resolve))
 
 function readPayloads(socket: Socket, count: number): Promise<Uint8Array[]> {
   const splitter = new FrameSplitter(1024)
@@ -119,6 +138,7 @@ function readPayloads(socket: Socket, count: number): Promise<Uint8Array[]> {
 }
 
 describe('an unauthenticated client at the listener of tcp', () => {
+  const HELLO_TIMEOUT_MS = 150
   let recorder: EventRecorder
   let n1: ListeningTransport
   let client: Transport
@@ -126,9 +146,10 @@ describe('an unauthenticated client at the listener of tcp', () => {
   beforeEach(async () => {
     // The short timeout of the hello runs only where a test advances the clock.
     vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] })
+    copyGlobalTimersToModule()
     recorder = new EventRecorder()
     clientRecorder = new EventRecorder()
-    n1 = await listen('n1', recorder, { helloTimeoutMs: 150, limits: { frameBytesMax: 1000 } })
+    n1 = await listen('n1', recorder, { helloTimeoutMs: HELLO_TIMEOUT_MS, limits: { frameBytesMax: 1000 } })
     client = dial('client-1', clientRecorder)
     client.setAddress('n1', n1.address)
     client.send('n1', numbered(1))
@@ -137,6 +158,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
   /** Check that other clients are still served. */
   afterEach(async () => {
     vi.useRealTimers()
+    copyGlobalTimersToModule()
     const heard = recorder.payloads.length
     client.send('n1', numbered(2))
     await recorder.until('the good client is still heard', () => recorder.payloads.length > heard)
@@ -171,11 +193,20 @@ describe('an unauthenticated client at the listener of tcp', () => {
   }
 
   test('is disconnected after the timeout if it sends only half a hello', async () => {
+    const accepted = nextAcceptedSocket()
     const { socket, ended } = openRawSocket(n1)
     socket.write(helloFrame('x').subarray(0, 7))
-    const clock = setInterval(() => vi.advanceTimersByTime(10), 10)
+    const socketAtListener = await accepted
+
+    // When the timer fires, the listener first reads its sockets once more, and closes in an immediate.
+    vi.advanceTimersByTime(HELLO_TIMEOUT_MS - 1)
+    await nextImmediate()
+    expect(socketAtListener.destroyed, 'just before the timeout').toBe(false)
+
+    vi.advanceTimersByTime(1)
+    await nextImmediate()
+    expect(socketAtListener.destroyed, 'at the timeout').toBe(true)
     await ended
-    clearInterval(clock)
     expect(recorder.payloads.length).toBe(1)
     expect(recorder.downs).toEqual([])
   })
@@ -186,7 +217,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
     const bytes = Buffer.concat([helloFrame('slow'), encodeFrame(numbered(5))])
     for (const byte of bytes) {
       socket.write(Uint8Array.of(byte))
-      await new Promise((resolve) => setImmediate(resolve))
+      await nextImmediate()
     }
     await recorder.until('its payload', () => recorder.payloads.some(({ from }) => from === 'slow'))
     expect(numberOf(recorder.payloads.at(-1)?.payload ?? numbered(0))).toBe(5)
@@ -340,11 +371,15 @@ describe('tcp links', () => {
         .toBeGreaterThanOrEqual(helloBytes + count * frameBytes)
     client.send('n1', numbered(0))
     await waitForFrames(1)
-    const readsBefore = received.reads
 
-    for (let n = 0; n < 500; n++) client.send('n1', numbered(n))
-    await waitForFrames(501)
-    expect(received.reads).toBe(readsBefore + 1)
+    // The server has sent its hello and writes nothing more, so every write from now on is the client's.
+    const write = vi.spyOn(Socket.prototype, 'write')
+    onTestFinished(() => write.mockRestore())
+    const payloadCount = 500
+    for (let n = 0; n < payloadCount; n++) client.send('n1', numbered(n))
+    await waitForFrames(1 + payloadCount)
+    const writtenBytes = write.mock.calls.map(([chunk]) => chunk.length)
+    expect(writtenBytes).toEqual([payloadCount * frameBytes])
   })
 })
 

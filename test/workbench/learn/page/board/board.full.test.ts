@@ -52,7 +52,7 @@ async function runCrashAndRestart(): Promise<Board> {
 }
 
 describe('a run', () => {
-  test('shows the role of each server, and the effects of a write', async () => {
+  test('shows the role of each server and coordinator, and a lease', async () => {
     const board = await Board.open({ seed: 1 })
     expect(board.view.servers.map(({ replicas }) => replicas[0]?.role)).toEqual(['head', 'middle', 'tail'])
     expect(board.view.coordinators.map(({ raft }) => raft?.role).sort()).toEqual([
@@ -62,7 +62,10 @@ describe('a run', () => {
     ])
     const { lease } = board.view.servers[0] ?? {}
     expect(remainingLeaseFraction(lease ?? null, board.view.atMs)).toBeGreaterThan(0)
+  })
 
+  test('shows a write as dirty and then as clean, and keeps the unchanged parts of its view', async () => {
+    const board = await Board.open({ seed: 1 })
     const before = board.view
     expectAccepted(board, put('x', '5'))
     let wasDirtyAtMiddle = false
@@ -113,12 +116,14 @@ describe('a run', () => {
       expect.arrayContaining(['action', 'crash', 'reconfiguration']),
     )
 
+    // The past shows the crashed server, and accepts no action.
     const crashedAtMs = marks.find(({ kind }) => kind === 'crash')?.atMs ?? 0
     board.seek(crashedAtMs + 1000)
     expect(board.isLive).toBe(false)
     expect(board.view.servers[1]?.state).toBe('crashed')
     expect(board.act(put('x', '7'))).toMatch(/past/)
 
+    // Resuming discards the later part of the run. The rest equals a run that was never rewound.
     const { events, atMs } = board.view
     await board.resume()
     expect(board.isLive).toBe(true)
@@ -129,6 +134,7 @@ describe('a run', () => {
     expect(untouched.hash).toBe(board.hash)
     expect(board.timeline.spanMs).toBeLessThan(spanMs)
 
+    // A time beyond the end selects the present.
     board.seek(0)
     expect(board.view.servers[1]?.state).toBe('up')
     board.seek(1e9)
@@ -138,7 +144,8 @@ describe('a run', () => {
   test('with automatic clients is checked while it runs', async () => {
     const board = await Board.open({ seed: 3, workload: true, clients: 3 })
     await board.runFor(4000)
-    expect(board.view.clients.every(({ operations }) => operations.length > 2)).toBe(true)
+    expect(board.view.clients).not.toEqual([])
+    for (const { name, operations } of board.view.clients) expect(operations.length, name).toBeGreaterThan(2)
     expect(board.verdict.operations).toBeGreaterThan(6)
     expect(board.verdict.conclusion).toBe('linearizable')
   })
@@ -187,6 +194,7 @@ const REFUSED_ACTIONS: [VisitorAction, RegExp][] = [
 
 describe('what a visitor does', () => {
   test('each action is carried out, or refused with a reason', async () => {
+    // Each valid action is recorded, and has its effect.
     const board = await Board.open({ seed: 2, servers: 4 })
     for (const action of VALID_ACTIONS) {
       expectAccepted(board, action)
@@ -194,16 +202,18 @@ describe('what a visitor does', () => {
     }
     await board.runFor(3000)
     expect(board.actions).toHaveLength(VALID_ACTIONS.length)
-    expect(board.view.servers).toHaveLength(5)
+    expect(board.view.servers, 'four servers and the added one').toHaveLength(5)
     expect(board.view.znodes.find(({ path }) => path === '/app')?.data).toBe('there')
     expect(board.view.answers.map(({ answer }) => answer)).toEqual(
       expect.arrayContaining(['/app', 'data-changed /app', 'NO_NODE']),
     )
     expect(answers(board)).toContain('cas x 9 to 2: no: it is 1')
 
+    // A refused action is not recorded.
     for (const [action, reason] of REFUSED_ACTIONS) expect(board.act(action)).toMatch(reason)
     expect(board.actions).toHaveLength(VALID_ACTIONS.length)
 
+    // The blackout comes last, because it stops every server.
     expectAccepted(board, { type: 'blackout' })
     expect(board.view.servers.every(({ state }) => state === 'crashed')).toBe(true)
     await board.runFor(100)

@@ -83,17 +83,28 @@ describe('links and scenarios', () => {
     )
   })
 
-  test('report malformed input without throwing', () => {
-    const link = encodeRunRecordingForUrl({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })
+  const link = encodeRunRecordingForUrl({ options: DEFAULT_BOARD_OPTIONS, actions: [], untilMs: 0 })
+  const randomText = fc.string({ maxLength: 40 })
+  const WHOLE_SENTENCE = /\.$/
+
+  test('report a random or truncated link in a whole sentence', () => {
     fc.assert(
-      fc.property(fc.string({ maxLength: 40 }), fc.nat(60), (text, at) => {
-        for (const broken of [text, `1.${text}`, link.slice(0, at), link.slice(0, at) + text]) {
-          const decoded = decodeRunRecordingFromUrl(broken)
-          // Each error is a whole sentence.
-          if ('error' in decoded) expect(decoded.error).toMatch(/\.$/)
-        }
-        expect(parseScenario(text)).toBeDefined()
-        expect(parseScenario(`catenary scenario 1\n${text}`)).toBeDefined()
+      fc.property(randomText, fc.nat(link.length - 1), (text, keptLength) => {
+        for (const broken of [text, `1.${text}`, link.slice(0, keptLength)])
+          expect(decodeRunRecordingFromUrl(broken)).toEqual({ error: expect.stringMatching(WHOLE_SENTENCE) })
+      }),
+      { numRuns: 200 },
+    )
+  })
+
+  test('are parsed without throwing, whatever text follows a valid beginning', () => {
+    fc.assert(
+      fc.property(randomText, fc.nat(link.length), (text, keptLength) => {
+        // These inputs can be valid by chance, so an error is not required.
+        const decoded = decodeRunRecordingFromUrl(link.slice(0, keptLength) + text)
+        if ('error' in decoded) expect(decoded.error).toMatch(WHOLE_SENTENCE)
+        expect(() => parseScenario(text)).not.toThrow()
+        expect(() => parseScenario(`catenary scenario 1\n${text}`)).not.toThrow()
       }),
       { numRuns: 200 },
     )
@@ -152,10 +163,16 @@ describe('the error message', () => {
 })
 
 test('options that contradict each other are refused', () => {
-  expect(parseBoardOptions({ servers: 2, replicationFactor: 3 })).toHaveProperty('error')
-  expect(parseBoardOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toHaveProperty('error')
+  expect(parseBoardOptions({ servers: 2, replicationFactor: 3 })).toEqual({
+    error: 'replicationFactor 3 is more than there are servers (2)',
+  })
+  expect(parseBoardOptions({ sessionTimeoutMs: 1000, latencyMs: 200 })).toEqual({
+    error: expect.stringContaining('sessionTimeoutMs 1000 is too short for links of 200 ms'),
+  })
 })
 
 test('a scenario with a malformed time is refused', () => {
-  expect(parseScenario('catenary scenario 1\nuntil soon')).toHaveProperty('error')
+  expect(parseScenario('catenary scenario 1\nuntil soon')).toEqual({
+    error: expect.stringContaining('the length of the run must be a number'),
+  })
 })

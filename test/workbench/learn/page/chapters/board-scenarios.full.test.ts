@@ -106,6 +106,8 @@ describe('the boards show what their chapters say', () => {
     const { operations } = await cachedOutcome(scenarioOf(3, 'chain'))
     expect(operations.map(({ state }) => state)).toEqual(['ok', 'ok', 'ok', 'ok'])
     const [first, second] = operations.slice(2).map(({ answer }) => answer)
+    // Entries 1 to 4 open the clients' sessions, so the two writes are 5 and 6.
+    expect(first).toContain('version 6')
     expect(second).toBe(first)
   })
 
@@ -117,17 +119,17 @@ describe('the boards show what their chapters say', () => {
   })
 
   test.each([
-    // The member that dies, the number of writes that n1, n2 and n3 hold at that time, and the final chain.
-    ['head', [2, 1, 1], 'n2 > n3'],
-    ['middle', [2, 2, 1], 'n1 > n3'],
-    ['tail', [2, 2, 2], 'n1 > n2'],
-  ] as const)(
-    'chapter 4: the %s dies during a write, is marked and dropped, and nothing is lost',
-    async (role, writesHeld, members) => {
+    // The lists count the writes that n1, n2 and n3 hold, and know to be committed, when the member dies.
+    { role: 'head', writesHeld: [2, 1, 1], writesCommitted: [1, 1, 1], finalChain: 'n2 > n3' },
+    { role: 'middle', writesHeld: [2, 2, 1], writesCommitted: [1, 1, 1], finalChain: 'n1 > n3' },
+    { role: 'tail', writesHeld: [2, 2, 2], writesCommitted: [1, 1, 2], finalChain: 'n1 > n2' },
+  ])(
+    'chapter 4: the $role dies during a write, is marked and dropped, and nothing is lost',
+    async ({ role, writesHeld, writesCommitted, finalChain }) => {
       const scenario = scenarioOf(4, role)
       const { board, answerTo, tookMs, reconfigurations } = await cachedOutcome(scenario)
       expect(reconfigurations).toHaveLength(2)
-      expect(reconfigurations[1]).toContain(`epoch 3: ${members}`)
+      expect(reconfigurations[1]).toContain(`epoch 3: ${finalChain}`)
       expect(answerTo('put x=B')).toMatch(ACKNOWLEDGED)
 
       const reconfiguredAtMs =
@@ -149,8 +151,7 @@ describe('the boards show what their chapters say', () => {
       const replicas = view.servers.map((server) => server.replicas[0])
       const sessionEntryCount = 4 // the entries with which the two clients have opened their sessions
       expect(replicas.map((replica) => (replica?.last ?? 0) - sessionEntryCount)).toEqual(writesHeld)
-      const committed = role === 'tail' ? [1, 1, 2] : [1, 1, 1]
-      expect(replicas.map((replica) => (replica?.commit ?? 0) - sessionEntryCount)).toEqual(committed)
+      expect(replicas.map((replica) => (replica?.commit ?? 0) - sessionEntryCount)).toEqual(writesCommitted)
     },
   )
 
@@ -252,12 +253,15 @@ describe('the boards show what their chapters say', () => {
     const [slow = 0] = (await cachedOutcome(scenarioOf(15, 'slow-member'))).tookMs('put x=B')
     const [three = 0] = (await cachedOutcome(scenarioOf(15, 'three'))).tookMs('put x=B')
     const [five = 0] = (await cachedOutcome(scenarioOf(15, 'five'))).tookMs('put x=B')
+    // A message takes 10 to 30 ms. A write needs one message to each member and one to the client, which is
+    // about 80 ms with three members, and about 120 ms with five.
     expect(three).toBeGreaterThan(60)
     expect(three).toBeLessThan(110)
     expect(five).toBeGreaterThan(100)
     expect(five).toBeLessThan(160)
+    // The chapter says that this write takes longer than half a second. The slow member spends 40 ms on each
+    // message, and so also on each probe that arrives meanwhile.
     expect(slow).toBeGreaterThan(600)
-    // The slow member also spends its 40 ms on each probe that arrives meanwhile.
     expect(slow).toBeLessThan(1000)
   })
 })

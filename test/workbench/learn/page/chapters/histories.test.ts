@@ -53,25 +53,25 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
   })
 })
 
-/**
- * Returns whether example history 1 or 2 is linearizable after a visitor has dragged one operation (the read
- * that returns A) along the time axis.
- */
-function isLinearizableAfterDrag(number: 1 | 2, { by }: { by: number }) {
-  const scenario = LINEARIZABILITY_CHAPTER.scenarios[number - 1]
-  if (scenario?.kind !== 'history') throw new Error('not a history')
-  return checkBarsLinearizable(
-    scenario.bars.map((bar, i) => (i === 3 ? dragOperationBar(bar, 'whole', by) : bar)),
-  ).isLinearizable
-}
+test.each(['history-1', 'history-2'])(
+  '%s is linearizable only if the read of A begins before the read of B ends',
+  (id) => {
+    const scenario = LINEARIZABILITY_CHAPTER.scenarios.find((each) => each.id === id)
+    if (scenario?.kind !== 'history') throw new Error('not a history')
+    const { bars } = scenario
+    const findRead = (value: string) =>
+      bars.find((bar) => bar.kind === 'read' && bar.value === value) ?? expect.fail(`no read of ${value}`)
+    const [readOfA, readOfB] = [findRead('A'), findRead('B')]
+    const isLinearizableIfReadOfABeginsAt = (from: number) => {
+      const dragged = dragOperationBar(readOfA, 'whole', from - readOfA.from)
+      return checkBarsLinearizable(bars.with(bars.indexOf(readOfA), dragged)).isLinearizable
+    }
 
-test('dragging the bars as the chapter suggests changes the verdict', () => {
-  // Each pair of distances lies on both sides of the point at which the verdict changes.
-  expect(isLinearizableAfterDrag(2, { by: -1.5 })).toBe(false)
-  expect(isLinearizableAfterDrag(2, { by: -2.5 })).toBe(true)
-  expect(isLinearizableAfterDrag(1, { by: 7.5 })).toBe(true)
-  expect(isLinearizableAfterDrag(1, { by: 8.5 })).toBe(false)
-})
+    const axisStep = 0.5
+    expect(isLinearizableIfReadOfABeginsAt(readOfB.to - axisStep)).toBe(true)
+    expect(isLinearizableIfReadOfABeginsAt(readOfB.to + axisStep)).toBe(false)
+  },
+)
 
 // The axis runs from 0 to 24 in steps of 0.5, and a bar is at least 3 long.
 test.each([

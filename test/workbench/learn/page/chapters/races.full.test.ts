@@ -204,6 +204,15 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
   },
 }
 
+const shortNameOf = (protocol: RaceProtocolName) => SHORT_NAMES[protocol] ?? protocol
+
+test.each(PROTOCOL_RACE_SCENARIOS)('$title: every claim is about a protocol of the race', (race) => {
+  const protocolLists = Object.values(CLAIMS[race.id] ?? {}).flatMap((claims) => Object.keys(claims))
+  const claimedNames = protocolLists.flatMap((list) => list.split(' '))
+  expect(claimedNames).not.toEqual([])
+  expect(race.conditions.protocols.map(shortNameOf)).toEqual(expect.arrayContaining(claimedNames))
+})
+
 function expectClaimsHold({ id, stops }: ProtocolRaceScenario, lane: SimulatedLane): void {
   const claimsByPhrase = CLAIMS[id] ?? {}
   const phrases = Object.keys(claimsByPhrase)
@@ -211,7 +220,7 @@ function expectClaimsHold({ id, stops }: ProtocolRaceScenario, lane: SimulatedLa
     phrases.map((phrase) => expect.stringContaining(phrase)),
   )
 
-  const shortName = SHORT_NAMES[lane.protocol] ?? lane.protocol
+  const shortName = shortNameOf(lane.protocol)
   const claimsByStop = Object.values(claimsByPhrase)
   for (const [index, { atMs, sentence }] of stops.entries()) {
     const claims = Object.entries(claimsByStop[index] ?? {}).filter(([protocols]) =>
@@ -249,22 +258,38 @@ test.each(PROTOCOL_RACE_SCENARIOS)(
 )
 
 test.each([
-  // The race, the changed setting, a phrase of the verdict, the kind of request, and each protocol's median.
-  ['writes', 'rate=60', 'At 60, or at 300 bytes, Raft wins', 'write', [92, 92, 78]],
-  ['writes', 'valueBytes=300', 'At 60, or at 300 bytes, Raft wins', 'write', [73, 73, 48]],
-  ['reads', 'valueBytes=300', 'At 300 bytes, all keep up', 'read', [21, 21, 21, 42]],
+  {
+    id: 'writes',
+    changes: 'rate=60',
+    phrase: 'At 60, or at 300 bytes, Raft wins',
+    kind: 'write',
+    mediansMs: { chain: 92, craq: 92, 'raft-lease': 78 },
+  },
+  {
+    id: 'writes',
+    changes: 'valueBytes=300',
+    phrase: 'At 60, or at 300 bytes, Raft wins',
+    kind: 'write',
+    mediansMs: { chain: 73, craq: 73, 'raft-lease': 48 },
+  },
+  {
+    id: 'reads',
+    changes: 'valueBytes=300',
+    phrase: 'At 300 bytes, all keep up',
+    kind: 'read',
+    mediansMs: { chain: 21, craq: 21, 'raft-lease': 21, 'raft-followers': 42 },
+  },
 ] as const)(
-  '%s with %s has the other result that its verdict names',
-  async (id, changes, words, kind, ms) => {
-    const race = PROTOCOL_RACE_SCENARIOS.find((each) => each.id === id)
-    expect(race?.outcome).toContain(words)
-    const conditions = applyRaceSettingChanges(race?.conditions ?? HEALTHY, changes)
-    const medians: (number | null)[] = []
-    for (const protocol of conditions.protocols.slice(0, ms.length))
-      medians.push(
-        laneStatisticsAtTime((await run(protocol, conditions)).record, RACE_BASE_DURATION_MS)[kind].median,
-      )
-    expect(medians).toEqual(ms.map(about))
+  '$id with $changes has the other result that its verdict names',
+  async ({ id, changes, phrase, kind, mediansMs }) => {
+    const race = PROTOCOL_RACE_SCENARIOS.find((each) => each.id === id) ?? expect.fail(`no race ${id}`)
+    expect(race.outcome).toContain(phrase)
+    const conditions = applyRaceSettingChanges(race.conditions, changes)
+    for (const [protocol, medianMs] of Object.entries(mediansMs) as [RaceProtocolName, number][]) {
+      const { record } = await run(protocol, conditions)
+      const statistics = laneStatisticsAtTime(record, RACE_BASE_DURATION_MS)
+      expect(statistics[kind].median, protocol).toEqual(about(medianMs))
+    }
   },
 )
 
@@ -301,8 +326,9 @@ test.each(['hermes', 'abd'] as const)('%s goes on after a crash with writes in f
   const crash = { position: 'first', atMs: 500 } as const
   const lane = await run(protocol, { ...HEALTHY, rate: 100, readPercent: 20, crash }, 2000)
   const answered = new Set(lane.record.answers.map(({ request }) => request))
+  // The requests of the last 500 ms may still be in flight.
   expect(lane.record.requests.filter((request) => request.atMs < 1500 && !answered.has(request))).toEqual([])
-  expect(lane.history.counts.unknown).toBeGreaterThan(0)
+  expect(lane.history.counts.unknown, 'writes that the crash has interrupted').toBeGreaterThan(0)
   expectLinearizable(lane)
 })
 
@@ -314,7 +340,9 @@ test('a slow leader makes Raft slow, too', async () => {
 test('a crash leaves the race before it as it was', async () => {
   const before = async (crash: RaceConditions['crash']) =>
     (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
-  expect(await before({ position: 'first', atMs: 1050 })).toEqual(await before(null))
+  const flightsWithoutCrash = await before(null)
+  expect(flightsWithoutCrash).not.toEqual([])
+  expect(await before({ position: 'first', atMs: 1050 })).toEqual(flightsWithoutCrash)
 })
 
 test('the address holds all changes of the conditions, and nonsense in it changes nothing', () => {

@@ -91,44 +91,63 @@ const isVoteRequest = (message: RaftMessage) =>
   message.type === 'vote-request' || message.type === 'pre-vote-request'
 const isGranted = ({ answer }: Delivery) => answer !== undefined && 'granted' in answer && answer.granted
 
-/**
- * Returns the reasons for a refusal that are true of the voter, each as its words in the refusal and in the
- * defeat.
- */
-function trueReasons({ to, message, before: voter }: Delivery): Record<string, readonly [RegExp, RegExp]> {
-  if (!isVoteRequest(message)) return {}
+/** A reason to refuse a vote. Its patterns match the end of a refusal, and of a clause of a defeat. */
+interface RefusalReason {
+  readonly name: string
+  readonly inRefusal: string
+  readonly inDefeat: string
+}
+
+/** Returns the reasons for a refusal that are true of the voter. */
+function trueReasons({ to, message, before: voter }: Delivery): RefusalReason[] {
+  if (!isVoteRequest(message)) return []
   const isVoteOfSameTerm = message.type === 'vote-request' && message.term === voter.term
   const chosen = voter.votedFor === to ? '(itself|themselves)' : voter.votedFor
   const candidateLog = message.lastIndex === 0 ? 'log is empty' : `has term ${message.lastTerm}`
-  const reasons = {
-    higherTerm: voter.term > message.term && [
-      `in term ${voter.term} already, and the candidate is only in term ${message.term}`,
-      `in the higher term ${voter.term}`,
-    ],
-    leads: voter.role === 'leader' && [`still leads term ${voter.term}`, 'still leads'],
-    hearsLeader: voter.hearsLeader && [
-      `heard from the leader ${voter.leader}`,
-      `heard from the leader ${voter.leader}`,
-    ],
-    voted: isVoteOfSameTerm &&
-      voter.votedFor !== null && [`voted for ${chosen} in term ${voter.term}`, `voted for ${chosen}`],
-    follows: isVoteOfSameTerm &&
-      voter.leader !== null && [`${voter.leader} has won term ${voter.term}`, `follows? ${voter.leader}`],
-    lastTerm: voter.lastTerm > message.lastTerm && [
-      `has term ${voter.lastTerm}, and the candidate’s ${candidateLog}`,
-      'in a higher term',
-    ],
-    length: voter.lastTerm === message.lastTerm &&
-      voter.lastIndex > message.lastIndex && [
-        `${voter.lastIndex} entries, and the candidate has only ${message.lastIndex}`,
-        'longer logs?',
-      ],
-  }
-  return Object.fromEntries(
-    Object.entries(reasons).flatMap(([name, words]) =>
-      words === false ? [] : [[name, [new RegExp(`${words[0]}\\.$`), new RegExp(`${words[1]}$`)] as const]],
-    ),
-  )
+  return [
+    {
+      name: 'higherTerm',
+      isTrue: voter.term > message.term,
+      inRefusal: `in term ${voter.term} already, and the candidate is only in term ${message.term}`,
+      inDefeat: `in the higher term ${voter.term}`,
+    },
+    {
+      name: 'leads',
+      isTrue: voter.role === 'leader',
+      inRefusal: `still leads term ${voter.term}`,
+      inDefeat: 'still leads',
+    },
+    {
+      name: 'hearsLeader',
+      isTrue: voter.hearsLeader,
+      inRefusal: `heard from the leader ${voter.leader}`,
+      inDefeat: `heard from the leader ${voter.leader}`,
+    },
+    {
+      name: 'voted',
+      isTrue: isVoteOfSameTerm && voter.votedFor !== null,
+      inRefusal: `voted for ${chosen} in term ${voter.term}`,
+      inDefeat: `voted for ${chosen}`,
+    },
+    {
+      name: 'follows',
+      isTrue: isVoteOfSameTerm && voter.leader !== null,
+      inRefusal: `${voter.leader} has won term ${voter.term}`,
+      inDefeat: `follows? ${voter.leader}`,
+    },
+    {
+      name: 'lastTerm',
+      isTrue: voter.lastTerm > message.lastTerm,
+      inRefusal: `has term ${voter.lastTerm}, and the candidate’s ${candidateLog}`,
+      inDefeat: 'in a higher term',
+    },
+    {
+      name: 'length',
+      isTrue: voter.lastTerm === message.lastTerm && voter.lastIndex > message.lastIndex,
+      inRefusal: `${voter.lastIndex} entries, and the candidate has only ${message.lastIndex}`,
+      inDefeat: 'longer logs?',
+    },
+  ].filter(({ isTrue }) => isTrue)
 }
 
 /** Checks the steps of one run. Each check adds the kinds of sentence that it has met to `met`. */
@@ -155,9 +174,13 @@ class RunChecker {
     expect(step.rules.length).toBeGreaterThan(0)
     expect(step.frame.caption).toMatch(/^[^{}|]+\.$/)
     if (action.type === 'advance') expect(step.frame.caption).not.toBe(previous.frame.caption)
+    // The order matters. A defeat is checked against the losses and requests that are recorded here, and the
+    // outcomes are checked against the defeats.
     this.#noteLosses(previous, action)
     this.#checkVotes(step, deliveries)
     for (const sentence of step.sentences) {
+      this.#noteSplitVote(sentence)
+      this.#checkNoMajority(sentence, step)
       this.#checkDefeat(sentence, step, deliveries)
       this.#checkReplication(sentence, deliveries)
     }
@@ -190,26 +213,34 @@ class RunChecker {
       if (/would|pre-vote/.test(verb) !== (request.message.type === 'pre-vote-request')) return false
       if (verb.endsWith('for')) return isGranted(request)
       if (isGranted(request) || verb.startsWith('ignore') !== (request.answer === undefined)) return false
-      const reason = Object.entries(trueReasons(request)).find(([, [words]]) => words.test(sentence))
-      if (reason !== undefined) this.#met.add(request.answer === undefined ? 'ignored' : reason[0])
+      const reason = trueReasons(request).find(({ inRefusal }) =>
+        new RegExp(`${inRefusal}\\.$`).test(sentence),
+      )
+      if (reason !== undefined) this.#met.add(request.answer === undefined ? 'ignored' : reason.name)
       return reason !== undefined
     }
     expect(claims.filter((claim) => !requests.some((request) => describes(claim, request)))).toEqual([])
     expect(requests.filter((request) => !claims.some((claim) => describes(claim, request)))).toEqual([])
   }
 
-  #checkDefeat(sentence: string, { frame }: LiveRaftStep, deliveries: readonly Delivery[]): void {
+  #noteSplitVote(sentence: string): void {
     const [, split = '', splitTerm] =
       /^The vote is split between (.*), and .* term (\d+)/.exec(sentence) ?? []
     for (const candidate of serversIn(split)) this.#defeats.add(`${candidate} ${splitTerm}`)
     if (split !== '') this.#met.add('split')
+  }
+
+  #checkNoMajority(sentence: string, { frame }: LiveRaftStep): void {
     const upCount = frame.nodes.filter(({ state }) => state === 'up').length
     if (sentence.includes('nobody can get a majority')) {
       expect(sentence).toContain(`With ${upCount} of`)
       expect(2 * upCount).toBeLessThan(frame.nodes.length)
       this.#met.add('no majority')
     }
+  }
 
+  /** Records the losers that a sentence names, and checks its reasons. A lost pre-vote has no term. */
+  #checkDefeat(sentence: string, { frame }: LiveRaftStep, deliveries: readonly Delivery[]): void {
     const [, losers = '', term, explanation = ''] =
       /^(.*?) (?:loses?|gives? up|is down before it has won) (?:the pre-vote|the election of term (\d+))(.*)\.$/.exec(
         sentence,
@@ -243,11 +274,9 @@ class RunChecker {
       const requests = this.#requests.filter((request) => request.to === voter && isOfThisElection(request))
       const message = `${candidate}, ${voter}: ${reason}`
       if (cause === undefined) {
-        const reasons = requests
-          .filter((each) => !isGranted(each))
-          .flatMap((each) => Object.values(trueReasons(each)))
+        const reasons = requests.filter((each) => !isGranted(each)).flatMap(trueReasons)
         expect(
-          reasons.some(([, words]) => words.test(reason)),
+          reasons.some(({ inDefeat }) => new RegExp(`${inDefeat}$`).test(reason)),
           message,
         ).toBe(true)
       } else if (cause === 'lost') {

@@ -6,6 +6,8 @@ import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.
 import { SimulationPlayer } from '../../../../../workbench/learn/page/ui/run/simulation-player.ts'
 
 const FRAME_MS = 50
+/** The longest time for which a visitor should watch before the next stop. */
+const PLAY_MS_MAX = 7000
 let draw: ((now: number) => void) | null = null
 
 beforeEach(() => {
@@ -23,7 +25,7 @@ afterEach(() => {
 async function play(player: SimulationPlayer): Promise<void> {
   player.play()
   for (let now = FRAME_MS; player.playing; now += FRAME_MS) {
-    if (now > 7000) throw new Error('the next stop takes too long')
+    if (now > PLAY_MS_MAX) throw new Error('the next stop takes too long')
     draw?.(now)
     await new Promise((resolve) => setImmediate(resolve))
   }
@@ -66,6 +68,7 @@ test.each(SCENARIOS)(
     await player.loadGuidedRun(scenario, 0)
     expect(player.error).toBeNull()
     const [firstMs = 0, ...laterMs] = player.guidedRun?.stops.map(({ atMs }) => atMs) ?? []
+    expect(laterMs, 'the stops after the first').not.toEqual([])
     const plain = await plainRun(scenario, player.timeline.spanMs)
     expect(plain.verdict.conclusion).toBe(scenario.expect.verdict)
     for (const [name, way] of Object.entries(WAYS_TO_ADVANCE)) {
