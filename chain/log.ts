@@ -128,7 +128,10 @@ export class InMemoryChainLog {
     return after >= this.#base.seq || after >= this.start.seq
   }
 
-  /** Whether the entry after a seq, which the log reaches, must be read from the disk first. */
+  /**
+   * Whether the entry after a seq, which the log reaches, must be read from the disk first. Asking about an entry
+   * on the disk counts as a use of the cached pieces, so that `onTick` keeps them.
+   */
   mustRead(after: number): boolean {
     if (after >= this.#base.seq) return false
     this.#idleTicks = 0

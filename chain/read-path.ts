@@ -142,7 +142,9 @@ function readAndReply(
   if (values === null) return out.reply(request, replyTooLargeFailure(replica))
   const answer = hooks.admitAnswer(replica, read, { type: 'values', values, committed: true, at }, holder)
   if (answer === null) return
-  const cleanAt = read.newestDirtySeq && command.keys.length === 1 ? committerOf(replica) : undefined
+  // The client learns where it can read this key without a wait. A seq of 0 means that no key was dirty.
+  const hasMetDirtyKey = (read.newestDirtySeq ?? 0) > 0
+  const cleanAt = hasMetDirtyKey && command.keys.length === 1 ? committerOf(replica) : undefined
   out.reply(request, cleanAt === undefined ? answer : { cleanAt, ...answer })
 }
 

@@ -203,7 +203,8 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
  *
  * A message of an older epoch is dropped, and its sender gets the newer configuration. A message of a newer
  * epoch is dropped too, and this replica requests that configuration. The sender repeats the dropped content
- * later.
+ * later. A `config-request` never passes: this function answers it if its sender is behind, and otherwise
+ * `resendAfterEpochMismatch` handles it.
  */
 export function passesEpochFence(
   config: ChainConfig | null,

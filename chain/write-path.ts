@@ -83,9 +83,12 @@ function validateWrite(replica: Replica, command: WriteCommand): Failure | null 
 
 /** The state that the head evaluates a command against: the newest version of each key, dirty or not. */
 class HeadContext implements WriteEvaluationContext {
+  /** The id of the session that the entry may open. A session is named after the seq of its first entry. */
   readonly session: Seq
+  /** The version of the written keys. It differs from the entry's seq after keys have moved here. */
   readonly seq: Seq
   readonly keepsResult: boolean
+  /** The keys that `newest` has reported as absent, because `admitVersion` has refused their version. */
   hiddenKeys: Key[] | null = null
   usedKeys: WriteEvaluationContext['usedKeys'] = null
   readonly #replica: Replica

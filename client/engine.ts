@@ -21,7 +21,7 @@ import { SuspendDetector } from '../protocol/suspend-detector.ts'
 import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 import type { Address, Transport, TransportEvents } from '../protocol/transport.ts'
 import { type CacheStats, describeCacheRefusal } from './cache-stats.ts'
-import { lookUpCachedValue, wantsDelegation } from './core/delegated-reads.ts'
+import { decideToSeekDelegation, lookUpCachedValue } from './core/delegated-reads.ts'
 import type { MirrorHandle, OperationResult, SubmittedOperation } from './core/events.ts'
 import { FastPath, type FastPathOutbox, type FastReadOptions } from './core/fast-path.ts'
 import { CLIENT_TICK_MS } from './core/limits.ts'
@@ -319,7 +319,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     abortId?: RequestId,
   ): boolean {
     const fastPath = this.#fastPath
-    if (wantsDelegation(this.#state)) return false
+    if (decideToSeekDelegation(this.#state)) return false
     if (!fastPath.hasUnsent) fastPath.setNow(this.nowMs())
     if (!fastPath.beginRead(key, callbacks, options, abortId)) return false
     if (this.#state.cache !== null) this.#state.cache.misses++

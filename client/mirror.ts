@@ -219,17 +219,17 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    */
   async sync(options: MirrorReadOptions = NO_OPTIONS): Promise<void> {
     if (options !== NO_OPTIONS) checkReadOptions('sync', options)
-    if (!this.#isCurrent(options)) await this.#syncAtChains(options)
+    if (!this.#trySyncLocally(options)) await this.#syncAtChains(options)
     this.#hasSynced = true
     this.#prepareToShow()
   }
 
-  /** Whether all keys can be shown without a message. It counts the call as a hit or a miss. */
-  #isCurrent({ signal }: CallOptions): boolean {
-    const isCurrent = !signal?.aborted && this.#state.trySync(this.#engine.nowMs())
-    if (isCurrent) this.#hits++
+  /** Syncs without a message if it can, and counts a hit or a miss. @returns false after a miss. */
+  #trySyncLocally({ signal }: CallOptions): boolean {
+    const isHit = !signal?.aborted && this.#state.trySync(this.#engine.nowMs())
+    if (isHit) this.#hits++
     else this.#misses++
-    return isCurrent
+    return isHit
   }
 
   #syncAtChains(options: MirrorReadOptions): Promise<void> {
@@ -354,7 +354,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     options: MirrorReadOptions = NO_OPTIONS,
   ): Promise<readonly (readonly [key: string, value: MirrorValue<Value>])[]> {
     checkReadOptions('entries', options)
-    if (!this.#isCurrent(options)) await this.#syncAtChains(options)
+    if (!this.#trySyncLocally(options)) await this.#syncAtChains(options)
     this.#prepareToShow()
     const old = this.#listed
     if (old?.changed.size === 0) return old.entries

@@ -134,8 +134,10 @@ export class Survey {
           update(peer, (server) =>
             this.#read(resolveWildcardsInMap(message, parseHostPort(server.address)), server),
           )
-        // A server that answers the request for the map with something else is not awaited any longer.
-        if (this.#requests.length === 0) update(peer, () => ({ state: 'down', error: 'it has sent no map' }))
+        // If the map is the only request, the first payload must bring it. A server that has sent its map is
+        // `answered` by now, so `update` ignores this call.
+        const asksOnlyForMap = this.#requests.length === 0
+        if (asksOnlyForMap) update(peer, () => ({ state: 'down', error: 'it has sent no map' }))
       },
       onRefused: (peer, reason, code, isProved = false) =>
         update(peer, () => ({ state: 'refused', error: reason, refusal: { reason, code, isProved } })),

@@ -69,7 +69,7 @@ import {
   beginLeavingOrYieldingIfOrdered,
   isOvertakenHead,
   postponeDrainingWhileDelegating,
-  withLeavingProgress,
+  recordLeavingProgress,
 } from './leaving/leaving.ts'
 import { CHAIN_LIMITS, checkChainLimits } from './limits.ts'
 import { keepOldValuesForLongReads } from './programs/long-reads.ts'
@@ -397,7 +397,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
 
   // Hooks for the report to the manager.
 
-  extendReport: (replica, report) => withSlotMoveProgress(replica, withLeavingProgress(replica, report)),
+  extendReport: (replica, report) => withSlotMoveProgress(replica, recordLeavingProgress(replica, report)),
 
   // Hooks for changes of the chain's configuration.
 

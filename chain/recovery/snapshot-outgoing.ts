@@ -13,7 +13,7 @@ import type { Replica } from '../state.ts'
 import { findDifferingRows } from './compare-ranges.ts'
 import { isStoreDistrusted, orIfDamaged } from './damage.ts'
 import { WHOLE_STORE } from './recount.ts'
-import { handledRequestCount, maySendPage, pauseAfter } from './snapshot-pace.ts'
+import { handledRequestCount, maySendPage, updatePaceAfterConfirmation } from './snapshot-pace.ts'
 import { sessionsPage } from './snapshot-sessions.ts'
 import type { OutgoingSnapshot, SnapshotPage, SnapshotRange } from './snapshot-state.ts'
 
@@ -51,10 +51,12 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
   const { downstream, config, limits, store } = replica
   const snapshot = downstream?.snapshot ?? null
   if (downstream === null || snapshot === null || config === null) return
-  if (replica.lacksRows || replica.recounts.has(WHOLE_STORE) || isStoreDistrusted(replica)) return
+  const isStoreInDoubt = replica.lacksRows || replica.recounts.has(WHOLE_STORE) || isStoreDistrusted(replica)
+  if (isStoreInDoubt) return
   // A large window fills over several iterations, so that none of them takes long.
   for (let count = 0; count < limits.snapshotPagesInFlight; count++) {
-    if (snapshot.ranges?.length === 0 && !snapshot.sent.keysDone) return
+    const awaitsNextRange = snapshot.ranges?.length === 0 && !snapshot.sent.keysDone
+    if (awaitsNextRange) return
     if (!maySendPage(replica, downstream, snapshot) || out.maySend?.(downstream.server) === false) return
     const content = orIfDamaged(() => readNextPage(replica, snapshot), null)
     if (content === null) {
@@ -93,7 +95,8 @@ function readNextPage({ store, limits }: Replica, snapshot: OutgoingSnapshot): P
   }
   // The sender finds out whether clients use this replica by counting their requests between two
   // confirmations. Before the first one, it assumes that they do.
-  const isBusy = snapshot.isBusy || snapshot.nextPage === snapshot.unconfirmed.length
+  const isNothingConfirmed = snapshot.unconfirmed.length === snapshot.nextPage
+  const isBusy = snapshot.isBusy || isNothingConfirmed
   const bounds = { limit: isBusy ? ROWS_PER_BUSY_PAGE : ROWS_PER_PAGE, bytesMax }
   const range = ranges?.[0] ?? EMPTY_RANGE
   const { items, last, compared } = findDifferingRows(store, from.key, range, bounds)
@@ -121,6 +124,6 @@ export function onSnapshotReply(
   }
   const pages = takeWhile(snapshot.unconfirmed, ({ page }) => page <= message.page)
   for (const { bytes } of pages) countConfirmedBytes(replica, downstream, bytes)
-  pauseAfter(replica, snapshot, pages)
+  updatePaceAfterConfirmation(replica, snapshot, pages)
   if (snapshot.sentLast && snapshot.unconfirmed.length === 0) downstream.snapshot = null
 }

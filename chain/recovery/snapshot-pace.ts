@@ -66,7 +66,7 @@ const WORK_MS_MIN = 0.5
 const SAMPLE_WEIGHT = 0.25
 
 /**
- * Computes the pause after some pages were confirmed, which leaves time for clients. Each client request
+ * Sets the pause and the window after some pages were confirmed, to leave time for clients. Each request
  * since the previous confirmation lengthens the pause. Busy clients send more requests during a longer pause,
  * so it grows until the snapshot gets only `copyShare` of the time. Any excess is carried over in
  * `owedPauseMs`, because a busy client sends its reads to each replica in bursts.
@@ -75,7 +75,7 @@ const SAMPLE_WEIGHT = 0.25
  * the joiner, which may run on the same machine. For a distant joiner, the network's latency (`distanceMs`)
  * is subtracted, and several pages may be in flight. So it gets as many pages per second as a near one.
  */
-export function pauseAfter(
+export function updatePaceAfterConfirmation(
   replica: Replica,
   snapshot: OutgoingSnapshot,
   pages: readonly SentSnapshotPage[],

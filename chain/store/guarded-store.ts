@@ -1,6 +1,9 @@
 /**
  * Wraps the store of a replica, and refuses the keys in which a scrub has found the members to differ
  * (docs/internals/scrub.md). Every request and every copy reads through it, so none needs a rule of its own.
+ *
+ * A key is *listed* if the scrub's progress names it as a difference. A listed key is *refused*, unless the
+ * right row is known and this store has it. All keys in a *refused range* are refused, too.
  */
 import type { EntryBatch } from '../../protocol/codec/entry-batch.ts'
 import type { VersionedValue } from '../../protocol/commands.ts'
@@ -41,8 +44,8 @@ export class GuardedStore implements CleanStore {
   readonly unguarded: CleanStore
   #listed: ReadonlyMap<Key, ScrubDifference>
   #refusedRanges: readonly RefusedRange[]
-  /** The listed keys that are refused here, or null if a change has made that unknown. */
-  #refused: ReadonlyMap<Key, ScrubDifference> | null = null
+  /** The last result of `refused`. It is set to null whenever the list or the row of a listed key changes. */
+  #refusedCache: ReadonlyMap<Key, ScrubDifference> | null = null
 
   constructor(store: CleanStore) {
     this.unguarded = store
@@ -62,8 +65,8 @@ export class GuardedStore implements CleanStore {
   }
 
   get refused(): ReadonlyMap<Key, ScrubDifference> {
-    this.#refused ??= new Map([...this.#listed].filter(([, difference]) => this.#mayBeWrong(difference)))
-    return this.#refused
+    this.#refusedCache ??= new Map([...this.#listed].filter(([, difference]) => this.#mayBeWrong(difference)))
+    return this.#refusedCache
   }
 
   #mayBeWrong({ row: { key }, rightDigest }: ScrubDifference): boolean {
@@ -108,12 +111,14 @@ export class GuardedStore implements CleanStore {
       .filter((range) => range.last >= start)
       // biome-ignore lint/complexity/useMathMinMax: keys are strings
       .map(({ first }) => (first > start ? first : start))
-    const [key] = [...this.refused.keys(), ...firstKeysOfRanges]
+    const [firstRefused] = [...this.refused.keys(), ...firstKeysOfRanges]
       .filter((refusedKey) => refusedKey >= start && refusedKey.startsWith(prefix))
       .sort()
-    if (key === undefined) return
-    if ((last !== null && key <= last) || hasReachedEnd())
-      throw new DifferingKeyError(key, this.refused.get(key) ?? null)
+    if (firstRefused === undefined) return
+    const hasPassedIt = last !== null && firstRefused <= last
+    // A scan that has reached the end also claims that no key follows its last row.
+    if (hasPassedIt || hasReachedEnd())
+      throw new DifferingKeyError(firstRefused, this.refused.get(firstRefused) ?? null)
   }
 
   apply(entry: Entry): void {
@@ -128,7 +133,7 @@ export class GuardedStore implements CleanStore {
 
   #releaseWrittenKeys(entry: Entry): void {
     if (!entry.writes.some(({ key }) => this.#listed.has(key))) return
-    this.#refused = null
+    this.#refusedCache = null
     const { scrub } = this.meta
     if (scrub !== undefined) this.setMeta({ scrub: withoutOverwrittenKeys(scrub, [entry]) })
   }
@@ -140,14 +145,14 @@ export class GuardedStore implements CleanStore {
     this.#listed = listed
     this.#refusedRanges = meta.scrub.refusedRanges ?? []
     // Each step of a scrub stores its progress, and must not make this store read all listed rows again.
-    if (JSON.stringify([...before]) !== JSON.stringify([...listed])) this.#refused = null
+    if (JSON.stringify([...before]) !== JSON.stringify([...listed])) this.#refusedCache = null
   }
 
   clear(): void {
     this.unguarded.clear()
     this.#listed = new Map()
     this.#refusedRanges = []
-    this.#refused = null
+    this.#refusedCache = null
   }
 
   putSnapshotItem(item: StoredItem): void {
@@ -166,7 +171,7 @@ export class GuardedStore implements CleanStore {
   }
 
   #onRowChanged(key: Key): void {
-    if (this.#listed.has(key)) this.#refused = null
+    if (this.#listed.has(key)) this.#refusedCache = null
   }
 
   // The remaining methods only call the store.

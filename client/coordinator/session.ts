@@ -78,7 +78,7 @@ export class CoordinatorSession {
   #state: CoordinatorState = 'connecting'
   #connection: CoordinatorConnection | null = null
   /** Whether the connection has a session that we have accepted, so that requests can be sent. */
-  #isOpen = false
+  #isSessionReady = false
   #nextAddress: number
   /** The connections that have failed since the last reply. */
   #failures = 0
@@ -199,8 +199,8 @@ export class CoordinatorSession {
   addAuth(scheme: string, auth: Uint8Array): Promise<void> {
     if (this.#state === 'closed')
       return Promise.reject(new CoordinatorError('CLOSED', `addAuth ${scheme}: the client was closed`))
-    const { request, done } = this.#logins.add({ scheme, auth }, this.#isOpen)
-    if (this.#isOpen) this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
+    const { request, done } = this.#logins.add({ scheme, auth }, this.#isSessionReady)
+    if (this.#isSessionReady) this.#connection?.send(encodeRequest(RESERVED_XIDS.auth, request))
     return done
   }
 
@@ -208,7 +208,7 @@ export class CoordinatorSession {
   keepAlive(): void {
     const connection = this.#connection
     this.#wasLoopBlocked = true
-    if (connection === null || !this.#isOpen) return
+    if (connection === null || !this.#isSessionReady) return
     const ping = encodeRequest(RESERVED_XIDS.ping, { type: 'ping' })
     // Ping twice as often as the heartbeat does, because the next call may come late.
     if (this.#platform.timers.nowMs() - connection.sentAtMs >= this.#timeoutMs / 8) connection.send(ping)
@@ -223,7 +223,7 @@ export class CoordinatorSession {
 
   async close(): Promise<void> {
     if (this.#state === 'closed') return
-    if (this.#isOpen && this.#state === 'connected') {
+    if (this.#isSessionReady && this.#state === 'connected') {
       const closing = this.request('closeSession', {}, { what: 'close' }, () => null).catch(() => null)
       // From here on nothing else may be sent, and replies are ignored.
       this.#setState('closed')
@@ -260,7 +260,7 @@ export class CoordinatorSession {
       call.onFail(
         new CoordinatorError('CONNECTION_LOSS', 'too many requests are pending', { outcome: 'definite' }),
       )
-    } else if (this.#isOpen) this.#send(call)
+    } else if (this.#isSessionReady) this.#send(call)
     else this.#waiting.push(call)
   }
 
@@ -271,13 +271,14 @@ export class CoordinatorSession {
 
   // ---- connections ----
 
+  /** Connects to the next address. It asks for our session if we have one, unless an expiry is being checked. */
   #dial(): void {
     const addresses = this.#addresses()
     const address = addresses[this.#nextAddress % addresses.length]
     this.#nextAddress += 1
     if (!address || this.#state === 'closed') return
     this.#offered = null
-    const resumes = this.#checking === null
+    const wantsTemporarySession = this.#checking !== null
     const dialledAtMs = this.#platform.timers.nowMs()
     const isShortAttempt = this.#shortAttemptsLeft-- > 0 && this.#openTimeoutMs > SHORT_ATTEMPT_MS
     const connection = new CoordinatorConnection({
@@ -286,10 +287,10 @@ export class CoordinatorSession {
       openTimeoutMs: isShortAttempt ? SHORT_ATTEMPT_MS : this.#openTimeoutMs,
       request: {
         protocolVersion: 0,
-        lastZxidSeen: resumes ? this.#lastZxid : 0,
+        lastZxidSeen: wantsTemporarySession ? 0 : this.#lastZxid,
         timeoutMs: this.#requestedTimeoutMs,
-        sessionId: resumes ? this.#sessionId : 0n,
-        password: resumes ? this.#password : NO_PASSWORD,
+        sessionId: wantsTemporarySession ? 0n : this.#sessionId,
+        password: wantsTemporarySession ? NO_PASSWORD : this.#password,
         readOnly: false,
       },
       // Send the credentials together with the connect request. A coordinator that has reached its connection
@@ -360,7 +361,7 @@ export class CoordinatorSession {
   }
 
   #onAuthReply(err: number, address: Address): void {
-    const unverified = this.#isOpen
+    const unverified = this.#isSessionReady
       ? null
       : { address: formatAddress(address), count: this.#addresses().length }
     this.#logins.onReply(err, unverified)
@@ -372,7 +373,7 @@ export class CoordinatorSession {
   /** Dials the same coordinator again, to find out whether it is one of ours. */
   #verifyExpiry(): void {
     this.#drop('the session may have expired')
-    this.#checking = 'expiry'
+    this.#checking = 'expiry' // after `#drop`, which resets it
     this.#nextAddress -= 1
     this.#dial()
   }
@@ -394,7 +395,7 @@ export class CoordinatorSession {
 
   #useSession(response: ConnectResponse): void {
     this.#checking = null
-    this.#isOpen = true
+    this.#isSessionReady = true
     this.#shortAttemptsLeft = 0
     this.#sessionId = response.sessionId
     this.#password = response.password?.slice() ?? NO_PASSWORD
@@ -423,13 +424,13 @@ export class CoordinatorSession {
    * were not registered before, because they used the events of a persistent watch that has now been removed.
    */
   registerWatches(path: string): void {
-    const batch = this.#isOpen ? this.watches.batchOfPath(path) : null
+    const batch = this.#isSessionReady ? this.watches.batchOfPath(path) : null
     if (batch !== null) this.#setWatches(batch)
   }
 
   #onClose(connection: CoordinatorConnection, reason: string): void {
     if (connection !== this.#connection) return
-    const wasOpen = this.#isOpen
+    const wasOpen = this.#isSessionReady
     this.#forgetConnection()
     const sent = this.#sent
     this.#sent = []
@@ -468,7 +469,7 @@ export class CoordinatorSession {
 
   #forgetConnection(): void {
     this.#connection = null
-    this.#isOpen = false
+    this.#isSessionReady = false
     this.#checking = null
     this.#heartbeat?.cancel()
   }

@@ -72,18 +72,23 @@ export function dispatchRequest(state: ClientState, request: PendingRequest, out
       sendRequestAttempt(state, request, operation.server, out)
       break
     case 'read':
-      if (findChain(state, request, operation, out)) dispatchRead(state, request, operation, out)
+      if (routeToChain(state, request, operation, out)) dispatchRead(state, request, operation, out)
       break
     case 'write':
-      if (findChain(state, request, operation, out)) dispatchWrite(state, request, out)
+      if (routeToChain(state, request, operation, out)) dispatchWrite(state, request, out)
       break
     default:
       unreachable(operation)
   }
 }
 
-/** Finds the request's chain. Returns false if the request must wait for a map, or has failed. */
-function findChain(
+/**
+ * Assigns the request to the chain that the newest map names. A write that must first settle stays with its
+ * old chain.
+ *
+ * @returns false if the request cannot be sent now. This function has then made it back off, or failed it.
+ */
+function routeToChain(
   state: ClientState,
   request: PendingRequest,
   operation: ReadOperation | WriteOperation,
@@ -97,21 +102,21 @@ function findChain(
   }
   if (
     destination.type === 'chain' &&
-    (state.routing.endOf(chain) !== null || isOutdated(state, operation, chain))
+    (state.routing.endOf(chain) !== null || haveSlotsMoved(state, operation, chain))
   ) {
     failRequest(state, request, { code: 'WRONG_CHAIN', message: `slots were moved to or from ${chain}` }, out)
     return false
   }
   const crossChainMessage =
     request.lastFailure?.code === 'WRONG_CHAIN' ? whyKeysCrossChains(state, operation) : null
-  const isMoved = chain !== request.chain || crossChainMessage !== null
+  const needsOtherChain = chain !== request.chain || crossChainMessage !== null
   // The key may have moved to another chain while an earlier attempt of this write is unanswered. The new
   // chain does not know that attempt, so it could apply the write a second time. So first send a `settle`
   // command, which asks the old chain whether it has applied the write. A write that has begun to
   // settle goes on with that, because the head may still hold its first attempt.
   // Mutant: retry-elsewhere
   request.isSettling =
-    (isMoved || request.isSettling) && request.sessionId !== null && mayWriteHaveBeenApplied(request)
+    (needsOtherChain || request.isSettling) && request.sessionId !== null && mayWriteHaveBeenApplied(request)
   if (request.isSettling && state.routing.endOf(request.chain) !== null) {
     const message = `${request.chain} was removed, so the result of an earlier try is unknown`
     failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
@@ -122,7 +127,7 @@ function findChain(
     failRequest(state, request, { code: 'CROSS_CHAIN', message: crossChainMessage }, out)
     return false
   }
-  if (isMoved) assignToChain(state, request, chain)
+  if (needsOtherChain) assignToChain(state, request, chain)
   return true
 }
 
@@ -132,7 +137,7 @@ function findChain(
  */
 // Mutant: order-ends-at-chain
 export function assignToChain(state: ClientState, request: PendingRequest, chain: ChainId): void {
-  releaseRequestNumber(state, request)
+  releaseAdmission(state, request)
   request.chain = chain
   request.session = getChainSession(state, chain)
 }
@@ -141,7 +146,7 @@ export function assignToChain(state: ClientState, request: PendingRequest, chain
  * Whether keys have moved to or from this chain since a scan or watch chose it. The caller must then choose
  * its chains again from the newer map.
  */
-const isOutdated = (
+const haveSlotsMoved = (
   { routing }: ClientState,
   { command }: ReadOperation | WriteOperation,
   chain: ChainId,
@@ -224,7 +229,7 @@ function dispatchWrite(state: ClientState, request: PendingRequest, out: ClientO
   //    number could apply the write twice. Then only ask the chain what became of that attempt.
   if (hasOutdatedNumber(request, session)) {
     if (mayWriteHaveBeenApplied(request)) request.isSettling = true
-    else releaseRequestNumber(state, request)
+    else releaseAdmission(state, request)
   }
 
   // 2. Take a number and room in the send window, after the earlier writes have taken theirs.
@@ -266,7 +271,7 @@ export function onSessionExpired(state: ClientState, request: PendingRequest, ou
     const message = 'its session expired, so the result of an earlier try is unknown'
     return failRequest(state, request, { code: 'SESSION_EXPIRED', message }, out)
   }
-  releaseRequestNumber(state, request)
+  releaseAdmission(state, request)
   dispatchRequest(state, request, out)
 }
 
@@ -490,7 +495,8 @@ export function backOffBeforeRetry(
   request.immediateRetries = 0
   request.wakeAtMs = Math.min(request.deadlineMs, state.nowMs + withJitter(backoffMs, state.rng.next()))
   state.waiting.add(request)
-  if (requestsMap && state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
+  if (requestsMap && state.outages.tryAdmitMapRequest(request, state.nowMs))
+    requestClusterMapIfDue(state, out)
 }
 
 /**
@@ -534,7 +540,7 @@ export function restartAsNewWrite(state: ClientState, request: PendingRequest, o
   request.unanswered = null
   request.inDoubt = false
   request.lastFailure = { code: 'WRONG_CHAIN', message: 'its slot has moved to another chain' }
-  releaseRequestNumber(state, request)
+  releaseAdmission(state, request)
   dispatchRequest(state, request, out)
 }
 
@@ -547,8 +553,8 @@ export function releaseWindowBytes(state: ClientState, request: PendingRequest):
   if (session.queue.length > 0) state.draining.push(session)
 }
 
-/** Frees a write's room in the send window, and its request number. */
-export function releaseRequestNumber(state: ClientState, request: PendingRequest): void {
+/** Undoes `admit`: frees a write's room in the send window, and its request number if it has one. */
+export function releaseAdmission(state: ClientState, request: PendingRequest): void {
   const { session, sessionId, requestNumber } = request
   if (session === null || !request.isInWindow) return
   request.isInWindow = false
@@ -637,7 +643,7 @@ function forget(state: ClientState, request: PendingRequest): void {
   if (request.call !== 0) state.calls.delete(request.call)
   if (request.unanswered !== null) for (const call of request.unanswered) state.calls.delete(call)
   state.waiting.delete(request)
-  releaseRequestNumber(state, request)
+  releaseAdmission(state, request)
   unblockNextWrites(state, request)
   for (const position of request.positions) state.lanes.leave(position)
   if (request.sessionToOpen !== null) return

@@ -10,9 +10,10 @@ import {
 import { SendWindow } from './send-window.ts'
 
 /**
- * This client's state for one chain. It has two parts:
+ * This client's state for one chain. It has three parts:
  * - The session, in which writes are numbered. The head recognises a retried write by its number, and applies
  *   it only once (docs/internals/chain.md, trap 13).
+ * - The flow control of writes: `window`, `queue` and `progress`.
  * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
  *   older state (docs/internals/chain.md).
  */

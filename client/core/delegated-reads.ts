@@ -59,8 +59,11 @@ export function keyOfStrongGet(operation: SubmittedOperation): Key | null {
   return command.type === 'get' && command.keys.length === 1 ? (command.keys[0] ?? null) : null
 }
 
-/** Whether a miss should now ask for a delegation. If not, the miss is counted. */
-export function wantsDelegation({ cache, routing }: ClientState): boolean {
+/**
+ * Returns whether a cache miss should ask for a delegation. If the cache lacks the credit for that (see
+ * `ReadCache.addCredit`), this call earns it some, so that it tries again after enough misses.
+ */
+export function decideToSeekDelegation({ cache, routing }: ClientState): boolean {
   if (cache === null || !routing.delegates) return false
   const { hasCredit } = cache
   if (!hasCredit) cache.addCredit('plainMiss')
@@ -89,13 +92,13 @@ export function seekDelegation(
   const { chain } = config
   if (command.keys.length > 1) {
     for (const key of new Set(command.keys.slice(0, CACHE_FILLS_MAX))) {
-      if (state.cache?.find(key, state.nowMs)?.value || !wantsDelegation(state)) continue
+      if (state.cache?.find(key, state.nowMs)?.value || !decideToSeekDelegation(state)) continue
       state.cache?.addCredit('delegation')
       fillCache(state, { server: head, chain, command: getCommand(key) }, out)
     }
     return null
   }
-  if (!wantsDelegation(state)) return null
+  if (!decideToSeekDelegation(state)) return null
   state.cache?.addCredit('delegation')
   const isNear = health.latencyMs(head) <= health.latencyMs(server) + DISTANT_MS
   if (isNear && readers[operation.policy].includes(head)) return head
@@ -287,9 +290,9 @@ function extendDelegations(
   { server, chain, sentAtMs }: CacheFill,
   { ms, recalls }: CacheDelegation,
 ): DelegationExpiry | null {
-  const { delegations, nowMs, suspendedAtMs } = state
+  const { delegations, nowMs, distrustedAtMs } = state
   const untilMs = delegatedUntilMs(sentAtMs, ms)
-  if (untilMs <= nowMs || sentAtMs <= suspendedAtMs) return null
+  if (untilMs <= nowMs || sentAtMs <= distrustedAtMs) return null
   const known = delegations.get(replicaName(server, chain))
   // Mutant: lost-recall-forgotten
   const hasAllRecalls = known?.recalls === recalls

@@ -53,7 +53,9 @@ interface ChainListening {
   registration: Registration | null
   /** The write that is being timed. Its call is `NO_CALL` if there is none. */
   readonly timed: { call: number; sentAtMs: number; earlyAtMs: number }
-  /** Before the client listens, this counts slow writes. Afterwards it rises and falls with the gain. */
+  /** The number of slow writes in a row while the client does not listen. */
+  slowWrites: number
+  /** Rates the gain while the client listens. It starts at `slowWrites`, and listening ends at 0. */
   score: number
   pauseMs: number
   pausedUntilMs: number
@@ -66,7 +68,7 @@ const SAVED_SHARE_MIN = 1 / 8
 /** The way back to the head is only a part of a write's time, so a faster write cannot save enough. */
 const SLOW_WRITE_MS = 4 * SAVED_MS_MIN
 /** The client listens after this many slow writes in a row. One is not enough: it may have had to connect. */
-const SCORE_TO_LISTEN = 3
+const SLOW_WRITES_TO_LISTEN = 3
 const SCORE_MAX = 12
 /** A write without a gain takes this much from the score. A write with a gain adds one. */
 const MISS_PENALTY = 4
@@ -95,8 +97,9 @@ export class EarlyAnswers {
     const { nowMs } = state
     const { registration, timed } = chain
     const isCurrent = registration?.route === route && registration.session === sessionId
-    if (!isCurrent && (registration !== null || listens === 'always' || chain.score >= SCORE_TO_LISTEN))
-      this.#listen(state, chain, { route, session: sessionId }, out)
+    const wantsToListen =
+      registration !== null || listens === 'always' || chain.slowWrites >= SLOW_WRITES_TO_LISTEN
+    if (wantsToListen && !isCurrent) this.#listen(state, chain, { route, session: sessionId }, out)
     if (chain.registration !== null) {
       const index = requestNumber % state.limits.sessionWindowMax
       chain.registration.numbers[index] = requestNumber
@@ -134,7 +137,7 @@ export class EarlyAnswers {
     this.#byCall.delete(call)
     timed.call = NO_CALL
     const latencyMs = state.nowMs - timed.sentAtMs
-    if (registration === null) chain.score = latencyMs < SLOW_WRITE_MS ? 0 : chain.score + 1
+    if (registration === null) chain.slowWrites = latencyMs < SLOW_WRITE_MS ? 0 : chain.slowWrites + 1
     else if (savesEnough(state.nowMs - timed.earlyAtMs, latencyMs, SAVED_SHARE_MIN)) {
       chain.score = Math.min(SCORE_MAX, chain.score + 1)
       if (chain.score === SCORE_MAX) chain.pauseMs = PAUSE_FIRST_MS
@@ -150,7 +153,7 @@ export class EarlyAnswers {
   onDown(state: ListeningClient, peer: string): void {
     for (const chain of this.#chains.values()) {
       if (chain.registration?.server !== peer) continue
-      this.#stopListening(chain, null)
+      this.#forgetRegistration(chain)
       this.#pause(state, chain)
     }
   }
@@ -171,11 +174,13 @@ export class EarlyAnswers {
     const previousServer = chain.registration?.server
     // A server that has left the chain may be dead, and has forgotten its listeners anyway.
     const isStillMember = others.some((member) => member.server === previousServer)
-    this.#stopListening(chain, isStillMember ? out : null)
+    if (isStillMember) this.#stopListening(chain, out)
+    else this.#forgetRegistration(chain)
     if (server === undefined || !state.routing.answersEarly || state.health.isSuspect(server)) {
-      chain.score = 0
+      chain.slowWrites = 0
       return
     }
+    if (previousServer === undefined) chain.score = chain.slowWrites
     const call = state.nextCall++
     const countsFromMs = state.nowMs + state.limits.tryTimeoutMs
     chain.registration = { server, call, session, route, numbers: [], calls: [], countsFromMs }
@@ -183,17 +188,21 @@ export class EarlyAnswers {
     out.send(server, { type: 'listen', call, chain: config.chain, session, isOn: true })
   }
 
-  /** Ends the registration. `out` is null if the member has already forgotten it, and need not be told. */
-  #stopListening(chain: ChainListening, out: ClientOutbox | null): void {
+  /** Ends the registration, and tells the member. */
+  #stopListening(chain: ChainListening, out: ClientOutbox): void {
     if (chain.registration === null) return
     const { server, call, route, session } = chain.registration
-    out?.send(server, { type: 'listen', call, chain: route.config.chain, session, isOn: false })
-    this.#byCall.delete(call)
+    out.send(server, { type: 'listen', call, chain: route.config.chain, session, isOn: false })
+    this.#forgetRegistration(chain)
+  }
+
+  #forgetRegistration(chain: ChainListening): void {
+    if (chain.registration !== null) this.#byCall.delete(chain.registration.call)
     chain.registration = null
   }
 
   #pause({ nowMs }: ListeningClient, chain: ChainListening): void {
-    chain.score = 0
+    chain.slowWrites = 0
     chain.pausedUntilMs = nowMs + chain.pauseMs
     chain.pauseMs = Math.min(PAUSE_MAX_MS, 2 * chain.pauseMs)
   }
@@ -202,7 +211,14 @@ export class EarlyAnswers {
     let chain = this.#chains.get(id)
     if (chain === undefined) {
       const timed = { call: NO_CALL, sentAtMs: 0, earlyAtMs: 0 }
-      chain = { registration: null, timed, score: 0, pauseMs: PAUSE_FIRST_MS, pausedUntilMs: 0 }
+      chain = {
+        registration: null,
+        timed,
+        slowWrites: 0,
+        score: 0,
+        pauseMs: PAUSE_FIRST_MS,
+        pausedUntilMs: 0,
+      }
       this.#chains.set(id, chain)
     }
     return chain

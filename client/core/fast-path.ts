@@ -99,7 +99,7 @@ export class FastPath<Caller> {
       hasRoom && !state.closed && findLockout(state) === null ? routing.chainOfSlot(slotOfKey(key)) : null
     const route = chain === null ? null : routing.route(chain)
     if (chain === null || route === null || state.outages.areReadsFailing(chain)) return false
-    state.outstandingCount++
+    state.outstandingCount++ // before a server is found, because `planNextRead` must count this read
     routing.planNextRead(state)
     const { policy } = options
     const server =

@@ -25,9 +25,9 @@ export function chooseMemberForWrite(
   const policy = ('policy' in operation ? operation.policy : null) ?? 'spread'
   const failedServer = request.lastFailure === null ? null : request.server
   // Large writes gain nothing from sharing a message. Each goes to the next member, so that all links are used.
-  // Writes use the router's round-robin for reads, which always advances if no request is outstanding.
-  const isLarge = operation.bytes >= LARGE_WRITE_BYTES
-  routing.planNextRead(isLarge ? { nowMs: state.nowMs, outstandingCount: 0, health } : state)
+  // Every member takes both reads and writes, so writes share the router's round-robin for reads.
+  if (operation.bytes >= LARGE_WRITE_BYTES) routing.planReplicaSwitch(state.nowMs)
+  else routing.planNextRead(state)
   const preferred = routing.chooseReader(route, policy, health, failedServer)
   if (preferred !== null && health.contact(preferred) === 'good') return preferred
 

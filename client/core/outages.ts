@@ -80,8 +80,8 @@ export class Outages {
     return Math.max(0, ...outages.map((outage) => pauseMsDuring(outage, nowMs)))
   }
 
-  /** Whether a failed request may ask for the map. Only one may in each pause, so this records the time. */
-  admitsMapRequest(request: RoutedRequest, nowMs: number): boolean {
+  /** Lets one failed request in each pause ask for the map. @returns false if another one already has. */
+  tryAdmitMapRequest(request: RoutedRequest, nowMs: number): boolean {
     const outage = this.#byChain(request).get(request.chain)
     if (outage === undefined) return true
     if (nowMs - outage.mapAskedAtMs < pauseMsDuring(outage, nowMs)) return false

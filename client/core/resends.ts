@@ -11,11 +11,13 @@ import type { ClientState, PendingRequest } from './state.ts'
 const PAUSE_FACTOR_MAX = 8
 
 /**
- * Decides whether an attempt that has timed out goes on waiting. For a write, this also updates the session's
- * `progress`, and may probe the server.
+ * Lets an attempt that has timed out go on waiting, if a resend would not help. For a write, this also updates
+ * the session's `progress`, and may probe the server.
+ *
+ * @returns false if the caller must give the attempt up.
  */
 // Mutant: resends-while-waiting
-export function keepsWaiting(state: ClientState, request: PendingRequest, out: ClientOutbox): boolean {
+export function tryExtendWait(state: ClientState, request: PendingRequest, out: ClientOutbox): boolean {
   const { operation, server, session, call } = request
   const { nowMs, limits, health } = state
   if (server === null || session === null) return false

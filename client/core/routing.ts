@@ -308,7 +308,10 @@ export class RequestRouter {
       owners.length === 1 && owners.every(({ config }) => countSlots(config.slots) === SLOT_COUNT)
   }
 
-  /** Decides whether the next read goes to the same replica as the last one. */
+  /**
+   * Decides whether the next `chooseReader` keeps to the same replica as the last one. `outstandingCount` must
+   * already include the read.
+   */
   planNextRead({ nowMs, outstandingCount, health }: ClientLoad): void {
     const isBusy =
       outstandingCount > 1 || (outstandingCount === 1 && nowMs - this.#plannedAtMs < STAY_LONE_GAP_MS_MAX)
@@ -319,8 +322,14 @@ export class RequestRouter {
     this.#plannedAtMs = nowMs
   }
 
+  /** Makes the next `chooseReader` advance the round-robin, whatever the load is. */
+  planReplicaSwitch(nowMs: number): void {
+    this.#keepsSameReplica = false
+    this.#plannedAtMs = nowMs
+  }
+
   /**
-   * Chooses the replica for a read.
+   * Chooses the replica for a read. It follows the last call of `planNextRead` or `planReplicaSwitch`.
    *
    * @param avoid - the replica that has just failed this read. It is chosen only if there is no other.
    */

@@ -203,11 +203,10 @@ export interface ClientState {
   /** The mirrors that have something to do once the current event has been handled. */
   readonly dueMirrors: Set<MirrorHandle>
   /**
-   * When the client last noticed that the machine had been suspended. The clock stops during a suspension, so
-   * a lease that was requested before this time cannot be trusted. A new generation of the cluster sets it
-   * too.
+   * A delegation or a mirror's listing that was requested up to this time is not trusted. Two events set it:
+   * a suspension of the machine, during which the clock stops, and a new generation or history of the cluster.
    */
-  suspendedAtMs: number
+  distrustedAtMs: number
   nowMs: Millis
   /** The time of the last tick that has been handled. */
   tickedAtMs: number
@@ -277,7 +276,7 @@ export function createClientState(options: ClientOptions): ClientState {
     cacheFills: new Map(),
     mirrors: new Map(),
     dueMirrors: new Set(),
-    suspendedAtMs: Number.NEGATIVE_INFINITY,
+    distrustedAtMs: Number.NEGATIVE_INFINITY,
     nowMs: asMillis(0),
     tickedAtMs: 0,
     nextCall: 1,

@@ -55,7 +55,7 @@ import { MirrorState } from './mirrors/mirror.ts'
 import { isUnfinished } from './mirrors/own-reads.ts'
 import { REQUEST_PHASE_TRANSITIONS } from './phases.ts'
 import { findLockout } from './refused-logins.ts'
-import { keepsWaiting, noteWriteProgress } from './resends.ts'
+import { noteWriteProgress, tryExtendWait } from './resends.ts'
 import { countReadCandidates } from './routing.ts'
 import {
   type ClientMirror,
@@ -400,7 +400,7 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
 
 /** Empties the cache, and ignores the delegations that have been asked for until now. */
 function distrustDelegations(state: ClientState, out: ClientOutbox): void {
-  state.suspendedAtMs = state.nowMs
+  state.distrustedAtMs = state.nowMs
   returnAllDelegations(state, out)
   // The next key from a replica would share that replica's old expiry time, which is now too late.
   state.delegations.clear()
@@ -531,7 +531,7 @@ function retryElsewhere(state: ClientState, request: PendingRequest, out: Client
     (request.immediateRetries >= otherServerCount || outageBackoffMs(state, request) > 0)
   )
     return backOffBeforeRetry(state, request, { requestsMap: true }, out)
-  if (!hasNewerConfig && state.outages.admitsMapRequest(request, state.nowMs))
+  if (!hasNewerConfig && state.outages.tryAdmitMapRequest(request, state.nowMs))
     requestClusterMapIfDue(state, out)
   request.immediateRetries++
   dispatchRequest(state, request, out)
@@ -644,7 +644,7 @@ function onDue(state: ClientState, request: PendingRequest, out: ClientOutbox): 
     endRequestAttempt(request, { mayBeAnswered: true })
     return dispatchRequest(state, request, out)
   }
-  if (nowMs < request.attemptUntilMs || keepsWaiting(state, request, out))
+  if (nowMs < request.attemptUntilMs || tryExtendWait(state, request, out))
     return checkUnansweredAttempt(state, request, out)
   const { server, session, operation } = request
   state.outages.onFailure(request, nowMs)
@@ -677,7 +677,7 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
   if (awaitedRequest(request).phase === 'in-flight' && state.outages.pauseMs(request, state.nowMs) > 0) {
     // In a long outage an attempt may last until the deadline, so this takes the place of its timeout.
     if (request.operation.type === 'read') request.session?.forgetUncommitted()
-    if (state.outages.admitsMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
+    if (state.outages.tryAdmitMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
   }
   if (request.isInWindow) request.session?.window.adapt(request.operation, request.operation.timeoutMs)
   failRequest(state, request, failure, out)
@@ -727,6 +727,6 @@ export function readClockAndDetectSuspend(
 ): Millis {
   const nowMs = asMillis(clock.nowMs())
   // Mutant: cache-survives-suspension
-  if (clock.wokeAtMs > state.suspendedAtMs) step(state, { type: 'suspended', nowMs }, out)
+  if (clock.wokeAtMs > state.distrustedAtMs) step(state, { type: 'suspended', nowMs }, out)
   return nowMs
 }

@@ -185,11 +185,11 @@ class ClaimedItem implements QueueItem {
   }
 
   /**
-   * Whether this consumer still holds its claim on the item. The claim is an ephemeral znode, which is
-   * deleted when the session that created it ends. After that we must not delete the claim's path, because
-   * another consumer may have created its own claim there.
+   * Whether the client still uses the session that claimed the item. The claim is an ephemeral znode, which is
+   * deleted when that session ends. A later session must not delete the claim's path, because another consumer
+   * may have created its own claim there.
    */
-  get #isHeld(): boolean {
+  get #isSameSession(): boolean {
     return this.#client.session.sessionId === this.#sessionId
   }
 
@@ -199,7 +199,7 @@ class ClaimedItem implements QueueItem {
     try {
       return await retryOnConnectionLoss(async () => {
         const isRetry = hasAttempted
-        if (!this.#isHeld) return false
+        if (!this.#isSameSession) return false
         hasAttempted = true
         try {
           await this.#client.multi([
@@ -220,7 +220,7 @@ class ClaimedItem implements QueueItem {
 
   async giveBack(): Promise<void> {
     const { claimPath, claimZxid } = this.#details
-    if (this.#isHeld)
+    if (this.#isSameSession)
       await deleteOwnZnode(this.#client, { path: claimPath, czxid: claimZxid, isCertainlyOurs: true })
   }
 }

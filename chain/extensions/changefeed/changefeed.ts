@@ -58,7 +58,8 @@ interface ChangefeedState {
   /** The commit point at which the active requests were last handled. */
   handledUpTo: Seq
   /**
-   * How many log entries all changefeed requests together have scanned in the current event loop iteration.
+   * The work of all changefeed requests in the current event loop iteration, counted in scanned entries. Large
+   * entries and large pages count as several.
    */
   scannedCount: number
   /** When the timeouts of the requests were last checked. */
@@ -245,7 +246,11 @@ function refuseMirrorWithWrongRow(
   return true
 }
 
-/** Answers a request if possible. @returns false if there are no changes for it yet. */
+/**
+ * Answers a request if possible. A request that finds no changes is moved past the entries that it has scanned.
+ *
+ * @returns false if the request must wait: for changes, for a lease, or for entries from the disk.
+ */
 function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): boolean {
   const { log } = replica
   if (isMirrorOfOtherSlots(replica, waiting.command)) {
@@ -263,7 +268,9 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
     return false
   }
   const page = pageAfter(replica, waiting)
-  if (page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined) {
+  const hasNothingNew =
+    page.changes.length === 0 && page.next.seq >= log.commit.seq && page.move === undefined
+  if (hasNothingNew) {
     waiting.after = page.next
     const isAtCommitPoint = page.next.seq === log.commit.seq
     const isDue = waiting.command.waitMs === 0 || hasNewsForMirror(replica, waiting)
@@ -275,7 +282,8 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
 
 /**
  * Builds the next page of changes for a watching client. A page holds whole entries, so a transaction is
- * never split. It ends early at an entry that moves slots to or from another chain.
+ * never split. It ends early at an entry that moves slots to or from another chain. The work is charged to
+ * this iteration's `scannedCount`.
  */
 function pageAfter(replica: Replica, { after, command }: WaitingChangefeedRequest): ChangefeedPage {
   const { log, limits, changefeed } = replica
@@ -390,27 +398,33 @@ const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =
  * the requests of disconnected clients.
  */
 export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
-  const { nowMs, limits, log, changefeed } = replica
+  const { nowMs, log, changefeed } = replica
   const { count } = changefeed.waiting
   if (count === 0) return
   wakeMirrorsWithNews(replica)
   const pauseMs = Math.min(Math.floor(count / TIMEOUT_CHECK.requestsPerMs), TIMEOUT_CHECK.pauseMsMax)
   if (nowMs - changefeed.timeoutsCheckedAtMs < pauseMs) return
   changefeed.timeoutsCheckedAtMs = nowMs
-  // A client that waits for long could not resume at another replica once its position is trimmed.
-  const middleSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
-  const isLate = (waiting: WaitingChangefeedRequest) => {
-    const { since, command, isBeyondLog, knownSeq } = waiting
-    if (knownSeq < middleSeq && !isBeyondLog && nowMs - since >= AGING_WAIT_MS) return true
-    // Only a lease can show that a position beyond the log is lost, so such a request waits for one.
-    if (isBeyondLog && isLeaseValid(replica)) return true
-    const waitMs = isBeyondLog && !isOvertakenByLog(replica, waiting) ? Infinity : command.waitMs
-    return nowMs - since >= Math.min(waitMs, limits.changesWaitMsMax)
-  }
+  const isLate = (waiting: WaitingChangefeedRequest) =>
+    nowMs - waiting.since >= allowedWaitMs(replica, waiting)
   const isLateOrAbandoned = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
   for (const waiting of changefeed.waiting.take(isLateOrAbandoned, log.commit))
     if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
+}
+
+/** Returns how long a request may wait, counted from its arrival. */
+function allowedWaitMs(replica: Replica, waiting: WaitingChangefeedRequest): number {
+  const { log, limits } = replica
+  const requestedMs = Math.min(waiting.command.waitMs, limits.changesWaitMsMax)
+  if (waiting.isBeyondLog) {
+    // Only a lease can show that a position beyond the log is lost, so such a request waits for one.
+    if (isLeaseValid(replica)) return 0
+    return isOvertakenByLog(replica, waiting) ? requestedMs : limits.changesWaitMsMax
+  }
+  // A client that waits for long could not resume at another replica once its position is trimmed.
+  const middleSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
+  return waiting.knownSeq < middleSeq ? Math.min(requestedMs, AGING_WAIT_MS) : requestedMs
 }
 
 /**

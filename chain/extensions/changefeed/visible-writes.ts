@@ -43,9 +43,9 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
     const isTombstone = write.key.startsWith(TOMBSTONE_KEY_PREFIX)
     const part = decodeCollectionPartKey(isTombstone ? partPrefixOfTombstoneOrTrim(write.key) : write.key)
     if (part === null || (part.type === null && !isTombstone)) continue
-    const siblings = parts.get(part.siblings)
-    if (isTombstone) deletedPrefixes.set(part.key, part.siblings)
-    else if (siblings === undefined) parts.set(part.siblings, [write])
+    const siblings = parts.get(part.partKeyPrefix)
+    if (isTombstone) deletedPrefixes.set(part.key, part.partKeyPrefix)
+    else if (siblings === undefined) parts.set(part.partKeyPrefix, [write])
     else siblings.push(write)
   }
   const visible: KeyWrite[] = []

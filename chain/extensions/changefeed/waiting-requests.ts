@@ -19,6 +19,7 @@ export interface WaitingChangefeedRequest {
   readonly since: Millis
   /** Whether one of `seen` lay beyond the log when the request came. Such a request never gets changes. */
   readonly isBeyondLog: boolean
+  /** A request without a sender gets no delegation. It is cleared if the client returns this round in advance. */
   sender: MirrorSender | undefined
 }
 

@@ -78,8 +78,11 @@ export class DelegationTable {
     return this.#byKey.has(key)
   }
 
-  /** Whether a recall of any key that passes `test` is unanswered. A mirror may have any key. */
-  hasRecalled(test: (key: Key) => boolean): boolean {
+  /**
+   * Whether a recall of a key that passes `test` is unanswered, or any mirror has a delegation. Mirrors count
+   * whatever `test` says, because a mirror may have any key.
+   */
+  hasOpenRecallOrMirror(test: (key: Key) => boolean): boolean {
     for (const { key } of this.#recalled.keys()) if (test(key)) return true
     return this.mirrors.count > 0
   }

@@ -54,7 +54,9 @@ export function tombstonesForDeletedCollections(
     const tombstone = tombstoneKey(key, root.born)
     writesReservedKey ??= writes.some(({ key }) => isReservedKey(key))
     writtenPrefixes ??= new Set(
-      writes.flatMap(({ key }) => (isReservedKey(key) ? (decodeCollectionPartKey(key)?.siblings ?? []) : [])),
+      writes.flatMap(({ key }) =>
+        isReservedKey(key) ? (decodeCollectionPartKey(key)?.partKeyPrefix ?? []) : [],
+      ),
     )
     // The same entry may have unpacked the collection before it deleted it.
     // Mutant: unpacked-without-tombstone
@@ -89,7 +91,7 @@ export function tombstonesForStoredParts(store: CleanStore, key: Key): KeyWrite[
   const tombstones: KeyWrite[] = []
   // In the key of a part, a letter follows the prefix that it shares with its siblings. So a search after
   // that prefix plus 0xff finds the first part of the next collection.
-  for (let part = partAfter(null); part !== null; part = partAfter(asKey(`${part.siblings}\xff`)))
+  for (let part = partAfter(null); part !== null; part = partAfter(asKey(`${part.partKeyPrefix}\xff`)))
     tombstones.push({ key: tombstoneKeyForPart(part), value: EMPTY, expiresAtWallMs: NEVER_EXPIRES })
   return tombstones
 }

@@ -24,7 +24,10 @@ import { holdWrite } from '../waiting-writes/hold-and-release.ts'
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    /** When this replica began to leave the chain or to yield as the head, or null if it is doing neither. */
+    /**
+     * Null unless this replica is leaving the chain or yielding as the head. The timeout of draining counts from
+     * this time, so it is moved forward while clients still cache keys.
+     */
     leavingSince: Millis | null
   }
 }
@@ -58,18 +61,22 @@ export function postponeDrainingWhileDelegating(replica: Replica): void {
 }
 
 /**
- * Sets what a replica that yields or leaves reports to the manager. A head that yields reports `yielded` once
- * it has no dirty entry. A leaving replica reports `left` only when no client may cache its keys any more,
+ * Updates the `reportState` of a replica that yields or leaves. A head that yields reports `yielded` once it
+ * has no dirty entry. A leaving replica reports `left` only when no client may cache its keys any more,
  * because such a client answers reads on the replica's behalf.
+ *
+ * @returns the report with the new state.
  */
-export function withLeavingProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
+export function recordLeavingProgress(replica: Replica, report: ReplicaReport): ReplicaReport {
   const { leavingSince, delegations, writesAwaitingCommit, log } = replica
   if (leavingSince === null) return report
   if (isYieldingHead(replica)) {
     if (replica.serving)
       replica.reportState = isDrainingWrites(replica) && log.dirtyCount === 0 ? 'yielded' : 'member'
-  } else if (delegations.count === 0 && (writesAwaitingCommit.length === 0 || !isDrainingWrites(replica)))
-    replica.reportState = 'left'
+  } else if (delegations.count === 0) {
+    const awaitsCommits = writesAwaitingCommit.length > 0 && isDrainingWrites(replica)
+    if (!awaitsCommits) replica.reportState = 'left'
+  }
   return { ...report, state: replica.reportState }
 }
 
@@ -108,9 +115,11 @@ export function beginLeavingOrYieldingIfOrdered(
   out: ReplicaOutbox,
 ): void {
   const isLeaving = ownMemberRecord(replica)?.leaving === true
-  if (hasYielded(previous)) replica.leavingSince = null // restart the timeout for a later leave
-  replica.leavingSince = isLeaving ? (replica.leavingSince ?? replica.nowMs) : null
-  if (isYieldingHead(replica)) replica.leavingSince = replica.nowMs
+  const isYielding = isYieldingHead(replica)
+  // A leave keeps its timeout across epochs. Each yield gets a new one, and so does a leave after a yield.
+  const needsNewTimeout = replica.leavingSince === null || isYielding || hasYielded(previous)
+  if (!isLeaving && !isYielding) replica.leavingSince = null
+  else if (needsNewTimeout) replica.leavingSince = replica.nowMs
   if (isLeaving) failAllWaitingReads(replica, 'is leaving the chain', out)
   if (replica.leavingSince !== null) recallAllCacheDelegations(replica, out)
 }

@@ -24,24 +24,25 @@ export function scanPageWithDirtyVersions(
 ): ReturnType<typeof scanVisibleKeys> & { readonly committed: boolean } {
   const { prefix, after, limit, skippedMax = Number.POSITIVE_INFINITY } = options
   const isOwn = ownedKeyFilter(replica)
-  const versionsByKey = dirtyVersionsInRange(replica.log, options, isOwn, dirtyOf)
-  const committed = versionsByKey.size === 0
+  const dirtyVersions = dirtyVersionsInRange(replica.log, options, isOwn, dirtyOf)
+  const committed = dirtyVersions.size === 0
   const bytesMax = replica.limits.pageBytesMax
-  const dirtyCount = versionsByKey.size
+  // Each dirty version may delete one of the clean keys.
+  const cleanLimit = limit + dirtyVersions.size
   let present: StoredItem[] = []
   let more = true
   // Usually this loop runs once. It reads further clean keys only if uncommitted deletions hide all keys read
   // so far. The page must not be empty, because the client continues after the page's last key.
   for (let from = after; more && present.length === 0; ) {
-    const range = { prefix, after: from, limit: limit + dirtyCount, bytesMax }
+    const range = { prefix, after: from, limit: cleanLimit, bytesMax }
     const clean = scanVisibleKeys(replica.store, { isOwn, skippedMax, ...range })
     more = clean.more
     // Keys after the last clean key that was read belong to a later page.
     const end = more ? (clean.items.at(-1)?.key ?? clean.skippedTo ?? null) : null
-    for (const item of clean.items) if (!versionsByKey.has(item.key)) versionsByKey.set(item.key, item)
-    present = [...versionsByKey]
-      .flatMap(([key, item]) => (item === null || (end !== null && key > end) ? [] : [{ ...item, key }]))
-      .sort((a, b) => (a.key < b.key ? -1 : 1))
+    present = clean.items.filter(({ key }) => !dirtyVersions.has(key))
+    for (const [key, version] of dirtyVersions)
+      if (version !== null && (end === null || key <= end)) present.push({ ...version, key })
+    present.sort((a, b) => (a.key < b.key ? -1 : 1))
     if (present.length === 0 && clean.skippedTo !== undefined) return { committed, ...clean }
     from = end
   }
@@ -76,7 +77,7 @@ function dirtyKeysNear(log: InMemoryChainLog, prefix: Key): Iterable<Key> {
   if (part === null) return log.dirtyKeys()
   const keys = new Set<Key>()
   // An entry that changes a part of a living collection also writes the root or the trim record.
-  for (const written of [part.key, trimRecordKeyForPartPrefix(part.siblings)])
+  for (const written of [part.key, trimRecordKeyForPartPrefix(part.partKeyPrefix)])
     for (const { seq } of log.dirtyVersions(written) ?? [])
       for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)
   return keys

@@ -27,7 +27,8 @@ const RESULT_BYTES = 64
 
 /**
  * Reads and summarizes a range. The work is bounded by the range's limit and by `scrubBytesMax`, whatever the
- * other members have. Members with equal rows end at the same row.
+ * other members have. Members with equal rows end at the same row. A range of several rows also counts toward
+ * the scrub's pace, and toward the member's count of its items.
  *
  * @param isLost - whether a key's value is damaged at every member. Default: no key's is.
  * @returns null if the member's own rows are damaged. `scrub.damage` then says why, unless the damaged row
@@ -45,7 +46,7 @@ export function readScrubRange(
     if (range.type === 'row') return summarize(rows.filter((row) => isSameRow(row, range.row)))
     payOwedBytes(member, rows.reduce(addRowBytes, 0))
     checkOrder(range.after, rows)
-    if (range.table === 'items') countItems(store, range.after, rows)
+    if (range.table === 'items') countItemsAndCheckTotal(store, range.after, rows)
     if (range.table === 'sessions') {
       const last = rows.at(-1)
       const upTo = last === undefined ? null : asSessionId(last.number)
@@ -158,14 +159,20 @@ function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): voi
  * one. The store keeps `countedRows` true while keys are written and deleted between the steps. A member that
  * has missed a range cannot check its count in this scrub.
  */
-function countItems(store: CleanStore, after: ScrubRowId | null, rows: readonly DigestedRow[]): void {
+function countItemsAndCheckTotal(
+  store: CleanStore,
+  after: ScrubRowId | null,
+  rows: readonly DigestedRow[],
+): void {
   const counted = after === null ? null : (store.meta.countedRows ?? null)
-  if (after !== null && (counted === null || counted.upTo < after.key)) return
+  const hasMissedRange = after !== null && (counted === null || counted.upTo < after.key)
+  if (hasMissedRange) return
   const added = rows.filter(({ key }) => counted === null || key > counted.upTo)
   const count = (counted?.count ?? 0) + added.length
   const last = added.at(-1)
   if (last !== undefined) store.setMeta({ countedRows: { upTo: last.key, count } })
-  if (rows.length > 0) return
+  const isEndOfTable = rows.length === 0
+  if (!isEndOfTable) return
   store.setMeta({ countedRows: null })
   if (count !== store.rowCount)
     throw new DamagedRowError(`the store should have ${store.rowCount} rows, but ${SCRUB_HAS_FOUND} ${count}`)

@@ -85,7 +85,8 @@ function onVotesWithdrawn(
   const progress = replica.store.meta.scrub
   if (progress === undefined || !leadsScrub(replica)) return
   saveScrubProgress(replica, withoutVotesOf(progress, from, withdrawal))
-  if (replica.store.meta.scrub === progress) return
+  const hasChanged = replica.store.meta.scrub !== progress // an equal progress is not stored
+  if (!hasChanged) return
   replica.scrub.nextStepAtMs = replica.nowMs
   replica.scrub.rechecked = []
 }
@@ -176,7 +177,12 @@ function announceEnd(replica: Replica, progress: ScrubProgress, out: ReplicaOutb
     out.send(server, { type: 'scrub-ended', epoch: config.epoch, progress })
 }
 
-/** Handles a message whose epoch is the replica's own. */
+/**
+ * Handles a message whose epoch is the replica's own. A `scrub-reply` has three uses:
+ * - Usually it is a member's vote in a step.
+ * - If it has `withdraws`, a damaged server takes its votes back.
+ * - If it goes from the head to such a server, it says that no scrub has begun, so no key differs.
+ */
 export function onScrubMessage(
   replica: Replica,
   from: ServerId,
@@ -187,12 +193,15 @@ export function onScrubMessage(
     onVotesWithdrawn(replica, from, message.withdraws)
     return sendDifferencesToNonMember(replica, from, out)
   }
+  // Any other message ends a damaged server's wait for the differing keys (`awaitsDifferingKeys`).
   if (replica.damage !== null) replica.scrub.listEpoch = message.epoch
   if (message.type === 'scrub-reply') return onReply(replica, from, message, out)
   if (message.type === 'scrub-verdict') return out.reportDamage?.(message.reason)
   // A head that was rebuilt may not have heard when the last scrub ended.
   const endedAtWallMs = message.progress.endedAtWallMs || (replica.store.meta.scrub?.endedAtWallMs ?? 0)
-  if (mayVote(replica) || message.progress.copiesFrom !== undefined)
+  // A replica that cannot vote must still learn which keys differ.
+  const hasEverListedKey = message.progress.copiesFrom !== undefined
+  if (mayVote(replica) || hasEverListedKey)
     adoptScrubProgress(replica, { ...message.progress, endedAtWallMs })
   if (message.type === 'scrub-request') onRequest(replica, message, out)
 }

@@ -63,22 +63,23 @@ export function planScrubSteps(
   scrub.stepsLeft = 0
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
   if (scrub.pacedAtMs !== null) addOwedBytes(member)
-  const isNewOrder = order !== null && order !== scrub.order
+  // An order that this member has not seen yet ends the pause, even if an earlier leader has begun its scrub.
+  const isOrderUnseen = order !== null && order !== scrub.order
   let progress = store.meta.scrub
-  const mustRepeat = hasSkippedVoter(progress, voters)
-  if (nowMs < scrub.nextStepAtMs && !isNewOrder && !mustRepeat) return null
+  const hasMissedRanges = hasSkippedVoter(progress, voters)
+  if (nowMs < scrub.nextStepAtMs && !isOrderUnseen && !hasMissedRanges) return null
 
   scrub.order = order
-  const isOrdered = order !== null && order !== progress?.order
+  const isOrderUnstarted = order !== null && order !== progress?.order
   // The difference is negative if the wall clock was set back.
   const hasIntervalPassed = Math.abs(wallMs - (progress?.endedAtWallMs ?? 0)) >= limits.scrubIntervalMs
   const isDue = hasIntervalPassed || (progress !== undefined && canListMoreRows(progress, voters))
-  const givenUpServer = isOrdered ? serverGivenUpBy(order) : null
+  const givenUpServer = isOrderUnstarted ? serverGivenUpBy(order) : null
   if (progress !== undefined && givenUpServer !== null && !voters.includes(givenUpServer))
     saveScrubProgress(member, withoutVotesOf(progress, givenUpServer, { isOperatorDecision: true }))
-  if (progress === undefined || isOrdered || (isDue && !progress.isRunning))
+  if (progress === undefined || isOrderUnstarted || (isDue && !progress.isRunning))
     progress = beginScrub(member, order)
-  else if (mustRepeat) progress = resumeForMissedRanges(member, progress, voters)
+  else if (hasMissedRanges) progress = resumeForMissedRanges(member, progress, voters)
   scheduleSteps(member, progress, conditions)
   return progress
 }
@@ -164,11 +165,11 @@ function beginScrub({ scrub, store, wallMs }: ScrubbedMember, order: string | nu
   return progress
 }
 
-/** Returns the range of the next step, or null if no step may begin now. */
+/** Uses up one of the steps that are due, and returns its range. Returns null if no step may begin now. */
 export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
   const { scrub, store, limits } = member
   const progress = store.meta.scrub
-  if (!progress?.cursor) scrub.owedBytes = 0
+  if (!progress?.cursor) scrub.owedBytes = 0 // the pace applies only while ranges are left to read
   if (progress === undefined || !isStepDue(member)) return null
   scrub.stepsLeft = Math.max(scrub.stepsLeft - 1, 0)
   const rowsMax = limits.scrubRowsMax * (owesStep(member) ? EXTRA_STEP_ROWS_FACTOR : 1)
@@ -206,7 +207,8 @@ export function endScrubStep(
   }
 
   let accused = NO_ACCUSATIONS
-  if (progress.cursor === null && nextRowToRecheck(member, progress) === undefined) {
+  const hasReadEverything = progress.cursor === null && nextRowToRecheck(member, progress) === undefined
+  if (hasReadEverything) {
     const verdicts = scrub.rechecked.splice(0)
     // A member may have the only good copy of a row that the others have not read.
     if (findMissedSpan(progress, voters) === null) {
@@ -250,7 +252,10 @@ function stopAfterLastGap(progress: ScrubProgress): ScrubProgress {
   return isCursorBefore(progress.cursor, until) ? progress : { ...progress, cursor: null }
 }
 
-/** Moves the cursor past a range in which the members agree, or narrows down their difference. */
+/**
+ * Moves the cursor past a range in which the members agree. Otherwise it narrows down their difference by
+ * setting `narrowedLimit` for the next step, and lists the row once only one is left.
+ */
 function advanceCursor(
   member: ScrubbedMember,
   progress: ScrubProgress,
@@ -270,7 +275,8 @@ function advanceCursor(
   const advanced = { ...compared, cursor: { table, after: row }, rows: progress.rows + count }
   const differs = all.some(({ digest }) => digest !== all[0]?.digest)
   // Keys are compared one by one even if the list is full, because any member may have the only good copy of one.
-  if (differs && (table === 'items' || !isListFull(progress.differences))) {
+  const mustFindRow = differs && (table === 'items' || !isListFull(progress.differences))
+  if (mustFindRow) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
     scrub.narrowedLimit = Math.ceil(mostRows / 2)
     if (mostRows > 1) return progress // the cursor stays, and the next step reads half of the range

@@ -25,7 +25,7 @@ import { dirtySessionIndex } from './session-state.ts'
  *
  * @returns false for a new request that may be executed.
  */
-export function answerWriteIfRetried(
+export function answerRetryOrRefuseWrite(
   replica: Replica,
   identity: ExactlyOnceWriteId,
   write: ClientWrite,

@@ -64,6 +64,6 @@ function caughtUpMoveToReport(replica: Replica): ReplicaReport['caughtUp'] {
   const move = replica.config?.moving
   if (caughtUp === null || caughtUp.move !== move?.number || !isHead(replica)) return undefined
   // Mutant: handover-waits-for-caches
-  if (replica.delegations.hasRecalled(isInSlots(move.slots))) return undefined
+  if (replica.delegations.hasOpenRecallOrMirror(isInSlots(move.slots))) return undefined
   return caughtUp.move
 }

@@ -83,10 +83,11 @@ function sendNextPageOrHold(
   handover: SlotHandover | null,
   out: ReplicaOutbox,
 ): void {
-  const page = pageFor(replica, message, move.slots, out)
+  const page = readNextPageAndCountRows(replica, message, move.slots, out)
   const { commit } = replica.log
-  if (message.hasAll && !message.isChecked && page.rowCount === null && message.upTo?.seq === commit.seq) {
-    // The copy lacks nothing but the number of its rows, which this head is still counting.
+  const lacksOnlyRowCount = message.hasAll && !message.isChecked && message.upTo?.seq === commit.seq
+  const isStillCounting = page.rowCount === null
+  if (lacksOnlyRowCount && isStillCounting) {
     replica.slots.heldRequest = { from, message }
     return
   }
@@ -94,9 +95,11 @@ function sendNextPageOrHold(
   // Mutant: whole-before-given-up
   const hasHandedOver = handover !== null
   if (isUpToDate && handover === null) {
+    // The head asks for the order to hand over only when clients have stopped caching these slots.
     if (replica.slots.caughtUp?.move !== move.number) recallSlots(replica, move.slots, out)
     replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
   }
+  // `waitsForOrder` recognizes a repeat by the request held so far, so it runs before that is replaced.
   const isHeld = isUpToDate && !hasHandedOver && waitsForOrder(replica, message)
   replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
   if (isHeld) return
@@ -187,7 +190,7 @@ export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): vo
  * A damaged store may skip keys without an error, and the pages may come from several heads. So each head
  * recounts its rows, and tells a copy that has all keys how many it must have.
  */
-function pageFor(
+function readNextPageAndCountRows(
   replica: Replica,
   message: SlotsRequest,
   slots: readonly SlotRange[],
@@ -214,10 +217,10 @@ function pageFor(
   const from = upTo ?? log.commit
   // After the handover, the slots take no writes, and cannot wait for a whole new copy.
   const mayBeWrong = mayCopyHoldWrongRow(replica, from.seq) && newestSlotHandover(replica) === null
-  if (mayBeWrong) replica.slots.caughtUp = null
-  // The copy cannot be continued from this log. A page without a position makes the target start again.
-  if (from.seq > log.commit.seq || from.seq < log.base.seq || !log.has(from) || mayBeWrong)
-    return { ...base, items: [], upTo: null, after: null, hasAll: false }
+  if (mayBeWrong) replica.slots.caughtUp = null // a copy that must begin again may not be handed over
+  const canContinueFromLog = from.seq >= log.base.seq && from.seq <= log.commit.seq && log.has(from)
+  // A page without a position makes the target start again.
+  if (!canContinueFromLog || mayBeWrong) return { ...base, items: [], upTo: null, after: null, hasAll: false }
   const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
   const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isMoving(key), items)
   const position = log.positionAt(reached) ?? from

@@ -16,7 +16,7 @@ import { eventsOfWrite, withExpiryDeletions } from '../expiry/expiry.ts'
 import { askNextHeadFailure, holdWriteWhileLeaving, isDrainingWrites } from '../leaving/leaving.ts'
 import { refuseOrHoldForUndeclaredKeys } from '../programs/program-writes.ts'
 import {
-  answerWriteIfRetried,
+  answerRetryOrRefuseWrite,
   entryOriginForWrite,
   newSessionOpeningChange,
 } from '../sessions/exactly-once.ts'
@@ -36,7 +36,7 @@ export function admitWrite(replica: Replica, write: ClientWrite, out: ReplicaOut
   const { identity } = write
   if (refuse(write, validateSessionQuota(replica, write.command, write.owner), out)) return false
   // The refusal of an unknown session needs an entry, so this step may also send a write through gate 2.
-  if (identity !== null && answerWriteIfRetried(replica, identity, write, out)) return false
+  if (identity !== null && answerRetryOrRefuseWrite(replica, identity, write, out)) return false
   // Gate 1 holds for 'incoming-slots' or 'outgoing-slots'.
   if (refuseOrHoldIfNotSlotOwner(replica, write, out)) return false
   // Gate 2 holds for 'yielding-head' or 'leaving-head'.

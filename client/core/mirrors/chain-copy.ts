@@ -270,7 +270,7 @@ export class ChainCopy {
       this.#sendReturned(context, { round: pageRequest.round, server })
       return this.returnDelegation(context)
     }
-    if (delegation === undefined || !this.#isNewest(page) || pageRequest.atMs <= state.suspendedAtMs)
+    if (delegation === undefined || !this.#isNewest(page) || pageRequest.atMs <= state.distrustedAtMs)
       return this.returnDelegation(context)
     if (server !== this.#delegation?.server) this.returnDelegation(context)
     this.#delegation = { round: pageRequest.round, server }

@@ -27,8 +27,8 @@ export class MirrorFreshness {
   /** Notes a proof that the copy was current at `atMs`. */
   confirm(state: ClientState, atMs: number): void {
     this.#waitedMs = 0
-    // The clock does not tell how long ago a moment before a suspension was.
-    if (atMs > state.suspendedAtMs) this.currentAtMs = Math.max(this.currentAtMs, atMs)
+    // A proof from before a suspension has an unknown age, and one from before a restore is about other data.
+    if (atMs > state.distrustedAtMs) this.currentAtMs = Math.max(this.currentAtMs, atMs)
   }
 
   /** Begins a probe if one is due, and advances it. @returns when it began if it has finished, or null. */
@@ -41,7 +41,7 @@ export class MirrorFreshness {
       this.#probe ??= new MirrorListing(nowMs)
     const probe = this.#probe
     // Mutant: mirror-age-without-proof
-    const isReady = probe?.isReady(context, copies)
+    const isReady = probe?.advance(context, copies)
     if (probe === null || !isReady) return null
     this.endProbe(context)
     return probe.beganAtMs

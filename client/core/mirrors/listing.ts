@@ -28,8 +28,12 @@ export class MirrorListing {
     this.beganAtMs = beganAtMs
   }
 
-  /** Whether each copy shows a state that its chain has had since the listing began. */
-  isReady(context: MirrorContext, copies: readonly ChainCopy[]): boolean {
+  /**
+   * Takes the answers that have come, and sends the next reads.
+   *
+   * @returns whether each copy shows a state that its chain has had since the listing began.
+   */
+  advance(context: MirrorContext, copies: readonly ChainCopy[]): boolean {
     // Advance all goals, even after one that is not reached, so that the chains are read in parallel.
     return copies.map((copy) => this.#advanceGoal(context, copy)).every(Boolean) && context.mirror.hasAllSlots
   }

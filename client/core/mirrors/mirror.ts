@@ -92,11 +92,12 @@ export class MirrorState implements ClientMirror {
   }
 
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
-    const key = keyOfStrongGet(request.operation)
+    // The application's `sync` arrives as a `scan`. Every other read of a mirror is a strong `get`.
+    const isSync = keyOfStrongGet(request.operation) === null
     request.wakeAtMs = request.deadlineMs
     request.phase = 'queued'
     state.waiting.add(request)
-    if (key === null) {
+    if (isSync) {
       if (this.condition.type === 'no-copy') return failRequest(state, request, this.condition.error, out)
       request.lastFailure = { code: 'TIMEOUT', message: 'the mirror has not caught up with its chains' }
       this.#waitingSyncs.push(request)
@@ -152,7 +153,8 @@ export class MirrorState implements ClientMirror {
     const isWaiting = (request: PendingRequest) => isUnfinished(state, request)
     // The newest call is usually the last to time out.
     if (requests.findLast(isWaiting) !== undefined) {
-      if (!listing.isReady(context, this.#copies)) return
+      const isReady = listing.advance(context, this.#copies)
+      if (!isReady) return
       this.#becomeCurrent(state, listing.beganAtMs)
       for (const request of requests.filter(isWaiting))
         completeRequest(state, request, { type: 'mirrored', items: this.items }, out)
