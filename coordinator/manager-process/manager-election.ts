@@ -10,7 +10,7 @@ import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 interface ManagerElectionOptions {
   readonly client: CoordinatorClient
   readonly name: string
-  /** Called when `leads` may return a different result, or `claim` may have work. */
+  /** Called when `advance` may return a different result, or `claim` may have work. */
   readonly onChange: () => void
   readonly onBug: (error: unknown) => void
 }
@@ -22,7 +22,7 @@ type ElectionState =
   | { readonly type: 'waiting' }
   /** It was elected, and leads until the znode's signal aborts. */
   | { readonly type: 'elected'; readonly znode: HeldZnode }
-  /** The election has failed, and `leads` has not thrown the error yet. */
+  /** The election has failed, and `advance` has not thrown the error yet. */
   | { readonly type: 'failed'; readonly error: CoordinatorError }
 
 export class ManagerElection {
@@ -40,11 +40,13 @@ export class ManagerElection {
   }
 
   /**
-   * Returns whether this manager is the leader. If it is not, it waits in the background to be elected.
+   * Starts the next step of the election in the background, if one is due: it becomes a candidate, or deletes
+   * the znode of a lost leadership.
    *
+   * @returns whether this manager is the leader.
    * @throws {CoordinatorError} once for each failed election. The next call starts a new one.
    */
-  leads(): boolean {
+  advance(): boolean {
     const state = this.#state
     if (state.type === 'waiting') return false
     if (state.type === 'failed') {

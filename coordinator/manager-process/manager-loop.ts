@@ -280,7 +280,8 @@ export class ManagerLoop implements Manager {
     const session = this.#session
     const cluster = session.isClusterStale ? await this.#findCluster(session) : session.cluster
     if (!cluster || session !== this.#session) return 'timer'
-    if (!session.election.leads()) {
+    const isLeader = session.election.advance()
+    if (!isLeader) {
       if (session.leadership) this.#logger.warn('another candidate leads: no longer the manager')
       session.leadership = null
       session.notes = null

@@ -76,8 +76,9 @@ function observeFailures(
 }
 
 /**
- * Whether the manager can sleep until a znode changes: the plan has no work, and no timer is running. Call it
- * with the arguments and the result of `planClusterChanges`.
+ * Whether the manager can sleep until a znode changes: the plan has no work, and no fence, grace period,
+ * hearing, slowness or backoff of a join or rotation is being timed. Call it with the arguments and the result
+ * of `planClusterChanges`.
  */
 export function canManagerSleep(
   view: ManagerClusterView,

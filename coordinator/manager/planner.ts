@@ -158,7 +158,9 @@ function planChains(view: ManagerClusterView, state: PlannerState, draft: Draft)
     .sort((a, b) => compareTuples([a], [b]))
   const viewOf = (chain: ChainId) => view.chains.get(chain) ?? MISSING_CHAIN
   const isMissing = (chain: ChainId) => viewOf(chain).dataVersion === MISSING_ZNODE_VERSION
-  const readyToCreate = wanted.some(isMissing) && isDoneWaitingForServers(view, state)
+  const isAnyMissing = wanted.some(isMissing)
+  if (isAnyMissing) trackGatheringServers(view, state)
+  const readyToCreate = isAnyMissing && isDoneWaitingForServers(view, state)
 
   for (const [index, chain] of [...wanted, ...others].entries()) {
     const chainView = viewOf(chain)
@@ -250,7 +252,7 @@ function addProposal(view: ManagerClusterView, proposal: ChainConfigProposal, dr
   draft.proposals.push(proposal)
 }
 
-/** Removes the servers of another cluster from the view. */
+/** Returns the view without the servers of another cluster, and adds a note about each of them to `draft`. */
 function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerClusterView {
   const servers = [...view.servers.values()]
   const foreign = servers.filter((server) => isServerOfOtherCluster(view, server))
@@ -264,19 +266,24 @@ function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerCl
   return { ...view, servers: new Map(own.map((server) => [server.server, server])) }
 }
 
+/** Updates `state.gathering`, which times the wait for servers before chains are created. */
+function trackGatheringServers(view: ManagerClusterView, state: PlannerState): void {
+  const count = serversEligibleForNewChain(view).length
+  const { gathering } = state
+  const sinceMs = gathering?.sinceMs ?? view.nowMs
+  const quietSinceMs = gathering?.count === count ? gathering.quietSinceMs : view.nowMs
+  state.gathering = count === 0 ? null : { sinceMs, count, quietSinceMs }
+}
+
 /**
  * Whether chains may be created now. Chains stay where they are first placed, so the manager waits for more
  * servers, until none has registered for `quietMs`. It waits only if more servers could improve the
  * placement. A cluster with one chain and no zones does not wait.
  */
-function isDoneWaitingForServers(view: ManagerClusterView, state: PlannerState): boolean {
-  const count = serversEligibleForNewChain(view).length
-  const { limits, gathering } = state
+function isDoneWaitingForServers(view: ManagerClusterView, { limits, gathering }: PlannerState): boolean {
+  if (gathering === null) return false // no eligible server has registered
+  const { sinceMs, quietSinceMs } = gathering
   const { nowMs } = view
-  const sinceMs = gathering?.sinceMs ?? nowMs
-  const quietSinceMs = gathering?.count === count ? gathering.quietSinceMs : nowMs
-  state.gathering = count === 0 ? null : { sinceMs, count, quietSinceMs }
-  if (count === 0) return false
   const isLate = nowMs - sinceMs >= limits.gatherMs
   if (describeMissingServers(view) !== null) return isLate && !hasFixedMembers(view.options.replication)
   return isLate || nowMs - quietSinceMs >= limits.quietMs || !wouldMoreServersHelpPlacement(view)

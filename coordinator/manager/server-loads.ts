@@ -29,7 +29,10 @@ export class ServerLoads {
     for (const { config } of view.chains.values()) if (config) this.add(config)
   }
 
-  /** Counts a configuration, also one that is only proposed. */
+  /**
+   * Counts a configuration, also one that is only proposed. For the servers in it, it replaces the chain's
+   * earlier configuration. A server that it drops still counts with the earlier one.
+   */
   add(config: ChainConfig): void {
     for (const { server } of [...config.members, ...(config.joining ? [config.joining] : [])])
       this.#configs.set(server, (this.#configs.get(server) ?? new Map()).set(config.chain, config))

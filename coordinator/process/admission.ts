@@ -4,8 +4,8 @@
  * - A member answers no request of a sender that has not admitted its directory.
  * - A member counts no reply from a directory that its own log has not admitted.
  *
- * A request from such a directory is still handled. Our log may be old, and the sender is a candidate
- * or a leader only if its own log admits it.
+ * A request from a directory that our log has not admitted is still handled. Our log may be old, and the
+ * sender is a candidate or a leader only if its own log admits it.
  */
 import type { Logger } from '../../runtime/logger.ts'
 import { admittedDirectory, NO_DIRECTORY, notePeerDirectory } from '../raft/directories.ts'
@@ -85,9 +85,9 @@ export class AdmissionGuard {
     if (directories !== undefined) notePeerDirectory(raft, from, directories.sender)
     if (ensembleId !== '') this.#hasMetEnsemble = true
     const isSenderAdmitted = this.#isAdmitted(from, batch)
-    const isSenderNew = own.ensembleId !== '' && ensembleId === ''
+    const isSenderUnawareOfEnsemble = own.ensembleId !== '' && ensembleId === ''
     // Emptied members may be founding another ensemble, whose entries must not get into our log.
-    if (isSenderNew && !(isSenderAdmitted && own.isSenderMember))
+    if (isSenderUnawareOfEnsemble && !(isSenderAdmitted && own.isSenderMember))
       return { messages: [], isOwnDirectoryRejected: false, needsGreeting: true }
 
     // The directory that the sender's log admits for us. If it is not ours, we answer no request.
@@ -108,11 +108,10 @@ export class AdmissionGuard {
       if (kind === 'vote' || kind === 'ack') return isSenderAdmitted
       return true
     })
-    return {
-      messages,
-      isOwnDirectoryRejected,
-      needsGreeting: isSenderNew || (isOwnDirectoryRejected && messages.length < batch.messages.length),
-    }
+    // The sender may get no other payload from us if we drop its requests, so it would not learn our directory.
+    const mustNameOwnDirectory = isOwnDirectoryRejected && messages.length < batch.messages.length
+    const needsGreeting = isSenderUnawareOfEnsemble || mustNameOwnDirectory
+    return { messages, isOwnDirectoryRejected, needsGreeting }
   }
 
   /** Whether our log admits the sender's directory. A wrong directory is logged once. */

@@ -182,7 +182,7 @@ class MemberHost implements Coordinator {
   async start(): Promise<void> {
     const { binding = BIND_AS_ADVERTISED, tls = null, logger } = this.#options
     const own = findOwnMember(this.#options)
-    const member = this.#options.data.read(() => this.#recover())
+    const member = this.#options.data.openAndRecordRelease(() => this.#recover())
     this.#member = member
     const stored = newestMembership(member.raft.memberships).members
     checkEnsemblePortsAreNonZero(this.#options, stored.length)

@@ -1,7 +1,7 @@
 /**
- * Forwards commands to the current leader. Each command is sent once. If a command may have been lost, its
- * client's connection is closed. That tells the client that the outcome is unknown, and only the client can
- * decide whether to retry.
+ * Forwards commands to the current leader. If a command may have been lost, the forwarder does not resend it,
+ * but closes its client's connection. That tells the client that the outcome is unknown, and only the client
+ * can decide whether to retry.
  *
  * A command that opens a session is resent instead. That is harmless, because an extra session simply
  * expires.
@@ -207,8 +207,7 @@ export class CommandForwarder {
   /** Handles a proposal of the last batch that Raft has not appended. */
   onRejected(id: ProposalId): void {
     const proposal = this.#proposing[id]
-    // If no client waits for the rejected command, this coordinator created the command itself, and will
-    // propose it again.
+    // If no client waits for the rejected command, this coordinator created it, and there is nobody to tell.
     if (proposal === undefined || proposal.connection === NO_CONNECTION) return
     if (proposal.from === null) this.onLost(proposal.connection)
     else this.#services.sendRejected(proposal.from, proposal.connection)

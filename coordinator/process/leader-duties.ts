@@ -103,7 +103,7 @@ export class LeaderDuties {
   onIterationEnd(nowMs: number): void {
     if (this.#expiryDue) {
       this.#expiryDue = false
-      this.#parts.forwarder.expire(this.#parts.sessions.expired(nowMs))
+      this.#parts.forwarder.expire(this.#parts.sessions.takeExpired(nowMs))
     }
     this.#foundEnsemble()
     this.#changeMembers(nowMs)

@@ -106,7 +106,7 @@ export function collectZookeeperServerStats({
     dataBytes: tree.dataBytes,
     elections,
     logEntries: machine.sinceSnapshot.entries,
-    snapshotZxid: snapshot.lastIndex,
+    snapshotIndex: snapshot.lastIndex,
     upMs,
     followers:
       raft.role.type === 'leader'

@@ -343,7 +343,7 @@ export class CoordinatorMember {
   }
 
   #reportActiveSessions(nowMs: number): void {
-    const sessions = this.#queue.takeTouched()
+    const sessions = this.#queue.takeActiveSessions()
     if (sessions.length === 0 || this.#leader === null) return
     if (this.#leader !== this.#self) this.#environment.peers.send(this.#leader, { type: 'heard', sessions })
     else for (const session of sessions) this.#sessionExpirer.heard(session, nowMs)

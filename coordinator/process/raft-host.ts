@@ -53,7 +53,10 @@ export interface SnapshotStore {
   finishStaged(meta: SnapshotMeta): Uint8Array
 }
 
-/** Callbacks from `RaftHost` to the coordinator that owns it. They must not call `RaftHost` synchronously. */
+/**
+ * Callbacks from `RaftHost` to the coordinator that owns it. Most run inside a step of Raft, so they must not
+ * start another step. They may call `askRead`, which only queues the read, and `stop`.
+ */
 export interface RaftHostCallbacks {
   /** Queues a message to another coordinator. It is sent at the end of this event loop iteration. */
   send(to: RaftMemberId, message: RaftMessage): void

@@ -53,7 +53,12 @@ export class EnsembleReconfigurer {
     this.#timeoutMs = timeoutMs
   }
 
-  /** Returns what the leader should do now, if anything. Call it often. */
+  /**
+   * Returns what the leader should do now, if anything. Call it often.
+   *
+   * @param goalText - the members that the running `reconfig` requests. If it is null, none is running, and
+   * the only possible step corrects the election ports that an earlier one has left.
+   */
   next(raft: RaftNodeState, goalText: string | null, nowMs: number): ReconfigStep | null {
     const { role, memberships } = raft
     const current = newestMembership(memberships)
@@ -99,9 +104,10 @@ export class EnsembleReconfigurer {
     const prepared = withLearners(present, goal)
     if (!areSameMembers(prepared, present)) return { type: 'change', members: prepared }
     const futureVoters = present.filter(({ id, voter }) => !voter && isVoterIn(goal, id))
-    const ready = futureVoters.find(({ id }) => this.#hasCaughtUp(raft, leader, id, nowMs))
-    if (ready !== undefined)
-      return { type: 'change', members: replaceMember(present, { ...ready, voter: true }) }
+    for (const learner of futureVoters) {
+      const hasCaughtUp = this.#advanceCatchUpTest(raft, leader, learner.id, nowMs)
+      if (hasCaughtUp) return { type: 'change', members: replaceMember(present, { ...learner, voter: true }) }
+    }
     if (futureVoters.length > 0) return this.#abandonIfOverdue(nowMs)
     return this.#removeVoter(raft, leader, { goal, present }, nowMs)
   }
@@ -137,8 +143,11 @@ export class EnsembleReconfigurer {
     return nowMs - this.#sinceMs > this.#timeoutMs ? { type: 'abandon' } : null
   }
 
-  /** Whether a learner has passed its running test (see `CATCH_UP_MS`). Each test that ends begins the next. */
-  #hasCaughtUp(raft: RaftNodeState, leader: LeaderState, id: RaftMemberId, nowMs: number): boolean {
+  /**
+   * Begins a learner's next test (see `CATCH_UP_MS`), unless one is still running. Returns whether a test has
+   * just ended, and the learner has passed it.
+   */
+  #advanceCatchUpTest(raft: RaftNodeState, leader: LeaderState, id: RaftMemberId, nowMs: number): boolean {
     const progress = leader.progress.get(id)
     if (progress === undefined || progress.mode.type === 'snapshot') return false
     const test = this.#catchUpTests.get(id)

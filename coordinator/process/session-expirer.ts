@@ -46,12 +46,15 @@ export class LeaderSessionExpirer {
     for (const session of closed) this.#clock.close(session)
   }
 
-  /** Returns the sessions that should be expired now. Call it often, and after the sockets have been read. */
-  expired(nowMs: number): readonly bigint[] {
+  /**
+   * Returns the sessions that should be expired now, each once per timeout. Call it after the sockets have been
+   * read, and often: a gap of more than `STALL_MS` between two calls extends all deadlines.
+   */
+  takeExpired(nowMs: number): readonly bigint[] {
     if (!this.#isLeader) return []
     const sinceLastCheckMs = nowMs - this.#checkedAtMs
     this.#checkedAtMs = nowMs
     if (sinceLastCheckMs > STALL_MS) this.#clock.extendDeadlines(2 * sinceLastCheckMs, nowMs)
-    return this.#clock.expired(nowMs)
+    return this.#clock.takeExpired(nowMs)
   }
 }

@@ -22,11 +22,11 @@ export interface ZnodeCommand {
    * becomes the creation or modification time of the znodes that the command writes.
    */
   readonly timeWallMs: number
-  /** The session that the command belongs to; 0n for create-session and noop. */
+  /** The session that the command belongs to or expires. It is 0n if there is none, as for create-session. */
   readonly session: bigint
   /**
-   * The connection that sent the request, or `null` for a command of the ensemble itself (expire-session,
-   * reap and noop).
+   * The connection that sent the request, or `null` for a command of the ensemble itself, such as
+   * expire-session.
    */
   readonly owner: SessionOwnerConnection | null
   /**
@@ -37,7 +37,8 @@ export interface ZnodeCommand {
   readonly order: number
   /**
    * The client's identities when the request arrived. ACLs are checked against them.
-   * If `null`, ACLs are not checked: the command is not a client's request.
+   * If `null`, ACLs are not checked. That is so for commands that open a session, for those of the ensemble
+   * itself, and for a local operator's `reconfig` or offline edit.
    */
   readonly identities: AuthIdentities | null
   readonly op: ZnodeCommandOp

@@ -97,9 +97,7 @@ export function applyEnsembleMembership(
   replaceZnodeData(tree, node, encoder.encode(ensembleConfigToText({ rows, version: zxid })))
   node.dataVersion = nextZnodeVersion(node.dataVersion)
   node.mzxid = zxid
-  const changes: ZnodeChange[] = [
-    { type: 'data-changed', path: ENSEMBLE_CONFIG_PATH, acl: node.acl, parentAcl: node.acl },
-  ]
+  const changes: ZnodeChange[] = [{ type: 'data-changed', path: ENSEMBLE_CONFIG_PATH, acl: node.acl }]
   if (tree.reconfig !== formatEnsembleRows(rows)) return { changes }
   tree.reconfig = null
   return { changes, reconfig: { type: 'ended', err: 0 } }

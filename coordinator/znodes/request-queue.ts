@@ -79,10 +79,7 @@ interface Connection {
   paused: boolean
   /** True once the connection's closeSession is applied. Only earlier requests are still answered. */
   ending: boolean
-  /**
-   * The newest zxid (log index of a change) that the client has seen in this session. No reply may show an
-   * older state.
-   */
+  /** The newest zxid that the client has seen in this session. No reply may show an older state. */
   zxid: number
 }
 
@@ -165,7 +162,7 @@ export class RequestQueue {
   }
 
   /** Returns the sessions that were active since the last call. The leader restarts their timeouts. */
-  takeTouched(): bigint[] {
+  takeActiveSessions(): bigint[] {
     const sessions = [...this.#activeSessions]
     this.#activeSessions.clear()
     return sessions
@@ -419,6 +416,7 @@ export class RequestQueue {
     this.#bySyncToken.delete(token)
     const item = connection.pending.find((candidate) => candidate.syncToken === token)
     if (item?.request?.type !== 'sync') return
+    // A reply echoes the request's path, except for the one path that has a reply of its own.
     const { request, reply } = LINEARIZABLE_SYNC_PATHS
     const path = item.request.path === request ? reply : item.request.path
     item.reply = successReply({ type: 'sync', path })

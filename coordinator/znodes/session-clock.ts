@@ -27,8 +27,8 @@ export class SessionClock {
   }
 
   /**
-   * Extends every deadline by `forMs`. This process was stalled for that long, and could not receive
-   * heartbeats.
+   * Extends every deadline by `forMs`, but to at most one timeout from now. The leader calls this after a stall,
+   * in which it could not receive heartbeats.
    */
   extendDeadlines(forMs: number, nowMs: number): void {
     for (const timer of this.#sessions.values())
@@ -56,10 +56,10 @@ export class SessionClock {
 
   /**
    * Returns the sessions that have been silent for longer than their timeout, so that the leader can propose
-   * to expire them. If a session still exists after another timeout, it is returned again, because the
-   * proposal may have been lost.
+   * to expire them. Their timeouts restart, so a session that still exists after another timeout is returned
+   * again. That is needed because the proposal may have been lost.
    */
-  expired(nowMs: number): bigint[] {
+  takeExpired(nowMs: number): bigint[] {
     const expired: bigint[] = []
     for (const [session, timer] of this.#sessions) {
       // A silence of exactly the timeout does not expire the session, because times are rounded and can be

@@ -96,12 +96,14 @@ export interface ZnodeTree {
 }
 
 /** One change that may fire watches. */
-export interface ZnodeChange {
-  readonly type: 'created' | 'deleted' | 'data-changed'
+export type ZnodeChange =
+  | (ChangedZnode & { readonly type: 'created' | 'deleted'; readonly parentAcl: readonly Acl[] })
+  | (ChangedZnode & { readonly type: 'data-changed' })
+
+interface ChangedZnode {
   readonly path: string
   /** ACL of the znode at the time of the change. A client that may not read the znode gets no watch event. */
   readonly acl: readonly Acl[]
-  readonly parentAcl: readonly Acl[]
 }
 
 /** The changes that one entry makes to the tree. */

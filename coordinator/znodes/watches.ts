@@ -173,7 +173,7 @@ export class ConnectionWatchRegistry {
    * then its parent's child watches. A connection gets each event once, even if several of its watches match.
    */
   fire(change: ZnodeChange, notify: Notify): void {
-    const { path, acl, parentAcl } = change
+    const { path, acl } = change
     const { data, child } = this.#tables
     const notifyAll = (
       connections: ReadonlySet<number>,
@@ -183,7 +183,7 @@ export class ConnectionWatchRegistry {
     ) => {
       for (const connection of connections) notify({ connection, type, path: eventPath, acl: eventAcl })
     }
-    const notifyParentWatchers = () => {
+    const notifyParentWatchers = (parentAcl: readonly Acl[]) => {
       const parent = parentPath(path)
       notifyAll(child.take(parent), WATCH_EVENT_TYPES.childrenChanged, parent, parentAcl)
     }
@@ -193,17 +193,17 @@ export class ConnectionWatchRegistry {
         break
       case 'created':
         notifyAll(data.take(path), WATCH_EVENT_TYPES.created, path, acl)
-        notifyParentWatchers()
+        notifyParentWatchers(change.parentAcl)
         break
       case 'deleted': {
         // A connection with a data watch and a child watch on the znode gets only one `deleted` event.
         const watchers = new Set([...data.take(path), ...child.take(path)])
         notifyAll(watchers, WATCH_EVENT_TYPES.deleted, path, acl)
-        notifyParentWatchers()
+        notifyParentWatchers(change.parentAcl)
         break
       }
       default:
-        unreachable(change.type)
+        unreachable(change)
     }
   }
 

@@ -104,7 +104,7 @@ function setData(
   node.dataVersion = nextZnodeVersion(dataVersion)
   node.mzxid = txn.zxid
   node.mtimeWallMs = txn.timeWallMs
-  txn.changes.push({ type: 'data-changed', path, acl: node.acl, parentAcl: node.acl })
+  txn.changes.push({ type: 'data-changed', path, acl: node.acl })
   txn.undo.push(() => {
     replaceZnodeData(tree, node, data)
     Object.assign(node, { dataVersion, mzxid, mtimeWallMs })

@@ -103,7 +103,7 @@ export function formatMntrOutput(view: ZookeeperServerView): string {
     ['local_sessions', 0],
     ['election_count', facts.elections],
     ['log_entries', facts.logEntries],
-    ['snapshot_zxid', facts.snapshotZxid],
+    ['snapshot_index', facts.snapshotIndex],
   ]
   const descriptors = view.processFacts.fileDescriptors()
   if (descriptors !== null)

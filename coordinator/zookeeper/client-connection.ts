@@ -50,8 +50,8 @@ export interface ListenerEnvironment {
 }
 
 /**
- * Callbacks of a connection. They are triggered by the socket's events, never by a call of the connection's
- * owner.
+ * Callbacks of a connection. They run on the socket's events, at the end of an event loop iteration, or inside
+ * `retry`. The owner's other calls, such as `send` and `resume`, never run one before they return.
  */
 export interface ClientConnectionEvents {
   /**
@@ -93,7 +93,7 @@ export class ClientConnection {
   readonly initialIdentities: readonly AclIdentity[]
   /** Null until the client's ConnectRequest has been accepted. */
   handshake: Handshake | null = null
-  /** Whether the client has authenticated as a process of the cluster. */
+  /** Whether the client has authenticated as a process of the cluster, as an operator or as an admin. */
   isTrusted = false
   /** Whether the client has said that it is an operator's command. */
   isCommand = false

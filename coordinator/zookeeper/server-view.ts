@@ -22,7 +22,7 @@ export interface ZookeeperServerFacts {
   readonly elections: number
   /** Number of log entries that are not in a snapshot yet. */
   readonly logEntries: number
-  readonly snapshotZxid: number
+  readonly snapshotIndex: number
   readonly upMs: number
   /** Number of followers, and how many are up to date. Null unless this coordinator is the leader. */
   readonly followers: { readonly count: number; readonly synced: number } | null

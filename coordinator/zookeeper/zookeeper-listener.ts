@@ -2,6 +2,9 @@
  * The ZooKeeper listener, between the clients' connections and the request queue of this coordinator. It
  * knows the wire format and the limits of a connection, but not what requests mean. `socket-server.ts` has the
  * sockets.
+ *
+ * A connection is *trusted* once it has shown one of the identities in `ListenerLimits.trusted`. It then
+ * belongs to a process of the cluster, to an operator's command, or to an admin with a ticket.
  */
 
 import { ADMIN_TICKET_AUTH_SCHEME, describeActor, OPERATOR_ANNOUNCEMENT } from '../../protocol/access.ts'
@@ -224,7 +227,7 @@ export class ZookeeperListener {
       packetBytesMax,
       memoryLimit: this.#memoryLimit,
     })
-    if (this.#isTrusted(identitiesOf(connection))) connection.isTrusted = true
+    if (this.#hasTrustedIdentity(identitiesOf(connection))) connection.isTrusted = true
     else if (!this.#slots.take(connection)) {
       if (trusted.length === 0) return null
       this.#slots.putOnTrial(connection)
@@ -256,7 +259,7 @@ export class ZookeeperListener {
     if (!mayHaveSession(connection, apps)) this.#refusals.add(connection.remote)
   }
 
-  #isTrusted(identities: AuthIdentities): boolean {
+  #hasTrustedIdentity(identities: AuthIdentities): boolean {
     return hasAnyIdentity(identities, this.#options.limits.trusted)
   }
 
@@ -264,12 +267,11 @@ export class ZookeeperListener {
    * Gives processes of the cluster the rights of an administrator, so that no access list can lock them out.
    */
   #withSuperuserIfTrusted(identities: AuthIdentities): AuthIdentities {
-    return this.#isTrusted(identities) ? withIdentity(identities, SUPERUSER) : identities
+    return this.#hasTrustedIdentity(identities) ? withIdentity(identities, SUPERUSER) : identities
   }
 
   /**
-   * Marks a connection as coming from a process of the cluster, so that it no longer counts towards the
-   * connection limits.
+   * Marks a connection as trusted, so that it no longer counts towards the connection limits.
    */
   #markTrusted(connection: ClientConnection): void {
     connection.isTrusted = true
@@ -329,9 +331,10 @@ export class ZookeeperListener {
     if (packets.length === 1) return // the first packet is the ConnectRequest
     const decoded = decodeRequest(packet)
     if (decoded.type !== 'request' || decoded.request.type !== 'auth') return this.#closeUntrusted(connection)
+    this.#recordAnnouncement(connection, decoded.request)
     const login = this.#logIn(connection, NO_IDENTITIES, decoded.request)
     // Keep waiting: the client may log in again with another identity.
-    if (login.type !== 'accepted' || !this.#isTrusted(login.identities)) return
+    if (login.type !== 'accepted' || !this.#hasTrustedIdentity(login.identities)) return
     this.#markTrusted(connection)
     for (const buffered of packets) if (!connection.isEnded) this.#onPacket(connection, buffered)
   }
@@ -343,7 +346,7 @@ export class ZookeeperListener {
       this.#onConnectRequest(connection, packet)
       return
     }
-    const { number } = connection.handshake
+    const connectionNumber = connection.handshake.number
     const decoded = decodeRequest(packet)
     const { xid } = decoded
     connection.traffic.began(xid, decoded.type === 'request' ? decoded.request.type : null, this.#nowMs)
@@ -353,18 +356,25 @@ export class ZookeeperListener {
         if (connection.isTrusted) this.#audit(connection, request)
         if (request.type === 'auth') this.#onAuth(connection, xid, request)
         else if (createsTtl(request) && !this.#options.limits.extendedTypesEnabled)
-          this.#refuse(number, xid, ZK_ERRORS.Unimplemented, { thenClose: false })
-        else if (this.#services.isFull() && !this.#mayGrow(connection, request))
-          this.#refuse(number, xid, ZK_ERRORS.QuotaExceeded, { thenClose: false })
-        else this.#services.step({ type: 'request', connection: number, xid, request, bytes: packet.length })
+          this.#refuse(connectionNumber, xid, ZK_ERRORS.Unimplemented, { thenClose: false })
+        else if (this.#services.isFull() && !this.#isAllowedWhenFull(connection, request))
+          this.#refuse(connectionNumber, xid, ZK_ERRORS.QuotaExceeded, { thenClose: false })
+        else
+          this.#services.step({
+            type: 'request',
+            connection: connectionNumber,
+            xid,
+            request,
+            bytes: packet.length,
+          })
         break
       }
       case 'unknown-op':
-        this.#refuse(number, xid, ZK_ERRORS.Unimplemented, { thenClose: true })
+        this.#refuse(connectionNumber, xid, ZK_ERRORS.Unimplemented, { thenClose: true })
         break
       case 'malformed':
         this.#options.logger.warn({ remote: connection.remote, reason: decoded.message }, 'malformed request')
-        this.#refuse(number, xid, ZK_ERRORS.MarshallingError, { thenClose: false })
+        this.#refuse(connectionNumber, xid, ZK_ERRORS.MarshallingError, { thenClose: false })
         break
     }
     this.#services.scheduleIterationEnd()
@@ -378,18 +388,24 @@ export class ZookeeperListener {
       this.#options.logger.warn({ audit: true }, `${actorOf(connection)} asks to ${change}`)
   }
 
-  #onAnnouncement(connection: ClientConnection, action: string): void {
+  /** Marks the connection as an operator's command if this login is an `OPERATOR_ANNOUNCEMENT`. */
+  #recordAnnouncement(connection: ClientConnection, request: ZkRequestOfOp<'auth'>): void {
+    if (request.scheme !== OPERATOR_ANNOUNCEMENT.scheme) return
+    const text = loginText(request)
+    if (!text.startsWith(OPERATOR_ANNOUNCEMENT.auth)) return
+    const action = text.slice(OPERATOR_ANNOUNCEMENT.auth.length)
     connection.isCommand = true
     if (connection.isTrusted && action !== '')
       this.#options.logger.warn({ audit: true }, `${actorOf(connection)} runs ${JSON.stringify(action)}`)
   }
 
   /**
-   * Whether this request is allowed under the memory limit for znodes. Once the limit is reached, only the
-   * cluster's own processes may add data, because the chains depend on their few small znodes. Without a
-   * limit, too many znodes would crash all coordinators, and again at each restart.
+   * Whether this request is allowed although the tree has reached its memory limit. A trusted connection may
+   * still store data anywhere, and any other only below `CLUSTER_ROOT_PATH`, because the chains depend on
+   * those few small znodes. Without a limit, too many znodes would crash all coordinators, and again at each
+   * restart.
    */
-  #mayGrow({ isTrusted }: ClientConnection, request: ZkRequest): boolean {
+  #isAllowedWhenFull({ isTrusted }: ClientConnection, request: ZkRequest): boolean {
     const ops = request.type === 'multi' ? request.ops : [request]
     return (
       isTrusted ||
@@ -397,36 +413,36 @@ export class ZookeeperListener {
     )
   }
 
-  /** Checks a login, and adds it to these identities. The connection records a ticket or an announcement. */
+  /** Checks a login, and returns `identities` with the new ones. It stores an accepted ticket in `connection`. */
   #logIn(
     connection: ClientConnection,
     identities: AuthIdentities,
     request: ZkRequestOfOp<'auth'>,
   ): LoginOutcome {
     const { superDigest, checkTicket, onTicketLogin, trusted } = this.#options.limits
-    const login = new TextDecoder().decode(request.auth?.subarray(0, TICKET_BYTES_MAX))
-    if (request.scheme === OPERATOR_ANNOUNCEMENT.scheme && login.startsWith(OPERATOR_ANNOUNCEMENT.auth))
-      this.#onAnnouncement(connection, login.slice(OPERATOR_ANNOUNCEMENT.auth.length))
     if (request.scheme !== ADMIN_TICKET_AUTH_SCHEME) {
       const extended = withAuthenticatedIdentity(identities, request, superDigest)
       return extended === null ? { type: 'refused' } : { type: 'accepted', identities: extended }
     }
-    const verdict = checkTicket?.(login) ?? 'refused'
+    const ticket = loginText(request)
+    const verdict = checkTicket?.(ticket) ?? 'refused'
     // The login that ends a trial is handled again afterwards, and is counted then.
-    if (verdict !== 'admin' || !this.#slots.isOnTrial(connection)) onTicketLogin?.(verdict)
+    const endsTrial = verdict === 'admin' && this.#slots.isOnTrial(connection)
+    if (!endsTrial) onTicketLogin?.(verdict)
     if (verdict !== 'admin') return { type: verdict === 'busy' ? 'busy' : 'refused' }
-    connection.ticket = login
+    connection.ticket = ticket
     return { type: 'accepted', identities: trusted.reduce(withIdentity, identities) }
   }
 
   #onAuth(connection: ClientConnection, xid: number, request: ZkRequestOfOp<'auth'>): void {
     const { handshake } = connection
     if (handshake === null) return
+    this.#recordAnnouncement(connection, request)
     const login = this.#logIn(connection, handshake.identities, request)
     if (login.type === 'busy') return connection.destroy() // the client tries again, or another coordinator
     if (login.type === 'accepted') {
       handshake.identities = this.#withSuperuserIfTrusted(login.identities)
-      if (this.#isTrusted(login.identities)) this.#markTrusted(connection)
+      if (this.#hasTrustedIdentity(login.identities)) this.#markTrusted(connection)
     } else
       this.#options.logger.warn(
         { remote: connection.remote, scheme: request.scheme },
@@ -455,17 +471,17 @@ export class ZookeeperListener {
       this.#slots.putOnTrial(connection)
       return this.#onTrialPacket(connection, packet)
     }
-    const number = this.#services.takesClients() ? this.#services.nextConnection() : null
-    if (number === null) {
+    const connectionNumber = this.#services.takesClients() ? this.#services.nextConnection() : null
+    if (connectionNumber === null) {
       connection.destroy() // the client will try another coordinator
       return
     }
     const identities = this.#withSuperuserIfTrusted(identitiesOf(connection))
-    connection.handshake = { number, readOnlyAware: readOnly !== null, identities }
-    this.#connectionsByNumber.set(number, connection)
+    connection.handshake = { number: connectionNumber, readOnlyAware: readOnly !== null, identities }
+    this.#connectionsByNumber.set(connectionNumber, connection)
     this.#services.step({
       type: 'connect',
-      connection: number,
+      connection: connectionNumber,
       session: sessionId,
       passwordMatches: sessionId === 0n || this.#services.isPasswordOf(sessionId, password),
       timeoutMs: negotiateSessionTimeout(timeoutMs, this.#options.limits.sessionTimeout),
@@ -477,25 +493,30 @@ export class ZookeeperListener {
 
   // Calls from the coordinator. Most carry out an effect of `RequestQueueOutbox`.
 
-  isLocal(number: number): boolean {
-    return this.#connectionsByNumber.get(number)?.isLocal ?? false
+  isLocal(connectionNumber: number): boolean {
+    return this.#connectionsByNumber.get(connectionNumber)?.isLocal ?? false
   }
 
-  connected(number: number, session: bigint, timeoutMs: number): void {
-    const connection = this.#connectionsByNumber.get(number)
+  connected(connectionNumber: number, session: bigint, timeoutMs: number): void {
+    const connection = this.#connectionsByNumber.get(connectionNumber)
     if (connection !== undefined) {
       connection.session = session
       connection.timeoutMs = timeoutMs
     }
-    this.#sendConnectResponse(number, session, timeoutMs, this.#services.passwordOf(session))
+    this.#sendConnectResponse(connectionNumber, session, timeoutMs, this.#services.passwordOf(session))
   }
 
-  refused(number: number): void {
-    this.#sendConnectResponse(number, 0n, 0, NO_PASSWORD)
+  refused(connectionNumber: number): void {
+    this.#sendConnectResponse(connectionNumber, 0n, 0, NO_PASSWORD)
   }
 
-  #sendConnectResponse(number: number, sessionId: bigint, timeoutMs: number, password: Uint8Array): void {
-    const connection = this.#writableConnection(number)
+  #sendConnectResponse(
+    connectionNumber: number,
+    sessionId: bigint,
+    timeoutMs: number,
+    password: Uint8Array,
+  ): void {
+    const connection = this.#writableConnection(connectionNumber)
     if (connection === null) return
     const readOnly = connection.handshake?.readOnlyAware ? false : null
     this.#send(
@@ -504,8 +525,14 @@ export class ZookeeperListener {
     )
   }
 
-  reply(number: number, xid: number, zxid: number, err: ZkErrorCode, response: ZkResponse | null): void {
-    const connection = this.#writableConnection(number)
+  reply(
+    connectionNumber: number,
+    xid: number,
+    zxid: number,
+    err: ZkErrorCode,
+    response: ZkResponse | null,
+  ): void {
+    const connection = this.#writableConnection(connectionNumber)
     if (connection === null) return
     const answered = connection.traffic.answered(xid, zxid, this.#nowMs)
     if (answered !== null) this.traffic.add(answered.op, answered.ms)
@@ -516,8 +543,8 @@ export class ZookeeperListener {
     this.#send(connection, encodeReply({ xid, zxid, err }, response))
   }
 
-  notify(number: number, event: WatcherEvent): void {
-    const connection = this.#writableConnection(number)
+  notify(connectionNumber: number, event: WatcherEvent): void {
+    const connection = this.#writableConnection(connectionNumber)
     if (connection !== null) this.#send(connection, encodeWatchNotification(event))
   }
 
@@ -525,8 +552,8 @@ export class ZookeeperListener {
    * Returns the connection to send a reply on. Returns null if it is closed or has too many unsent replies,
    * so that the caller does not waste time encoding the reply.
    */
-  #writableConnection(number: number): ClientConnection | null {
-    const connection = this.#connectionsByNumber.get(number)
+  #writableConnection(connectionNumber: number): ClientConnection | null {
+    const connection = this.#connectionsByNumber.get(connectionNumber)
     if (connection === undefined || connection.isEnded) return null
     if (!connection.isOverfull) return connection
     this.#closeWithWarning(connection, OUTPUT_FULL_REASON)
@@ -541,27 +568,27 @@ export class ZookeeperListener {
     this.#services.scheduleIterationEnd()
   }
 
-  pause(number: number): void {
-    this.#connectionsByNumber.get(number)?.pause()
+  pause(connectionNumber: number): void {
+    this.#connectionsByNumber.get(connectionNumber)?.pause()
   }
 
-  resume(number: number): void {
-    this.#connectionsByNumber.get(number)?.resume()
+  resume(connectionNumber: number): void {
+    this.#connectionsByNumber.get(connectionNumber)?.resume()
   }
 
   /** Ends a connection after its replies have been sent. */
-  close(number: number): void {
-    const connection = this.#connectionsByNumber.get(number)
+  close(connectionNumber: number): void {
+    const connection = this.#connectionsByNumber.get(connectionNumber)
     if (connection === undefined) return
-    this.#connectionsByNumber.delete(number)
+    this.#connectionsByNumber.delete(connectionNumber)
     this.#awaitingFlush.delete(connection)
     connection.end()
     this.#closing.set(connection, this.#nowMs + CLOSING_MS)
   }
 
   /** Ends a connection at once, because the outcome of its requests is unknown. */
-  drop(number: number): void {
-    this.#connectionsByNumber.get(number)?.destroy()
+  drop(connectionNumber: number): void {
+    this.#connectionsByNumber.get(connectionNumber)?.destroy()
   }
 
   /** Sends the queued output of all connections. It is called at the end of an event loop iteration. */
@@ -584,9 +611,9 @@ export class ZookeeperListener {
     this.#closing.delete(connection)
     this.#awaitingFlush.delete(connection)
     this.#slots.free(connection)
-    const number = connection.handshake?.number
-    if (number === undefined || !this.#connectionsByNumber.delete(number)) return
-    this.#services.step({ type: 'connection-lost', connection: number })
+    const connectionNumber = connection.handshake?.number
+    if (connectionNumber === undefined || !this.#connectionsByNumber.delete(connectionNumber)) return
+    this.#services.step({ type: 'connection-lost', connection: connectionNumber })
     this.#services.scheduleIterationEnd()
   }
 
@@ -599,8 +626,9 @@ export class ZookeeperListener {
       if (isLate || (connection.handshake !== null && !mayHaveSession(connection, apps)))
         this.#closeUntrusted(connection, apps)
       const reason = this.#whyMustClose(connection, nowMs)
+      const closingDeadlineMs = this.#closing.get(connection)
       if (reason !== null) this.#closeWithWarning(connection, reason)
-      else if ((this.#closing.get(connection) ?? nowMs) < nowMs) connection.destroy()
+      else if (closingDeadlineMs !== undefined && closingDeadlineMs < nowMs) connection.destroy()
     }
     for (const warning of [this.#refusals, this.#delayedLogins]) warning.flush(this.#options.logger)
   }
@@ -628,6 +656,9 @@ const mayHaveSession = ({ isTrusted, isEncrypted }: ClientConnection, apps: Zook
 
 const actorOf = ({ ticket, remote }: ClientConnection): string =>
   describeActor(ticket?.split(':')[0] ?? null, remote)
+
+const loginText = ({ auth }: ZkRequestOfOp<'auth'>): string =>
+  new TextDecoder().decode(auth?.subarray(0, TICKET_BYTES_MAX))
 
 const identitiesOf = ({ initialIdentities, address }: ClientConnection): AuthIdentities =>
   initialIdentities.reduce(withIdentity, identitiesOfIpAddress(address))

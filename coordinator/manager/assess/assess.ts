@@ -4,7 +4,7 @@ import { type ChainContext, hasLasted } from '../chain-context.ts'
 import { once } from '../once.ts'
 import { type Blame, blameStall, blameStayingMembers } from './blame.ts'
 import { findOwnFault, mayBeHead, whyRetiring } from './conditions.ts'
-import { estimateBytesToCopy, holdBackMsOf, isOutrun } from './copies.ts'
+import { estimateBytesToCopy, trackHoldBackMs, trackOutrun } from './copies.ts'
 import { assessDelays } from './delays.ts'
 import type { AssessedChain, AssessedServer, Condition, ListedServer } from './grades.ts'
 import { hasRunningProbation, reviewProbation } from './probation.ts'
@@ -22,20 +22,8 @@ export function assessChain(chain: ChainContext): AssessedChain {
   const { view, config } = chain
   const members = config.members.map((member): ListedServer => ({ role: 'member', ...member }))
   const listed = config.joining ? [...members, asNonMember(config.joining, 'joiner')] : members
-  // The cache of each server's fault. Those of spares are added on demand.
-  const faults = new Map(listed.map((who) => [who, findOwnFault(chain, who)]))
-  const faultOf = (who: ListedServer) => {
-    if (!faults.has(who)) faults.set(who, findOwnFault(chain, who))
-    return faults.get(who) ?? null
-  }
+  const { faultOf, tie } = findFaults(chain, listed)
   const isHealthyAndStaying = (who: ListedServer) => !who.leaving && faultOf(who) === null
-
-  const healthyLeavers = members.filter((who) => who.leaving && faultOf(who) === null)
-  for (const [who, fault] of blameStayingMembers(chain, healthyLeavers, members.filter(isHealthyAndStaying)))
-    faults.set(who, fault)
-  // If exactly one member is to blame for a stall, that is its fault. A tie becomes `dispute` below.
-  const stall = blameStall(chain, members.filter(isHealthyAndStaying))
-  if (stall?.tiedWith.length === 0) faults.set(stall.who, stall.condition)
 
   const spares = once(() =>
     [...view.servers.values()]
@@ -60,8 +48,8 @@ export function assessChain(chain: ChainContext): AssessedChain {
       whyRetiring: whyRetiring(view, who.server),
       isForcedOut: view.drains.get(who.server) === 'at-once',
       bytesToCopy: estimateBytesToCopy(chain, who),
-      isOutrun: isOutrun(chain, who),
-      holdBackMs: holdBackMsOf(chain, who),
+      isOutrun: trackOutrun(chain, who),
+      holdBackMs: trackHoldBackMs(chain, who),
       ...who,
     }
   }
@@ -70,7 +58,6 @@ export function assessChain(chain: ChainContext): AssessedChain {
   // The probation of a spare advances only when that spare is assessed.
   if (hasRunningProbation(chain)) assessedSpares()
 
-  const tie = stall?.tiedWith.length === 0 ? null : stall
   const isTieInHearing = tie !== null && isHearingOpen(chain, tie.who, tie.condition)
   return {
     members: servers.filter(({ role }) => role === 'member'),
@@ -83,6 +70,36 @@ export function assessChain(chain: ChainContext): AssessedChain {
     ...delays,
     ...chain,
   }
+}
+
+/**
+ * Finds the fault of each server in three steps. Each step looks only at the members that the earlier ones
+ * have left without a fault, so their order decides who is removed:
+ *
+ * 1. A server's own fault, which its own report or its silence shows.
+ * 2. The faults of staying members that `blameStayingMembers` concludes from the reports of others.
+ * 3. The blame for a stall of the chain, if it falls on exactly one member. Otherwise it is returned as `tie`.
+ *
+ * A spare can only have a fault of its own, which `faultOf` looks up at its first call for that spare.
+ */
+function findFaults(chain: ChainContext, listed: readonly ListedServer[]) {
+  const faults = new Map(listed.map((who) => [who, findOwnFault(chain, who)]))
+  const healthyMembers = () => listed.filter((who) => who.role === 'member' && faults.get(who) === null)
+  const healthyStayers = () => healthyMembers().filter(({ leaving }) => !leaving)
+
+  const healthyLeavers = healthyMembers().filter(({ leaving }) => leaving)
+  for (const [who, fault] of blameStayingMembers(chain, healthyLeavers, healthyStayers()))
+    faults.set(who, fault)
+
+  const stall = blameStall(chain, healthyStayers())
+  const hasOneCulprit = stall !== null && stall.tiedWith.length === 0
+  if (hasOneCulprit) faults.set(stall.who, stall.condition)
+
+  const faultOf = (who: ListedServer) => {
+    if (!faults.has(who)) faults.set(who, findOwnFault(chain, who))
+    return faults.get(who) ?? null
+  }
+  return { faultOf, tie: hasOneCulprit ? null : stall }
 }
 
 /**

@@ -57,14 +57,14 @@ export function estimateBytesToCopy(chain: ChainContext, who: ListedServer): num
 }
 
 /**
- * Whether the chain's writes arrive faster than this joiner can copy them. The finding is stored in
+ * Returns whether the chain's writes arrive faster than this joiner can copy them. The finding is stored in
  * `state.outrunUntilMs`, so it still holds when the joiner has become a spare again. Otherwise that spare,
  * which lacks little, would at once displace the next joiner.
  *
  * The result is always false for a chain with one serving member, which needs even a slow joiner.
  */
 // Mutant: outrun-joiner-stays
-export function isOutrun(chain: ChainContext, who: ListedServer): boolean {
+export function trackOutrun(chain: ChainContext, who: ListedServer): boolean {
   const { view, state, config, reports } = chain
   if (who.role === 'member' || hasCaughtUp(chain, who)) return false
   const serving = config.members.filter((one) => one.serving && !one.leaving)
@@ -81,9 +81,11 @@ export function isOutrun(chain: ChainContext, who: ListedServer): boolean {
  * server that keeps crashing would starve a joiner:
  * 1. n3 is copying. n2 returns, lacks less, and displaces n3.
  * 2. n2 crashes before it serves, and registers again at once. It still lacks less, so it is chosen again.
+ *
+ * This call also keeps the spare's timer running (`hasLasted`), so every plan must make it.
  */
 // Mutant: crashing-server-starves-joiner
-export function holdBackMsOf(chain: ChainContext, who: ListedServer): number {
+export function trackHoldBackMs(chain: ChainContext, who: ListedServer): number {
   const { displacers, limits } = chain.state
   const joins = displacers.get(`${chain.config.chain}/${who.server}`)?.joins ?? 0
   if (who.role !== 'spare' || joins < JOINS_WITHOUT_WAIT) return 0

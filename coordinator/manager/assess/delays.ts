@@ -53,7 +53,7 @@ export function assessDelays(
     findQuickestChain(chain, candidates().filter(isHealthy), alternativeSize(chain, candidates())),
   )
   const tracked = isEnabled ? partsOf(staying) : []
-  const records = withoutToleratedParts(chain, tracked, trackSlowParts(chain, tracked, quickest))
+  const records = tolerateSlowParts(chain, tracked, trackSlowParts(chain, tracked, quickest))
 
   // A slow spare counts as proven at once, because it costs nothing to skip a spare for a moment.
   const slownessIn = (
@@ -158,10 +158,12 @@ function advancePatience(
 }
 
 /**
- * Leaves out the slow parts that the chain still tolerates, because its last replacements gained nothing
- * (futile-replacements.ts). It also records their servers there, and tells operators why the chain waits.
+ * Lets the chain tolerate its slow parts for a while if its last replacements gained nothing. It notes their
+ * servers in the streak (futile-replacements.ts), and tells operators why the chain waits.
+ *
+ * @returns the records of the parts that are not tolerated.
  */
-function withoutToleratedParts(
+function tolerateSlowParts(
   chain: ChainContext,
   parts: readonly Part[],
   records: ReadonlyMap<string, SlownessRecord>,

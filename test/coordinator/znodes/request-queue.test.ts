@@ -561,10 +561,10 @@ describe('bounds', () => {
 describe('signs of life', () => {
   test('a session that has sent several requests is reported once', () => {
     const { member, session } = openMember()
-    member.queue.takeTouched()
-    expect(member.queue.takeTouched()).toEqual([])
+    member.queue.takeActiveSessions()
+    expect(member.queue.takeActiveSessions()).toEqual([])
     member.request(1, PING_XID, ping)
     member.request(1, PING_XID, ping)
-    expect(member.queue.takeTouched()).toEqual([session])
+    expect(member.queue.takeActiveSessions()).toEqual([session])
   })
 })

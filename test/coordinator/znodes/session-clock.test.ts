@@ -18,24 +18,24 @@ test('a session expires once it was not heard for longer than its timeout', () =
   const clock = new SessionClock()
   clock.open(1n, 4_000, 100)
   clock.open(2n, 6_000, 100)
-  expect(clock.expired(4_100)).toEqual([])
-  expect(clock.expired(4_101)).toEqual([1n])
+  expect(clock.takeExpired(4_100)).toEqual([])
+  expect(clock.takeExpired(4_101)).toEqual([1n])
 })
 
 test('a touch restarts the timeout', () => {
   const clock = new SessionClock()
   clock.open(1n, 6_000, 100)
   clock.touch(1n, 5_000)
-  expect(clock.expired(11_000)).toEqual([])
-  expect(clock.expired(11_001)).toEqual([1n])
+  expect(clock.takeExpired(11_000)).toEqual([])
+  expect(clock.takeExpired(11_001)).toEqual([1n])
 })
 
 test('an expired session that is not closed is reported again after another timeout', () => {
   const clock = new SessionClock()
   clock.open(1n, 4_000, 0)
-  expect(clock.expired(5_000)).toEqual([1n])
-  expect(clock.expired(9_000)).toEqual([])
-  expect(clock.expired(9_001)).toEqual([1n])
+  expect(clock.takeExpired(5_000)).toEqual([1n])
+  expect(clock.takeExpired(9_000)).toEqual([])
+  expect(clock.takeExpired(9_001)).toEqual([1n])
 })
 
 test('a session that ended is forgotten, and a late touch does not bring it back', () => {
@@ -43,7 +43,7 @@ test('a session that ended is forgotten, and a late touch does not bring it back
   clock.open(1n, 4_000, 0)
   clock.close(1n)
   clock.touch(1n, 10)
-  expect(clock.expired(100_000)).toEqual([])
+  expect(clock.takeExpired(100_000)).toEqual([])
 })
 
 test('a touch that arrives out of order does not shorten the session', () => {
@@ -51,8 +51,8 @@ test('a touch that arrives out of order does not shorten the session', () => {
   clock.open(1n, 4_000, 0)
   clock.touch(1n, 3_000)
   clock.touch(1n, 1_000)
-  expect(clock.expired(7_000)).toEqual([])
-  expect(clock.expired(7_001)).toEqual([1n])
+  expect(clock.takeExpired(7_000)).toEqual([])
+  expect(clock.takeExpired(7_001)).toEqual([1n])
 })
 
 test('a new leader gives every session its full timeout', () => {
@@ -61,8 +61,8 @@ test('a new leader gives every session its full timeout', () => {
   clock.open(2n, 4_000, 0)
   // Session 1 has ended meanwhile, so the new leader does not list it.
   clock.restartAll([{ id: 2n, timeoutMs: 4_000 }], 50_000)
-  expect(clock.expired(54_000)).toEqual([])
-  expect(clock.expired(54_001)).toEqual([2n])
+  expect(clock.takeExpired(54_000)).toEqual([])
+  expect(clock.takeExpired(54_001)).toEqual([2n])
 })
 
 test('a stall of the leader neither counts against sessions nor restarts their timeouts', () => {
@@ -71,19 +71,19 @@ test('a stall of the leader neither counts against sessions nor restarts their t
   clock.open(2n, 40_000, 29_000)
   const stall = { lengthMs: 2_000, endMs: 30_000 }
   clock.extendDeadlines(stall.lengthMs, stall.endMs)
-  expect(clock.expired(42_000)).toEqual([])
-  expect(clock.expired(42_001)).toEqual([1n])
+  expect(clock.takeExpired(42_000)).toEqual([])
+  expect(clock.takeExpired(42_001)).toEqual([1n])
   // Session 2 opened only 1 s before the stall of 2 s ended, so its deadline is extended by 1 s only.
-  expect(clock.expired(70_000)).toEqual([])
-  expect(clock.expired(70_001)).toEqual([2n])
+  expect(clock.takeExpired(70_000)).toEqual([])
+  expect(clock.takeExpired(70_001)).toEqual([2n])
 })
 
 test('a resumed session has the timeout negotiated anew', () => {
   const clock = new SessionClock()
   clock.open(1n, 4_000, 0)
   clock.open(1n, 10_000, 1_000)
-  expect(clock.expired(11_000)).toEqual([])
-  expect(clock.expired(11_001)).toEqual([1n])
+  expect(clock.takeExpired(11_000)).toEqual([])
+  expect(clock.takeExpired(11_001)).toEqual([1n])
 })
 
 test('a session never expires before its timeout, whenever it is touched and checked', () => {
@@ -100,7 +100,7 @@ test('a session never expires before its timeout, whenever it is touched and che
         if (heard) {
           clock.touch(1n, nowMs)
           heardMs = nowMs
-        } else if (clock.expired(nowMs).length > 0) {
+        } else if (clock.takeExpired(nowMs).length > 0) {
           expiryCount++
           expect(nowMs - heardMs).toBeGreaterThan(2_000)
         }
