@@ -305,8 +305,8 @@ async function readControlRequest(request: IncomingMessage): Promise<ControlRequ
 async function readJson(request: IncomingMessage, charactersMax: number): Promise<unknown> {
   let text = ''
   try {
-    for await (const part of request) {
-      text += String(part)
+    for await (const part of request.setEncoding('utf8')) {
+      text += part
       if (text.length > charactersMax) return null
     }
     return JSON.parse(text)

@@ -67,6 +67,7 @@ type ParsedStatus = ParsedServerStatus | ParsedCoordinatorStatus
 
 export class ClusterStatusPoller {
   readonly #options: ClusterStatusPollerOptions
+  /** An address is the `host:port` of an http listener, or the name of a server that `#client` polls. */
   readonly #lastStatusByAddress = new Map<string, ParsedStatus>()
   /** The missed answers in a row, by address. A timeout adds one, and any other failure sets `MISSES_MAX`. */
   readonly #missCounts = new Map<string, number>()
@@ -156,10 +157,11 @@ export class ClusterStatusPoller {
       Promise.all(this.#httpAddresses.map((address) => this.#pollViaHttp(address))),
       this.#pollViaClient(),
     ])
-    const names = viaHttp.map(({ lastStatus, address }) =>
+    // A server that is polled in both ways counts once.
+    const namesViaHttp = viaHttp.map(({ lastStatus, address }) =>
       lastStatus?.type === 'server' ? lastStatus.server.name : this.#nameOf(address),
     )
-    const processes = [...viaHttp, ...viaClient.filter(({ address }) => !names.includes(address))]
+    const processes = [...viaHttp, ...viaClient.filter(({ address }) => !namesViaHttp.includes(address))]
     const rates = this.#updateRates(processes)
     const servers = processes.flatMap((polled) => toServerStatus(polled, rates.byAddress) ?? []).sort(byName)
     const coordinators = processes.flatMap((polled) => toCoordinatorStatus(polled) ?? []).sort(byName)
@@ -193,21 +195,22 @@ export class ClusterStatusPoller {
     const status = await this.#fetchStatus(address)
     if (status.type === 'answered')
       return this.#recordAnswer(address, parseProcessStatus(status.text, address), { error: null })
-    return this.#recordAnswer(address, null, { error: status.error, isLate: status.type === 'timed-out' })
+    const hasTimedOut = status.type === 'timed-out'
+    return this.#recordAnswer(address, null, { error: status.error, hasTimedOut })
   }
 
   /** Stores the status of a process, or counts a missed answer. */
   #recordAnswer(
     address: string,
     parsed: ParsedStatus | null,
-    answer: { readonly error: string | null; readonly isLate?: boolean },
+    answer: { readonly error: string | null; readonly hasTimedOut?: boolean },
   ): PolledProcess {
     if (parsed !== null) this.#lastStatusByAddress.set(address, parsed)
     const lastStatus = this.#lastStatusByAddress.get(address) ?? null
     const error =
       answer.error ?? (parsed === null ? 'the program at this address is not part of a cluster' : null)
     let misses = parsed === null ? MISSES_MAX : 0
-    if (answer.isLate === true) misses = (this.#missCounts.get(address) ?? 0) + 1
+    if (answer.hasTimedOut === true) misses = (this.#missCounts.get(address) ?? 0) + 1
     this.#missCounts.set(address, misses)
     // Up to `MISSES_MAX - 1` timeouts in a row do not count as a failure, because the process may only be
     // busy.
@@ -230,18 +233,18 @@ export class ClusterStatusPoller {
       this.#nextClient = null
     }
     if (this.#client === null) return []
-    const names = [...this.#lastStatusByAddress.keys()].filter(
+    const knownNames = [...this.#lastStatusByAddress.keys()].filter(
       (address) => !this.#httpAddresses.includes(address),
     )
     const all = await this.#client.status({ timeoutMs: STATUS_TIMEOUT_MS }).catch(() => [])
     const answered = all.map(({ server, status, error }): PolledProcess => {
-      const isLate = error instanceof StoreError && error.code === 'TIMEOUT'
+      const hasTimedOut = error instanceof StoreError && error.code === 'TIMEOUT'
       return this.#recordAnswer(server, status && toParsedServerStatus(status, server), {
         error: error?.message ?? null,
-        isLate,
+        hasTimedOut,
       })
     })
-    const absent = names.filter((name) => !all.some(({ server }) => server === name))
+    const absent = knownNames.filter((name) => !all.some(({ server }) => server === name))
     return [
       ...answered,
       ...absent.map((name) => this.#recordAnswer(name, null, { error: 'its address is unknown' })),
@@ -283,7 +286,9 @@ export class ClusterStatusPoller {
 interface PolledProcess {
   readonly address: string
   readonly lastStatus: ParsedStatus | null
+  /** Whether the process counts as answering. That includes a late one. */
   readonly answers: boolean
+  /** Whether this poll has timed out, but fewer than `MISSES_MAX` in a row have. */
   readonly isLate: boolean
   readonly error: string | null
   /** The latency histograms. Null if the process is not a data server, or did not answer this poll. */

@@ -85,11 +85,11 @@ export const slotMoveTimeouts = (pace: number) => ({
   moveBackoffMs: 1_000 * pace,
 })
 /**
- * Delay before a store flushes to disk, in runs of the quorum protocol. That protocol truncates its log after
- * each flush. So with a short delay, a lagging member often needs entries that are already deleted, which we
- * want to test.
+ * Delay before a store flushes to disk, in runs of all protocols that have a `groupObserver`. The quorum
+ * protocol truncates its log after each flush. So with a short delay, a lagging member often needs entries
+ * that are already deleted, which we want to test.
  */
-const QUORUM_BATCH_MS = 500
+const GROUP_FLUSH_DELAY_MS = 500
 /**
  * A limit on the results of earlier writes that the head remembers for one client session. It is so low that
  * pipelined writes reach it, and the head answers OVERLOADED.
@@ -361,7 +361,7 @@ export class SimCluster extends SimWorld {
       extend: this.#options.extend,
       trustsClients: hasCachesOrMirrors(this.shape) && this.shape.trustedCaches,
       hasSmallCopies: () => this.#hasSmallCopies,
-      ...(this.groupObserver === null ? {} : { batchDelayMs: QUORUM_BATCH_MS }),
+      ...(this.groupObserver === null ? {} : { batchDelayMs: GROUP_FLUSH_DELAY_MS }),
       ...(makeHost === undefined ? {} : { makeHost }),
       settings: {
         replication,
@@ -387,6 +387,7 @@ export class SimCluster extends SimWorld {
           ? {}
           : { onCommitted: this.groupObserver.onCommitted }),
       },
+      // This comes last, because it replaces the whole `settings` and `hooks` above.
       ...(measured && {
         zone: process.name,
         hasIntruder: false,
@@ -576,10 +577,11 @@ export class SimCluster extends SimWorld {
    */
   #runCheck(process: SimProcess, check: () => void): void {
     if (this.#options.onFailure === undefined) check()
-    else this.#guarded(process, check)
+    else this.#recordViolationOf(process, check)
   }
 
-  #guarded(process: SimProcess, check: () => void): void {
+  /** Runs a check, and records what it throws as the run's failure. After a failure, no check runs. */
+  #recordViolationOf(process: SimProcess, check: () => void): void {
     if (this.failure !== null) return
     try {
       check()
@@ -599,7 +601,7 @@ export class SimCluster extends SimWorld {
   protected override onRan(process: SimProcess): void {
     // The configurations of the chains are known only from watching the coordinators.
     if (this.#options.measured !== undefined && !this.managers.has(process.name)) return
-    this.#guarded(process, () => {
+    this.#recordViolationOf(process, () => {
       this.observer.checkAfterEvent(process.name)
       this.groupObserver?.checkAfterEvent(process.name)
       for (const server of this.servers)

@@ -213,19 +213,17 @@ async function checkCutOffServers(cluster: SimCluster): Promise<void> {
 
 async function requireWrites(cluster: SimCluster, requirement: WriteRequirement): Promise<void> {
   const pendingChains = new Set(cluster.chains)
-  const isDone = () => {
-    for (const chain of pendingChains) {
-      const config = cluster.config(chain)
-      if (
-        config === null ||
-        findViableMember(cluster, config) === null ||
-        keyIn(requirement.slotsOf(config)) === null
-      )
-        pendingChains.delete(chain)
-    }
-    return pendingChains.size === 0
+  const canBeWritten = (config: ChainConfig | null) =>
+    config !== null &&
+    findViableMember(cluster, config) !== null &&
+    keyIn(requirement.slotsOf(config)) !== null
+  // A chain is excused for good if it cannot be written at any one moment. The writer removes the others.
+  const excuseUnwritableChains = () => {
+    for (const chain of pendingChains) if (!canBeWritten(cluster.config(chain))) pendingChains.delete(chain)
   }
-  if (cluster.failure !== null || isDone()) return
+  if (cluster.failure !== null) return
+  excuseUnwritableChains()
+  if (pendingChains.size === 0) return
   const writer = startWriter(cluster, pendingChains, requirement)
   const what = () => {
     const configs = [...pendingChains].flatMap((chain) => cluster.config(chain) ?? [])
@@ -234,7 +232,10 @@ async function requireWrites(cluster: SimCluster, requirement: WriteRequirement)
     )
     return `a write is acknowledged while the faults last: ${descriptions.join(', ')}`
   }
-  await advanceTimeUntilOrFail(cluster, what, requirement.withinS, isDone)
+  await advanceTimeUntilOrFail(cluster, what, requirement.withinS, () => {
+    excuseUnwritableChains()
+    return pendingChains.size === 0
+  })
   writer.process.crash('stop')
 }
 

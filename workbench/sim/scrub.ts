@@ -29,11 +29,15 @@ export async function scrubAllChains(cluster: SimCluster): Promise<void> {
       ? cluster.members(chain).every((member) => hasEnded(member, chain))
       : cluster.members(chain).some((member) => hasEnded(member, chain)) &&
         cluster.members(chain).every(({ server }) => server?.damage.reasonFor(chain) === null)
+  const setOrderAtRunningServers = (newOrder: string | null) => {
+    for (const { server } of cluster.servers) if (server !== null) server.scrubs.order = newOrder
+  }
   await advanceTimeUntilOrFail(cluster, 'the scrub ends, and the chains are whole', SCRUB_WITHIN_S, () => {
-    for (const { server } of cluster.servers) if (server !== null) server.scrubs.order = order
+    // Repeat the order at every poll, so that a server that has restarted gets it, too.
+    setOrderAtRunningServers(order)
     return cluster.chains.every(isChainDone) && (keepsDamagedMembers || cluster.isWhole)
   })
-  for (const { server } of cluster.servers) if (server !== null) server.scrubs.order = null
+  setOrderAtRunningServers(null)
 }
 
 /**

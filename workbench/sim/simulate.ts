@@ -115,8 +115,8 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
   const cluster = createCluster(rng, shape, plan, options, usesRedis ? isProxy : null)
   const znodes = addZnodeClients(cluster)
   const redis = usesRedis ? new RedisWorkload(cluster, rng.fork('redis clients'), isProxy) : null
-  const faults = { faultsDone: 0, faultsFromSeconds: 0 }
-  await runPhases(cluster, plan, redis, faults).catch((error) => {
+  const faultProgress = { faultsDone: 0, faultsFromSeconds: 0 }
+  await runPhases(cluster, plan, redis, faultProgress).catch((error) => {
     if (!(error instanceof GuaranteeSuspended)) throw error
     cluster.trace.add(cluster.scheduler.nowUs, 'nemesis', `the run ends early: ${error.message}`)
   })
@@ -126,7 +126,7 @@ export async function simulate(given: SimulationOptions): Promise<SimulationResu
     leasesHold && writesStay ? checkKvClientHistory(cluster) : null,
     checkZnodeClientHistory(cluster, znodes.history),
   ]
-  return resultOf(cluster, plan, faults, verdicts, znodes, redis?.check(plan) ?? null)
+  return resultOf(cluster, plan, faultProgress, verdicts, znodes, redis?.check(plan) ?? null)
 }
 
 /** @param isProxy - tells which Redis listeners are proxies. It is null in a run without Redis. */
@@ -153,7 +153,7 @@ function createCluster(
     environment: plan.environment,
     rng: rng.fork('cluster'),
     trace: new HashedEventTrace(options.trace),
-    leasesHold: leasesHold,
+    leasesHold,
     slotsStay: !plan.kinds.some((kind) => SLOT_MOVE_FAULT_KINDS.includes(kind)),
     ...(options.makeHost === undefined ? {} : { makeHost: options.makeHost }),
     ...(isProxy !== null && { extend: createRedisExtensionFactory(isProxy) }),
@@ -365,6 +365,7 @@ function drawPlan(
   const names = (prefix: string, count: number) =>
     Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`)
   const usualSeconds = rng.fork('duration').between(10, 30)
+  // This compares identity: only the range that `drawShape` has drawn counts, not an equal one of the caller.
   const hasBusyClients = shape.thinkMs === BUSY_THINK_MS && shape.clients > 0
   const seconds =
     options.faultSeconds ?? (hasBusyClients ? usualSeconds / BUSY_RUN_DURATION_DIVISOR : usualSeconds)
@@ -381,10 +382,9 @@ function drawPlan(
     everyKind: options.faultsPerSecond !== undefined,
     ...supportedKinds(options),
   }
-  const plan = (shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan)(
-    rng.fork('faults'),
-    generatorOptions,
-  )
+  // A cluster without data servers is an election storm (`drawStormShape`).
+  const generatePlan = shape.servers === 0 ? generateElectionStormPlan : generateFaultPlan
+  const plan = generatePlan(rng.fork('faults'), generatorOptions)
   return { ...plan, clients: shape.clients }
 }
 
@@ -402,11 +402,11 @@ function supportedKinds({ faults, replication = 'craq' }: SimulationOptions): {
   return { kinds: (faults ?? DEFAULT_FAULT_KINDS).filter((kind) => !unsupported.includes(kind)) }
 }
 
-type FaultsDone = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: SimulationResult[Field] }
+type FaultProgress = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: SimulationResult[Field] }
 
 /**
- * Runs the phases of a simulation: the faults, the check of progress, and the recovery. It notes the faults
- * that happened in `done`.
+ * Runs the phases of a simulation: the faults, the check of progress, and the recovery. It writes to
+ * `faultProgress` as it goes, because the caller needs those numbers also if it throws.
  *
  * @throws {GuaranteeSuspended} a member that has lost files goes on alone.
  */
@@ -414,7 +414,7 @@ async function runPhases(
   cluster: SimCluster,
   plan: FaultPlan,
   redis: RedisWorkload | null,
-  done: FaultsDone,
+  faultProgress: FaultProgress,
 ): Promise<void> {
   cluster.boot()
   await advanceTimeUntilOrFail(cluster, 'the chains begin', BEGIN_WITHIN_S, () => cluster.isWhole)
@@ -426,12 +426,12 @@ async function runPhases(
   const beganUs = cluster.scheduler.nowUs
   nemesis.begin()
   redis?.onBegun()
-  done.faultsFromSeconds = beganUs / 1e6
+  faultProgress.faultsFromSeconds = beganUs / 1e6
   try {
     await cluster.runForSeconds(plan.durationMs / 1000)
   } finally {
     const lastedMs = Math.ceil((cluster.scheduler.nowUs - beganUs) / 1000) // the run may have ended early
-    done.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
+    faultProgress.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   }
   // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
   const { treeStays, writesStay } = guaranteesUnderFaultPlan(plan)
@@ -477,7 +477,7 @@ async function awaitRecovery(cluster: SimCluster, plan: FaultPlan, nemesis: Neme
 function resultOf(
   cluster: SimCluster,
   plan: FaultPlan,
-  faults: FaultsDone,
+  faultProgress: FaultProgress,
   verdicts: readonly (LinearizabilityVerdict | null)[],
   znodes: SharedZnodeWorkloadState,
   redis: RedisWorkloadResult | null,
@@ -496,7 +496,7 @@ function resultOf(
     redis,
     readings: { ...znodes.readings },
     plan,
-    ...faults,
+    ...faultProgress,
     undecided:
       verdicts.flatMap((verdict) => verdict?.parts ?? []).filter(({ conclusion }) => conclusion === 'unknown')
         .length + (redis?.undecided ?? 0),

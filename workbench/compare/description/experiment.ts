@@ -93,7 +93,7 @@ export interface MeasurementPoint {
   readonly syncDelaysMs: readonly number[]
   /** If there are any, the measurement keeps a timeline. */
   readonly faults: readonly ReplicaFault[]
-  /** The length of a slice with faults. Any other slice goes on until it has enough requests. */
+  /** The length of a slice, which is one measurement. Without faults, it goes on until it has enough requests. */
   readonly sliceMs: number
 }
 
@@ -324,8 +324,9 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
   const outstanding = parameter('outstanding') ?? DEFAULTS.outstanding
   if (perSecond === null && outstanding < clients)
     throw new ExperimentError(`outstanding: each of the ${clients} clients needs at least one request`)
-  const hasFarHosts =
-    (regions ?? settings.link ?? []).length > 0 && network.links.some(({ delayMs }) => delayMs > 0)
+  // The `delay` setting alone is the same on every link, so it makes no replica nearer than another.
+  const mayLinksDiffer = regions !== undefined || (settings.link ?? []).length > 0
+  const hasFarHosts = mayLinksDiffer && network.links.some(({ delayMs }) => delayMs > 0)
   return {
     x,
     replicas,
@@ -347,7 +348,7 @@ function buildPoint(settings: ExperimentCaseSettings, x: number | null): Measure
   }
 }
 
-/** If every replica has a site, the sites are given, and which of them has the head or leader is not. */
+/** If every replica has a site, the default is `best`: each protocol chooses the site of its head or leader. */
 function placementOf(settings: ExperimentCaseSettings, { sites }: NetworkConditions, replicas: number) {
   const names = Array.from({ length: replicas }, (_, i) => replicaNameAtIndex(i))
   const placement = settings.placement ?? (names.every((name) => name in sites) ? 'best' : 'given')

@@ -4,7 +4,7 @@
  * - `mean` is the mean time of a request. Reads and writes count with their shares in the workload.
  * - `dirty-reads` is the share of the reads that a replica could not answer at once, because it had to hear
  *   from the tail, the primary or the leader.
- * - `cpu` is the CPU time of all replicas together for one request.
+ * - `cpu` is the CPU time of all replicas and coordinators together for one request.
  */
 export const METRIC_NAMES = [
   'throughput',

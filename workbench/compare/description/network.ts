@@ -88,7 +88,7 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
   const replicas = Array.from({ length: settings.replicas }, (_, i) => replicaNameAtIndex(i))
   const clients = Array.from({ length: settings.clients }, (_, i) => clientNameAtIndex(i))
   const hosts = [...replicas, ...clients]
-  const groups = new Map<string, readonly string[]>([
+  const builtInGroups = new Map<string, readonly string[]>([
     ...hosts.map((host) => [host, [host]] as const),
     ['last', replicas.slice(-1)],
     ['clients', clients],
@@ -101,7 +101,8 @@ export function parseNetworkConditions(settings: NetworkSettings): NetworkCondit
   )
   const distanceMs = (from?: string, to?: string) =>
     from === undefined || to === undefined ? 0 : regionDelayMs({ from, to })
-  const sites = { ...regions, ...addSites(groups, settings.sites) }
+  const { siteByHost, groups } = parseSites(settings.sites, builtInGroups)
+  const sites = { ...regions, ...siteByHost }
   const rules = settings.links.map((text) => parseLinkRule(text, groups))
 
   const bandwidths: Record<string, number> = {}
@@ -142,11 +143,16 @@ export const sitesOfClients = (point: {
 }): (string | null)[] =>
   Array.from({ length: point.clients }, (_, i) => point.network.sites[clientNameAtIndex(i)] ?? null)
 
-type HostGroups = Map<string, readonly string[]>
+/** The hosts that each name in a `site` or `link` setting stands for. */
+type HostGroups = ReadonlyMap<string, readonly string[]>
 
-/** Adds each site to the groups of hosts that a link may name. @returns the site of each host. */
-function addSites(groups: HostGroups, texts: readonly string[]): Record<string, string> {
-  const sites: Record<string, string> = {}
+/** Returns the site of each host, and the built-in groups together with one group for each site. */
+function parseSites(
+  texts: readonly string[],
+  builtInGroups: HostGroups,
+): { siteByHost: Record<string, string>; groups: HostGroups } {
+  const groups = new Map(builtInGroups)
+  const siteByHost: Record<string, string> = {}
   for (const text of texts) {
     const [, site, list] = /^([a-z]\w*)=(.+)$/i.exec(text) ?? []
     if (site === undefined || list === undefined)
@@ -154,12 +160,13 @@ function addSites(groups: HostGroups, texts: readonly string[]): Record<string, 
     if (groups.has(site)) throw new ExperimentError(`site: the name ${site} is in use already`)
     const members = list.split(',').flatMap((name) => findHostGroup(groups, { name, setting: 'site' }))
     for (const host of members) {
-      if (sites[host] !== undefined) throw new ExperimentError(`site: ${host} is in ${sites[host]} already`)
-      sites[host] = site
+      if (siteByHost[host] !== undefined)
+        throw new ExperimentError(`site: ${host} is in ${siteByHost[host]} already`)
+      siteByHost[host] = site
     }
     groups.set(site, members)
   }
-  return sites
+  return { siteByHost, groups }
 }
 
 /** One parsed value of the `link` setting. */

@@ -24,9 +24,22 @@ const FULL_WINDOW_POLL_MS = 0.1
 /** The wait for the last answers ends when none has come for this long, plus the lead-in. */
 const DRAIN_TIMEOUT_MS = 2000
 /** A closed loop begins its measurement after this time even if some first requests have no answer. */
-const FIRST_ANSWERS_MS_MAX = 10_000
-/** The values that an open loop has in flight stay below this size, because a client accepts 48 MiB. */
+const SETTLING_MS_MAX = 10_000
+/** The values that one client of an open loop has in flight stay below this size, because a client accepts 48 MiB. */
 const WRITTEN_BYTES_MAX = 32e6
+
+/** The phases of a slice, in their order. A slice may skip `settling` and `extended`. */
+type Phase =
+  /** The load runs for `leadInMs`, and nothing is counted. */
+  | 'lead-in'
+  /** A closed loop waits until its first requests, and `leadInWrites` writes, have ended. */
+  | 'settling'
+  | 'measuring'
+  /** `measureMs` has passed, and the measurement goes on until it has enough requests. */
+  | 'extended'
+  /** The measurement has ended, and the runner waits for the last answers. */
+  | 'draining'
+  | 'drained'
 
 export interface LoadClock {
   now(): number
@@ -82,10 +95,7 @@ export class SliceLoadRunner {
   readonly #tally: RequestTally
   readonly #requests: RequestState[] = []
   readonly #windows: Window[] = []
-  /**
-   * In the phase `extended`, the minimum duration has passed, and the measurement waits for enough requests.
-   */
-  #phase: 'lead-in' | 'first-answers' | 'measuring' | 'extended' | 'draining' | 'drained' = 'lead-in'
+  #phase: Phase = 'lead-in'
   #inFlight = 0
   #firstInFlight = 0
   #endedWrites = 0
@@ -117,15 +127,15 @@ export class SliceLoadRunner {
     if (loop.type === 'closed') this.#issueFirst(nowMs)
     if (loop.type === 'open' || hasTimeline) {
       this.#tally.beginAt(nowMs + leadInMs)
-      this.#clock.after(leadInMs, () => this.#begin())
+      this.#clock.after(leadInMs, () => this.#beginMeasuring())
       return
     }
     // The first requests of a closed loop find empty queues, so the lead-in lasts until they have ended.
     this.#clock.after(leadInMs, () => {
       if (this.#phase === 'drained') return
-      this.#phase = 'first-answers'
-      if (this.#hasSettled) this.#beginNow()
-      else this.#clock.after(FIRST_ANSWERS_MS_MAX, () => this.#beginNow())
+      this.#phase = 'settling'
+      if (this.#hasSettled) this.#endSettling()
+      else this.#clock.after(SETTLING_MS_MAX, () => this.#endSettling())
     })
   }
 
@@ -175,6 +185,7 @@ export class SliceLoadRunner {
 
   #issueFirst(nowMs: number): void {
     const { startGapMs = 0 } = this.#load
+    // A real timer cannot wait for less than a millisecond, so requests that are due sooner start at once.
     for (const [i, request] of this.#requests.entries())
       if (i * startGapMs < 1) this.#issue(request, this.#generator.next(), nowMs)
       else this.#clock.after(i * startGapMs, () => this.#issueNext(request, this.#clock.now()))
@@ -254,7 +265,7 @@ export class SliceLoadRunner {
     } else if (error === null) this.#issueNext(request, nowMs)
     else this.#clock.after(AFTER_ERROR_MS, () => this.#issueNext(request, this.#clock.now()))
     if (this.#phase === 'extended') this.#endIfEnough()
-    else if (this.#phase === 'draining') this.#finishIfAllAnswered()
+    else if (this.#phase === 'draining') this.#becomeDrainedIfAllAnswered()
   }
 
   #recordOutcome(request: RequestState, error: string | null, nowMs: number): void {
@@ -272,7 +283,7 @@ export class SliceLoadRunner {
     if (request.isWrite) this.#endedWrites++
     if (request.isFirst) this.#firstInFlight--
     request.isFirst = false
-    if (this.#phase === 'first-answers' && this.#hasSettled) this.#beginNow(nowMs)
+    if (this.#phase === 'settling' && this.#hasSettled) this.#endSettling(nowMs)
   }
 
   get #hasSettled(): boolean {
@@ -284,17 +295,17 @@ export class SliceLoadRunner {
       this.#issue(request, this.#generator.next(), nowMs)
   }
 
-  #beginNow(nowMs = this.#clock.now()): void {
-    if (this.#phase !== 'first-answers') return
+  #endSettling(nowMs = this.#clock.now()): void {
+    if (this.#phase !== 'settling') return
     this.#tally.beginAt(nowMs)
-    this.#begin()
+    this.#beginMeasuring()
   }
 
-  #begin(): void {
+  #beginMeasuring(): void {
     if (this.#phase === 'drained') return
     this.#phase = 'measuring'
     this.#options.onBegin?.()
-    this.#clock.after(Math.max(0, this.#tally.endMs - this.#clock.now()), () => this.#end())
+    this.#clock.after(Math.max(0, this.#tally.endMs - this.#clock.now()), () => this.#beginDraining())
     if (this.#load.enough === undefined) return
     this.#clock.after(this.#load.measureMs, () => {
       if (this.#phase !== 'measuring') return
@@ -306,10 +317,10 @@ export class SliceLoadRunner {
   #endIfEnough(): void {
     if (!this.#tally.hasEnough) return
     this.#tally.endAt(this.#clock.now())
-    this.#end()
+    this.#beginDraining()
   }
 
-  #end(): void {
+  #beginDraining(): void {
     if (this.#phase === 'draining' || this.#phase === 'drained') return
     this.#phase = 'draining'
     this.#options.onEnd?.()
@@ -317,10 +328,10 @@ export class SliceLoadRunner {
     this.issueDue()
     this.#clock.after(CATCH_UP_MS, () => {
       this.#countUnsent()
-      this.#finishIfAllAnswered()
+      this.#becomeDrainedIfAllAnswered()
     })
     this.#watchDrainTimeout()
-    this.#finishIfAllAnswered()
+    this.#becomeDrainedIfAllAnswered()
   }
 
   #watchDrainTimeout(): void {
@@ -329,7 +340,7 @@ export class SliceLoadRunner {
     else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchDrainTimeout())
   }
 
-  #finishIfAllAnswered(): void {
+  #becomeDrainedIfAllAnswered(): void {
     if (this.#inFlight === 0 && this.nextDueMs === Number.POSITIVE_INFINITY) this.#becomeDrained()
   }
 

@@ -49,7 +49,8 @@ class Outcomes {
  * Counts the requests of one slice. A latency or an error belongs to the time at which its request started.
  */
 export class RequestTally {
-  #measureMs: number
+  /** The length of the measurement. With `enough`, it is the time limit until `endAt` shortens it. */
+  #lengthMs: number
   readonly #enough: LoadSpec['enough']
   readonly #isOpenLoop: boolean
   readonly #intervalMs: number
@@ -58,13 +59,14 @@ export class RequestTally {
   readonly #sitesOfClients: readonly (string | null)[]
   readonly #bySite = new Map<string, Outcomes>()
   #beginMs = Number.POSITIVE_INFINITY
+  /** The successful requests, each weighted by `#shareInSlice`. */
   #weightedSuccesses = 0
   /** The successful requests that began in the slice. */
   readonly #completed = { reads: 0, writes: 0 }
 
   constructor({ measureMs, enough, loop, sites = [], hasTimeline }: LoadSpec) {
     const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
-    this.#measureMs = enough?.msMax ?? measureMs
+    this.#lengthMs = enough?.msMax ?? measureMs
     this.#enough = enough
     this.#isOpenLoop = loop.type === 'open'
     this.#intervalMs = measureMs / intervals
@@ -80,7 +82,7 @@ export class RequestTally {
 
   /** Ends the measurement before its time limit. No request may have ended later than `atMs`. */
   endAt(atMs: number): void {
-    this.#measureMs = Math.min(this.#measureMs, atMs - this.#beginMs)
+    this.#lengthMs = Math.min(this.#lengthMs, atMs - this.#beginMs)
   }
 
   /** Whether as many reads and writes have succeeded as the load asks for. */
@@ -90,7 +92,7 @@ export class RequestTally {
   }
 
   get endMs(): number {
-    return this.#beginMs + this.#measureMs
+    return this.#beginMs + this.#lengthMs
   }
 
   succeeded(request: RequestTimingSample, nowMs: number): void {
@@ -114,7 +116,7 @@ export class RequestTally {
   figures(): SliceFigures {
     const atMs = (i: number) => Math.round(i * this.#intervalMs)
     const sites = [...this.#bySite].map(([site, outcomes]) => [site, outcomes.summary()])
-    const perMs = this.#weightedSuccesses / this.#measureMs
+    const perMs = this.#weightedSuccesses / this.#lengthMs
     return {
       perSecond: Math.round(perMs * (1000 * 100)) / 100, // with two decimal places
       ...this.#total.summary(),
@@ -137,7 +139,7 @@ export class RequestTally {
   }
 
   #beganInSlice({ startedMs }: RequestTimingSample): boolean {
-    return startedMs >= this.#beginMs && startedMs - this.#beginMs < this.#measureMs
+    return startedMs >= this.#beginMs && startedMs - this.#beginMs < this.#lengthMs
   }
 
   #add(request: RequestTimingSample, latencyMs: number | null, outcome: Outcome): void {

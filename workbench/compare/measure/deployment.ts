@@ -39,7 +39,7 @@ export class BenchmarkDeployment {
   #cpuPercent: number | null = null
   readonly #stopThrottleByPid = new Map<number, () => void>()
   /** The last known CPU time of each server. A server that was killed keeps it. */
-  readonly #cpuUs = new Map<string, number>()
+  readonly #cpuUsByServer = new Map<string, number>()
   readonly #coordinatorCpuUsByPid = new Map<number, number>()
   /** The records that the system holds. */
   records: Pick<WorkloadSpec, 'recordCount' | 'valueBytes'> | null = null
@@ -118,21 +118,29 @@ export class BenchmarkDeployment {
   /** Returns the CPU time of each replica so far, `n1` first, or null if it is unknown. */
   cpuUs(): number[] | null {
     if (this.system.isRemote) return null
-    for (const { name, pid } of this.system.servers) {
-      const us = readLiveThreadsTotalCpuUs(pid)
-      if (us !== null) this.#cpuUs.set(name, us)
-    }
-    const timesUs = this.#members.flatMap((server) => this.#cpuUs.get(server) ?? [])
+    this.#updateServerCpuTimes()
+    const timesUs = this.#members.flatMap((server) => this.#cpuUsByServer.get(server) ?? [])
     return timesUs.length === this.#members.length ? timesUs : null
   }
 
   /** Returns the CPU time of all coordinators so far, including those that have ended. */
   coordinatorCpuUs(): number {
+    this.#updateCoordinatorCpuTimes()
+    return [...this.#coordinatorCpuUsByPid.values()].reduce((sum, us) => sum + us, 0)
+  }
+
+  #updateServerCpuTimes(): void {
+    for (const { name, pid } of this.system.servers) {
+      const us = readLiveThreadsTotalCpuUs(pid)
+      if (us !== null) this.#cpuUsByServer.set(name, us)
+    }
+  }
+
+  #updateCoordinatorCpuTimes(): void {
     for (const pid of this.system.coordinatorPids?.() ?? []) {
       const us = readLiveThreadsTotalCpuUs(pid)
       if (us !== null) this.#coordinatorCpuUsByPid.set(pid, us)
     }
-    return [...this.#coordinatorCpuUsByPid.values()].reduce((sum, us) => sum + us, 0)
   }
 
   /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
@@ -159,8 +167,8 @@ export class BenchmarkDeployment {
     this.#stopThrottleByPid.delete(pid)
     if (fault.type === 'slow') return void this.#stopThrottleByPid.set(pid, throttleProcess(pid, fault))
     // Remember the CPU times, which cannot be read after the kill. A node's coordinator ends with it.
-    this.cpuUs()
-    this.coordinatorCpuUs()
+    if (!this.system.isRemote) this.#updateServerCpuTimes()
+    this.#updateCoordinatorCpuTimes()
     process.kill(pid, 'SIGKILL')
     this.#quotaGroups?.raise(name)
   }

@@ -93,17 +93,21 @@ const samplesOf = ({ analysis, experimentCase, metric }: ChartPanel, contender: 
     return figure === null ? [] : [{ point, x: point.x ?? 0, figure }]
   })
 
+/** A value of the parameter that varies, and the metric's figure there. Neither is in pixels. */
+type DataPoint = readonly [x: number, figure: number]
+
 /** Returns the numbers of the paper if the experiment has any, and otherwise those of the formulas. */
-function expectationsOf({ analysis, experimentCase, metric }: ChartPanel, contender: Contender): SvgPoint[] {
+function expectationsOf({ analysis, experimentCase, metric }: ChartPanel, contender: Contender): DataPoint[] {
   const { description, cases } = analysis.experiment
   if (description.published !== undefined) {
+    // An experiment gives the paper's numbers only for the first metric of its first case.
     const isFirst = experimentCase === cases[0] && metric === experimentCase.show[0]
     const published = isFirst ? (description.published[contender.name] ?? []) : []
     return published.flatMap(([x = 0, y = 0]) =>
       experimentCase.points.some((point) => point.x === x) ? [[x, y]] : [],
     )
   }
-  return experimentCase.points.flatMap((point): SvgPoint[] => {
+  return experimentCase.points.flatMap((point): DataPoint[] => {
     const predicted = predictMetricByFormula(contender, point, metric)
     return predicted === null ? [] : [[point.x ?? 0, predicted]]
   })
@@ -126,7 +130,7 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     [PLOT.left + SWEEP.inset, width - PLOT.marginRight - SWEEP.inset],
   )
   const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
-  const at = (value: number, height: number): SvgPoint => [x.at(value), y.at(height)]
+  const at = (value: number, figure: number): SvgPoint => [x.at(value), y.at(figure)]
 
   const series = lines.flatMap(({ contender, style }, i) => {
     // Later marks are smaller, so that equal figures do not hide each other.

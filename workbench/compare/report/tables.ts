@@ -22,7 +22,7 @@ import {
   listOf,
 } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
-import { decideContest, hasWinner } from './verdicts.ts'
+import { canHaveWinner, decideContest } from './verdicts.ts'
 
 export interface ReportTable {
   readonly title: string
@@ -160,14 +160,14 @@ function figureCell(
 ): string {
   const figure = analysis.figure(point, contender, metric, site)
   if (figure === null) return 'none'
-  const isContested = site === undefined && hasWinner(metric)
+  const isContested = site === undefined && canHaveWinner(metric)
   const outcome = isContested ? decideContest({ analysis, experimentCase, point, metric }) : null
   const isWinner = outcome?.type === 'won' && outcome.leaders.includes(contender)
   return `${METRIC_DEFINITIONS[metric].text(figure.median)}${isWinner ? '*' : ''}${deviationOf(figure)}`
 }
 
 function controlCell(analysis: ResultsAnalysis, { point, metric, site }: Row): string {
-  if (site !== undefined || !hasWinner(metric)) return ''
+  if (site !== undefined || !canHaveWinner(metric)) return ''
   const ratio = analysis.control(point, metric)
   if (ratio === null) return 'none'
   return `${formatRatio(ratio.median)}${analysis.controlHolds(point, metric) ? '' : ' FAILS'}`
@@ -191,7 +191,7 @@ function placementNotes(experimentCase: ExperimentCase, contenders: readonly Con
 /** Says which figures have no winner, why, and what helps. */
 function undecidedNotes(analysis: ResultsAnalysis, experimentCase: ExperimentCase, rows: Row[]): string[] {
   const undecided = rows.flatMap(({ point, metric, site }) => {
-    if (site !== undefined || !hasWinner(metric) || analysis.contenders.length === 1) return []
+    if (site !== undefined || !canHaveWinner(metric) || analysis.contenders.length === 1) return []
     const outcome = decideContest({ analysis, experimentCase, point, metric })
     return outcome.type === 'won' ? [] : [{ point, metric, why: `${outcome.reason}. ${outcome.remedy}` }]
   })

@@ -26,7 +26,7 @@ export type ContestOutcome =
 
 const MORE_SAMPLES = 'A higher --starts or --seconds may decide it.'
 
-export const hasWinner = (metric: MetricName): boolean => METRIC_DEFINITIONS[metric].better !== 'neither'
+export const canHaveWinner = (metric: MetricName): boolean => METRIC_DEFINITIONS[metric].better !== 'neither'
 
 export function decideContest({ analysis, experimentCase, point, metric }: Contest): ContestOutcome {
   const undecided = (reason: string, remedy: string) => ({ type: 'undecided', reason, remedy }) as const
@@ -73,25 +73,25 @@ function describeMargin(
  * @returns no sentences if there is nothing to choose.
  */
 export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: ExperimentCase): string[] {
-  const metric = analysis.measuredMetrics(experimentCase).find(hasWinner)
+  const metric = analysis.measuredMetrics(experimentCase).find(canHaveWinner)
   if (metric === undefined || analysis.contenders.length < 2) return []
   const { title } = METRIC_DEFINITIONS[metric]
   const contests = experimentCase.points.map((point) => {
     const contest = { analysis, experimentCase, point, metric }
     return { contest, outcome: decideContest(contest) }
   })
-  const last = contests.findLast(({ outcome }) => outcome.type === 'won') ?? contests.at(-1)
-  if (last === undefined) return []
-  const { contest, outcome } = last
+  const featured = contests.findLast(({ outcome }) => outcome.type === 'won') ?? contests.at(-1)
+  if (featured === undefined) return []
+  const { contest, outcome } = featured
   if (outcome.type === 'undecided')
     return [`This run names no winner, because ${outcome.reason}.`, listFigures(contest), outcome.remedy]
 
   const axis = axisOf(experimentCase)
   const valuesByChoice = new Map<string, string[]>()
-  for (const { contest, outcome } of contests) {
+  for (const each of contests) {
     const choice =
-      outcome.type === 'won' ? listOf(outcome.leaders.map(contenderInSentence), 'or') : 'no winner'
-    valuesByChoice.set(choice, [...(valuesByChoice.get(choice) ?? []), axis.text(contest.point.x ?? 0)])
+      each.outcome.type === 'won' ? listOf(each.outcome.leaders.map(contenderInSentence), 'or') : 'no winner'
+    valuesByChoice.set(choice, [...(valuesByChoice.get(choice) ?? []), axis.text(each.contest.point.x ?? 0)])
   }
   const isSweep = experimentCase.varies !== null
   const choices = [...valuesByChoice].map(([choice, values]) =>

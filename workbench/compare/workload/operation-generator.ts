@@ -129,7 +129,10 @@ export class WorkloadOperationGenerator {
     this.#recordCount++
   }
 
-  /** Draws a fraction by stratified sampling. */
+  /**
+   * Draws a fraction by stratified sampling. One random number serves twice: the whole part of `at` chooses an
+   * unused stratum, and its fractional part is the position within that stratum.
+   */
   #drawInBlock(): number {
     if (this.#strata.length === 0) this.#strata = Array.from({ length: OPERATIONS_PER_BLOCK }, (_, i) => i)
     const strata = this.#strata

@@ -172,7 +172,7 @@ function StoryList({ story }: { readonly story: readonly LiveStoryLine[] }) {
   const list = useRef<HTMLOListElement>(null)
   useEffect(() => {
     if (list.current !== null) list.current.scrollTop = list.current.scrollHeight
-  }, [story.length])
+  }, [story.at(-1)])
   return (
     <section aria-label="what happened">
       <h3>What happened</h3>

@@ -54,9 +54,10 @@ export async function runRandomChainTest(
 
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
-  const served = (type: GraderMove['type']) =>
-    cluster.requests.filter((move) => move.type === type && cluster.mustServe(move))
-  for (const move of [...served('get'), served('put').at(-1), served('get').at(-1)]) await runFrom(move)
+  const servableRequests = (type: GraderMove['type']) =>
+    cluster.possibleRequests.filter((move) => move.type === type && cluster.mustServe(move))
+  const gets = servableRequests('get')
+  for (const move of [...gets, servableRequests('put').at(-1), gets.at(-1)]) await runFrom(move)
   const [put, get] = clients.requests.slice(-2)
   record.isComplete =
     !record.isBroken &&
@@ -80,7 +81,7 @@ function createMovePicker(
   const pickRequest = () => {
     const type = oneOf(['put', 'get'])
     const goesToAnyReplica = rng.below(ANY_REPLICA_ONE_IN) === 0
-    const fitting = cluster.requests.filter(
+    const fitting = cluster.possibleRequests.filter(
       (move) => move.type === type && (goesToAnyReplica || cluster.mustServe(move)),
     )
     return oneOf(fitting.filter((move) => !hasOneKey || ('key' in move && move.key === 'x')))
@@ -126,6 +127,7 @@ export async function shrinkFailedRun(
 ): Promise<PropertyViolation> {
   if (found.steps.length > SHRINKABLE_STEPS_MAX) return found
   let shortest = found
+  // The first step starts the run, and the last one violates the property, so neither can be omitted.
   for (let omittedStep = found.steps.length - 2; omittedStep > 0; omittedStep--) {
     const cluster = new StudentCluster(submission)
     await cluster.start()

@@ -66,7 +66,7 @@ export class StudentCluster {
   }
 
   /** The requests that clients may make in this lab. */
-  get requests(): GraderMove[] {
+  get possibleRequests(): GraderMove[] {
     const moves: GraderMove[] = []
     for (const at of this.config.members)
       for (const type of ['put', 'get'] as const) for (const key of KEYS) moves.push({ type, at, key })
@@ -90,7 +90,7 @@ export class StudentCluster {
   }
 
   get possible(): GraderMove[] {
-    return this.record.isBroken ? [] : [...this.arrivals, ...this.requests, ...this.changes]
+    return this.record.isBroken ? [] : [...this.arrivals, ...this.possibleRequests, ...this.changes]
   }
 
   /** Repeats a move from another run, if it is possible in this run. @returns whether it was possible. */
@@ -118,6 +118,7 @@ export class StudentCluster {
     if (this.record.isBroken) return
     this.#checkPropagation()
     const isQuiet = this.arrivals.length === 0
+    // In lab 3, a new member may lack an acknowledged write until the messages in flight have arrived.
     if (isQuiet || this.#submission.lab !== 3) this.#checkAcknowledged()
     if (isQuiet) this.#checkFinished()
   }
@@ -263,7 +264,9 @@ export class StudentCluster {
     if (state === 'refused' && this.#submission.lab !== 3)
       this.record.violate('answered', `${name} refused #${id}, which is allowed only in lab 3`)
     // A successful put needs no check: it cannot contradict any earlier answer.
-    if (isRead || (state === 'refused' && request?.put !== null)) this.#checkHistory()
+    // A refused put does, because a get may already have returned its value.
+    const isRefusedPut = state === 'refused' && request?.put !== null
+    if (isRead || isRefusedPut) this.#checkHistory()
   }
 
   #checkHistory(): void {
@@ -290,7 +293,7 @@ export class StudentCluster {
       .filter(({ epoch }) => epoch === this.config.epoch)
     for (const [i, { name, log }] of members.entries()) {
       const predecessor = members[i - 1]
-      if (predecessor !== undefined && log.some((request, at) => predecessor.log[at] !== request))
+      if (predecessor !== undefined && log.some((request, index) => predecessor.log[index] !== request))
         this.record.violate(
           'propagation',
           `${name} holds [${log}], but ${predecessor.name} before it holds [${predecessor.log}]`,

@@ -40,7 +40,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   readonly #writesBack: boolean
   readonly #limits: ChainLimits
   #members: readonly ServerId[] = []
-  #incarnation: Incarnation
+  #currentIncarnation: Incarnation
   #nowMs = asMillis(0)
   #hasFailed = false
 
@@ -48,7 +48,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
     super(options, createCachingCodec())
     this.#writesBack = options.writesBack
     this.#limits = { ...CHAIN_LIMITS, ...options.limits }
-    this.#incarnation = options.incarnation
+    this.#currentIncarnation = options.incarnation
   }
 
   get held(): ReplicaHost['held'] {
@@ -107,7 +107,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       case 'config':
         return this.#onConfig(event.config)
       case 'incarnation':
-        this.#incarnation = event.incarnation
+        this.#currentIncarnation = event.incarnation
         return
       case 'lease':
       case 'session-lost':
@@ -135,13 +135,16 @@ export class AbdHost extends RegisterHost<AbdMessage> {
     if (this.abd !== null || foundingIncarnation === undefined || this.#hasFailed) return
     this.config = config
     this.#members = config.members.map(({ server }) => server)
+    // A process gets a new incarnation with each session at the coordinators. It is the founder if the
+    // configuration names any of them.
+    const firstIncarnation = this.server.options.incarnation
+    const isFounder =
+      firstIncarnation <= foundingIncarnation && foundingIncarnation <= this.#currentIncarnation
     this.abd = createAbdState({
       self,
       memberCount: config.members.length,
-      // A process gets a new incarnation with each session at the coordinators. Its first one is enough here.
-      incarnation: this.server.options.incarnation,
-      isFounder:
-        this.server.options.incarnation <= foundingIncarnation && foundingIncarnation <= this.#incarnation,
+      incarnation: firstIncarnation,
+      isFounder,
       writesBack: this.#writesBack,
       registers: this.registers,
     })

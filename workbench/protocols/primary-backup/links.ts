@@ -135,7 +135,8 @@ function leastDurable({ config, replica, links }: PrimaryBackupState, without: S
 }
 
 /**
- * Sends each backup the entries that it lacks. Each message also says how far the backup may commit.
+ * Sends each backup the entries that it lacks. Each message also says how far the backup may commit. The
+ * chain's code takes that bound from `link.walDurable`, so in a link this field is not the primary's own sync.
  *
  * Without local reads, that is the last seq that is durable at the other members. A change of that seq causes
  * no message of its own: it is sent with the next entries or heartbeat.

@@ -14,7 +14,7 @@ import type { ReadLeaseGrant, ReadLeaseRequest } from './read-lease.ts'
 
 /** The leader's record of a follower that has asked for a lease. Times are on the leader's clock. */
 interface Applicant {
-  readonly askedAtMs: Millis
+  readonly requestArrivedAtMs: Millis
   readonly wantedMs: number
   /** The time by which every lease of this follower has ended. */
   readonly endsAtMs: number
@@ -50,7 +50,7 @@ export class ReadLeaseGrantor {
     // Mutant: grant-ignores-drift
     const waitMs = leaseMs === 0 ? 0 : lengthThatOutlasts(leaseMs)
     const endsAtMs = Math.max(this.#applicants.get(from)?.endsAtMs ?? 0, nowMs + waitMs)
-    this.#applicants.set(from, { askedAtMs: nowMs, wantedMs, endsAtMs })
+    this.#applicants.set(from, { requestArrivedAtMs: nowMs, wantedMs, endsAtMs })
     // The majority behind the leader's lease includes the leader. Without this promise:
     // 1. n1 leads, under a lease that n2 has confirmed, and grants n2 a read lease.
     // 2. n1 steps down, and votes for n3, which has promised nothing.
@@ -89,8 +89,8 @@ export class ReadLeaseGrantor {
   /** Returns how much longer the followers' promises must be, so that every wanted lease fits into ours. */
   extraPromiseMs(nowMs: Millis): number {
     let longestMs = 0
-    for (const { askedAtMs, wantedMs } of this.#applicants.values())
-      if (nowMs - askedAtMs < QUORUM_TIMING.idleAfterMs) longestMs = Math.max(longestMs, wantedMs)
+    for (const { requestArrivedAtMs, wantedMs } of this.#applicants.values())
+      if (nowMs - requestArrivedAtMs < QUORUM_TIMING.idleAfterMs) longestMs = Math.max(longestMs, wantedMs)
     // The margins apply twice: between the holder and the leader, and between the leader and the voters.
     return longestMs === 0 ? 0 : Math.ceil(lengthThatOutlasts(lengthThatOutlasts(longestMs)))
   }

@@ -106,6 +106,8 @@ export class QuorumReadHandler {
     const { request, command } = read
     let awaited = this.#newestWriteOf(command, log)
     if (awaited === null) {
+      // A program's keys are known only after it has run, which fills `undeclared`. If an unapplied entry may
+      // write one of them, this answer is discarded.
       const undeclared = this.#collectorFor(command)
       const answer = this.#answer(command, undeclared)
       // Mutant: holder-ignores-undeclared-keys

@@ -110,20 +110,21 @@ export class LinearizationSearch {
     const { events, completedCount } = this.#indexedHistory
     const pauseAt = this.#configurations + configurationsMax
     while (this.#completedTaken < completedCount) {
-      // An operation may come next only if it was called before any remaining operation returned. Operations
-      // with an unknown outcome are tried last. If no candidate is left, backtrack.
-      if (
-        this.#nextEvent === this.#list.open ||
-        (this.#firstReturn > 0 && this.#nextEvent > this.#firstReturn)
-      ) {
+      // An operation may come next only if it was called before any remaining operation returned. So the
+      // search walks the list of completed operations up to its first return, and then the list of open
+      // operations up to the same moment. If no candidate is left, it backtracks.
+      const isAtEndOfOpenList = this.#nextEvent === this.#list.open
+      const isPastFirstReturn = this.#firstReturn > 0 && this.#nextEvent > this.#firstReturn
+      if (isAtEndOfOpenList || isPastFirstReturn) {
         if (!this.#backtrack()) return this.#result('not-linearizable', null)
         continue
       }
-      const operation = events[this.#nextEvent] ?? 0
-      if (operation < 0) {
+      const event = events[this.#nextEvent] ?? 0
+      const isReturn = event < 0 // a call is stored as the index of its operation
+      if (isReturn) {
         this.#firstReturn = this.#nextEvent
         this.#nextEvent = this.#list.after(this.#list.open)
-      } else if (this.#tryTake(operation)) {
+      } else if (this.#tryTake(event)) {
         this.#nextEvent = this.#list.after(this.#list.completed)
         this.#firstReturn = 0
         const limit = this.#spend()

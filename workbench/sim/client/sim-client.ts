@@ -1,4 +1,8 @@
-import { keyOfStrongGet, lookUpCachedValue, wantsDelegation } from '../../../client/core/delegated-reads.ts'
+import {
+  decideToSeekDelegation,
+  keyOfStrongGet,
+  lookUpCachedValue,
+} from '../../../client/core/delegated-reads.ts'
 import type { EarlyAnswerOptions } from '../../../client/core/early-answers.ts'
 import type {
   ClientStateMachineEvent,
@@ -199,7 +203,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
     const [submitted, callbacks] = this.#throughMirror({ ...operation, id }, caller)
-    if (this.#tryFastPath(submitted, callbacks)) this.#deliverAnswers()
+    if (this.#tryWithoutStateMachine(submitted, callbacks)) this.#deliverAnswers()
     else {
       this.#callbacksById.set(id, callbacks)
       this.#step({ type: 'submit', nowMs: this.#now(), operation: submitted })
@@ -242,7 +246,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
    *
    * @returns false if the state machine must handle the operation.
    */
-  #tryFastPath(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
+  #tryWithoutStateMachine(operation: SubmittedOperation, callbacks: OperationCallbacks): boolean {
     const state = this.#state
     const fastPath = this.#fastPath
     if (state === null || fastPath === null || this.#options.hasFastPath === false) return false
@@ -252,6 +256,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     const key = keyOfStrongGet(operation)
     const mirror = operation.mirror && state.mirrors.get(operation.mirror)
     if (key === null) {
+      // `#throughMirror` turns a `get` of several keys into a scan, which a synced mirror answers at once.
       if (!mirror?.trySync(nowMs)) return false
       const { items } = mirror
       this.#answers.push(() => callbacks.done({ type: 'mirrored', items }))
@@ -260,8 +265,9 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     const found = mirror
       ? mirror.find(mirror.items.nameOf(key), nowMs)
       : lookUpCachedValue(state, key, nowMs, this)
+    // Null means that the key is known to be absent. Undefined means that a server must be asked.
     if (found === undefined)
-      return !mirror && !wantsDelegation(state) && fastPath.beginRead(key, callbacks, operation)
+      return !mirror && !decideToSeekDelegation(state) && fastPath.beginRead(key, callbacks, operation)
     this.completeFastRead(callbacks, found, NO_SEQ)
     return true
   }
@@ -313,6 +319,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
       deliver()
   }
 
+  /** Reads the clock. A client with a cache or a mirror also handles a suspension that the clock reveals. */
   #now() {
     if (this.#state === null || this.#clock === null) return asMillis(this.process.nowMs())
     return readClockAndDetectSuspend(this.#state, this.#clock, this)

@@ -90,13 +90,14 @@ const REQUEST_BYTES = 64
  * outcome it takes a new name, because that operation may still be running.
  */
 interface Caller {
-  readonly number: number
+  /** The caller's index in its list. It is part of the values that the caller writes. */
+  readonly index: number
   name: string
   nameCount: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: WorkloadKeyGroup } | null
   /**
-   * The client's incarnation (number of its run) when the operation began. Results and timers from before a
-   * restart are ignored.
+   * The client's incarnation (number of its run). A timer that was set for the caller's next operation in an
+   * earlier incarnation is ignored.
    */
   incarnation: number
 }
@@ -110,9 +111,12 @@ export class KvClientWorkload {
   readonly #client: WorkloadClient
   readonly #rng: Rng
   readonly #history: HistoryRecorder
+  /** The caller that runs one operation after the other, until the workload finishes. */
+  readonly #mainCaller: Caller
+  /** The main caller, and then the callers of bursts, which run one operation each. */
   readonly #callers: Caller[]
-  /** Callers that do nothing but use keys while another client is writing them. */
-  readonly #echoCallers: Caller[] = []
+  /** The callers of echoes and of repeated reads. An idle one is used again. */
+  readonly #extraCallers: Caller[] = []
   readonly #protocol: ReplicationProtocolTraits
   readonly #kinds: readonly KvOperationKind[]
   readonly #echoRng: Rng
@@ -136,7 +140,8 @@ export class KvClientWorkload {
     this.#repeatRng = options.rng.fork('again')
     this.#history = options.history
     const { name } = options.client.process
-    this.#callers = [this.#newCaller(0, `${name}/0`)]
+    this.#mainCaller = this.#newCaller(0, `${name}/0`)
+    this.#callers = [this.#mainCaller]
   }
 
   /** Boots the client and starts the workload. It is called again after a crash of the client's process. */
@@ -148,11 +153,8 @@ export class KvClientWorkload {
     this.#weakReadChecker =
       committed === null ? null : new WeakReadChecker(`${process.name}.${process.incarnation}`, committed)
     this.#incarnation++
-    for (const caller of this.#callers) {
-      caller.incarnation = this.#incarnation
-      // The other callers belong to bursts. They run one operation, and must not add to the load.
-      if (caller.number === 0) this.#scheduleNext(caller)
-    }
+    for (const caller of this.#callers) caller.incarnation = this.#incarnation
+    this.#scheduleNext(this.#mainCaller)
   }
 
   /** Begins no new operation. */
@@ -164,8 +166,8 @@ export class KvClientWorkload {
   burst(operations: number): void {
     if (this.#isFinishing || !this.#client.process.alive) return
     for (let i = 0; i < operations; i++) {
-      const number = this.#callers.length
-      const caller = this.#newCaller(number, `${this.#client.process.name}/${number}`)
+      const index = this.#callers.length
+      const caller = this.#newCaller(index, `${this.#client.process.name}/${index}`)
       this.#callers.push(caller)
       const { groups } = this.#options
       const group = groups.of(this.#rng.pick(groups.chains))
@@ -175,7 +177,7 @@ export class KvClientWorkload {
 
   /** Number of operations that wait for their answer. */
   get open(): number {
-    return [...this.#callers, ...this.#echoCallers].filter(({ open }) => open !== null).length
+    return [...this.#callers, ...this.#extraCallers].filter(({ open }) => open !== null).length
   }
 
   /**
@@ -183,8 +185,7 @@ export class KvClientWorkload {
    * read until it is answered.
    */
   readAll(groups: readonly WorkloadKeyGroup[], done: () => void): void {
-    const [caller] = this.#callers
-    if (caller === undefined) return
+    const caller = this.#mainCaller
     const reads = groups.flatMap((group) => {
       const keys = [...group.registers, group.counter]
       return supportsFeature(this.#protocol, 'multi-get')
@@ -204,7 +205,7 @@ export class KvClientWorkload {
    * answer.
    */
   #abandon(): void {
-    for (const caller of [...this.#callers, ...this.#echoCallers])
+    for (const caller of [...this.#callers, ...this.#extraCallers])
       if (caller.open !== null) this.#endUnknown(caller, 'the client crashed')
     this.#weakReadChecker = null
   }
@@ -252,7 +253,7 @@ export class KvClientWorkload {
     const [from, to] = afterMs
     this.#client.process.timers.after(from + this.#echoRng.fraction() * (to - from), () => {
       if (this.#isFinishing) return
-      const caller = this.#idleEchoCaller()
+      const caller = this.#idleExtraCaller()
       const isRival = this.#protocol.writers === 'any' && this.#echoRng.chance(RIVAL_SHARE)
       const registers = key === group.counter ? group.registers : [key]
       const drawn = isRival
@@ -269,28 +270,28 @@ export class KvClientWorkload {
   #readAgain(group: WorkloadKeyGroup, key: Key, times: number): void {
     this.#client.process.timers.after(this.#repeatRng.fraction() * REPEATED_READS.withinMs, () => {
       if (this.#isFinishing || times === 0) return
-      this.#run(this.#idleEchoCaller(), group, buildGetOperation([key]), () =>
+      this.#run(this.#idleExtraCaller(), group, buildGetOperation([key]), () =>
         this.#readAgain(group, key, times - 1),
       )
     })
   }
 
-  #idleEchoCaller(): Caller {
-    const idle = this.#echoCallers.find(({ open }) => open === null)
+  #idleExtraCaller(): Caller {
+    const idle = this.#extraCallers.find(({ open }) => open === null)
     if (idle !== undefined) return idle
-    const number = this.#echoCallers.length
-    const caller = this.#newCaller(number, `${this.#client.process.name}/echo-${number}`)
-    this.#echoCallers.push(caller)
+    const index = this.#extraCallers.length
+    const caller = this.#newCaller(index, `${this.#client.process.name}/echo-${index}`)
+    this.#extraCallers.push(caller)
     return caller
   }
 
-  #newCaller(number: number, name: string): Caller {
-    return { number, name, nameCount: 1, open: null, incarnation: this.#incarnation }
+  #newCaller(index: number, name: string): Caller {
+    return { index, name, nameCount: 1, open: null, incarnation: this.#incarnation }
   }
 
   /** Creates a value that no other write of the run uses. */
   #newValue(caller: Caller): string {
-    return `${this.#client.process.name.replace(/\D+/g, '')}.${caller.number}.${++this.#valueCount}`
+    return `${this.#client.process.name.replace(/\D+/g, '')}.${caller.index}.${++this.#valueCount}`
   }
 
   #timeoutMs(): number {

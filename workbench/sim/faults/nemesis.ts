@@ -74,8 +74,8 @@ export class Nemesis {
   #emptiedCoordinator: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
   #hasLostCoordinators = false
   #hasOldCopy = false
-  /** The time until which coordinators stay down after they have got an old copy of their disks. */
-  #leasesEndUs = 0
+  /** `heal` waits until this time, so that it does not cut short a fault that restores an old copy. */
+  #earliestHealUs = 0
   #lastMessageFaultId = 0
   #healing = false
 
@@ -137,7 +137,7 @@ export class Nemesis {
    */
   heal(): void {
     if (this.#healing) return
-    const waitUs = this.#leasesEndUs - this.#cluster.scheduler.nowUs
+    const waitUs = this.#earliestHealUs - this.#cluster.scheduler.nowUs
     if (waitUs > 0) return this.#after(Math.ceil(waitUs / 1000), () => this.heal())
     this.#cluster.note('heal')
     this.#healing = true
@@ -223,9 +223,9 @@ export class Nemesis {
           this.#cluster.takeAddressesBack(),
         )
       case 'coordinators-emptied':
-        return this.#loseCoordinators('nothing', 0, fault.downMs)
+        return this.#emptyCoordinators(fault.downMs)
       case 'coordinators-restored':
-        return this.#loseCoordinators('disks', fault.copyAgeMs, fault.downMs)
+        return this.#restoreCoordinators(fault)
       case 'node-set-back':
         return this.#setBackNode(fault)
       case 'partition':
@@ -429,34 +429,45 @@ export class Nemesis {
   }
 
   /**
-   * Replaces the disks of all coordinators with an old backup, or empties them. This happens only once in a
-   * run, because a backup from before an earlier loss must not be restored. The loss of a single
-   * coordinator's disk counts as such a loss.
+   * Coordinators lose data only once in a run, because a backup from before an earlier loss must not be
+   * restored. The loss of a single coordinator's disk counts as such a loss.
    */
-  #loseCoordinators(copied: 'disks' | 'nothing', copyAgeMs: number, downMs: number): void {
-    if (this.#hasLostCoordinators || this.#emptiedCoordinator !== null) return
+  get #mayLoseCoordinatorData(): boolean {
+    return !this.#hasLostCoordinators && this.#emptiedCoordinator === null
+  }
+
+  #emptyCoordinators(downMs: number): void {
+    if (!this.#mayLoseCoordinatorData) return
     this.#hasLostCoordinators = true
-    const putBack = copied === 'disks' ? this.#cluster.backUpCoordinators() : this.#cluster.wipeCoordinators
+    this.#after(0, () => {
+      this.#coordinatorOutage(downMs)
+      this.#cluster.wipeCoordinators()
+    })
+  }
+
+  /** Backs up the disks of all coordinators now, and restores that backup after `copyAgeMs` or later. */
+  #restoreCoordinators({ copyAgeMs, downMs }: Extract<Fault, { type: 'coordinators-restored' }>): void {
+    if (!this.#mayLoseCoordinatorData) return
+    this.#hasLostCoordinators = true
+    const restoreBackup = this.#cluster.backUpCoordinators()
     const [chain] = this.#cluster.chains
     // Drain a server, so that the chains change and the backup becomes outdated.
-    if (copied === 'disks' && chain !== undefined)
+    if (chain !== undefined)
       this.#applyToProcess({ type: 'drain', target: { role: 'tail', chain }, forMs: copyAgeMs / 2 })
-    const lose = () => {
-      if (copied === 'disks' && !mayRestoreStaleBackup(this.#cluster))
-        return this.#after(OPERATOR_POLL_MS, lose)
-      this.#hasOldCopy = copied === 'disks'
+    const restoreWhenAllowed = (): void => {
+      if (!mayRestoreStaleBackup(this.#cluster)) return this.#after(OPERATOR_POLL_MS, restoreWhenAllowed)
+      this.#hasOldCopy = true
       // An old copy has forgotten the leases, so the operator lets them run out first
       // (docs/internals/leases.md).
-      const leaseMs = this.#hasOldCopy ? LEASE_MS_MAX : 0
-      this.#leasesEndUs = this.#cluster.scheduler.nowUs + leaseMs * 1000
-      this.#coordinatorOutage(Math.max(downMs, leaseMs))
-      putBack()
+      this.#earliestHealUs = this.#cluster.scheduler.nowUs + LEASE_MS_MAX * 1000
+      this.#coordinatorOutage(Math.max(downMs, LEASE_MS_MAX))
+      restoreBackup()
     }
-    this.#after(copyAgeMs, lose)
+    this.#after(copyAgeMs, restoreWhenAllowed)
   }
 
   #setBackNode(fault: Extract<Fault, { type: 'node-set-back' }>): void {
-    if (this.#hasLostCoordinators || this.#emptiedCoordinator !== null) return
+    if (!this.#mayLoseCoordinatorData) return
     this.#hasLostCoordinators = true
     this.#hasOldCopy = true
     this.#cluster.setBackNode(
@@ -464,7 +475,7 @@ export class Nemesis {
         after: (ms, run) => this.#after(ms, run),
         crash: (name, downMs) => this.#crash(name, downMs),
         delayHealing: (ms) => {
-          this.#leasesEndUs = this.#cluster.scheduler.nowUs + ms * 1000
+          this.#earliestHealUs = this.#cluster.scheduler.nowUs + ms * 1000
         },
       },
       fault,
@@ -497,7 +508,7 @@ export class Nemesis {
     if (this.#plan.kinds.includes('bit-rot') && this.#rng('retained log').chance(0.5))
       for (const server of this.#cluster.view.servers)
         this.#cluster.repairableServer(server.name)?.damageRetainedLog()
-    // The process tries to start and rejects its corrupt log. From then on it stays down.
+    // If its log is corrupt, the process refuses to start, and stays down until its disk is wiped.
     if (this.#cluster.process(name)?.alive === false) this.#cluster.start(name)
   }
 
@@ -586,6 +597,7 @@ export class Nemesis {
     if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, row))
       return this.#noteSkipped(name)
     if (!this.#damagedRows.damage(server, row, forMs, this.#rng('damaged-row'))) return
+    // These rows are read only when the store is opened, so only a restart meets their damage.
     if (row !== 'session' && row !== 'position') return
     this.#crash(name, forMs / 10)
     if (row === 'position') this.#cluster.atlas.onFilesLost(server)
@@ -643,8 +655,7 @@ export class Nemesis {
   }
 
   #corruptCoordinatorDisk(name: string, downMs: number): void {
-    const isFirstLoss = this.#emptiedCoordinator === null && !this.#hasLostCoordinators
-    if (!isFirstLoss || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
+    if (!this.#mayLoseCoordinatorData || !isDiskLossTolerable(this.#cluster, name, this.#corruptDisks))
       return this.#noteSkipped(name)
     const emptyAfterMs = Math.ceil(this.#rng('bit-rot').scale(1, downMs + 1))
     this.#crash(name, emptyAfterMs / 2)

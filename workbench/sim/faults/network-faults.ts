@@ -42,11 +42,12 @@ export class NetworkFaultInjector {
    * listeners are named by ports, because we cannot make such clients detect the silence.
    */
   forgetConnections(target: FaultTargetSelector | undefined): void {
-    const name = target === undefined ? undefined : this.#resolve(target)
+    const { network } = this.#cluster
+    const isRedis = (listener: string) => !Number.isNaN(Number(listener))
+    if (target === undefined) return network.forgetConnections((_ends, listener) => !isRedis(listener))
+    const name = this.#resolve(target)
     if (name === null) return
-    this.#cluster.network.forgetConnections(
-      (ends, listener) => Number.isNaN(Number(listener)) && (name === undefined || ends.includes(name)),
-    )
+    network.forgetConnections((ends, listener) => !isRedis(listener) && ends.includes(name))
   }
 
   partition(shape: NetworkPartitionShape, forMs: number): void {

@@ -59,12 +59,14 @@ export class OldLeaderScenario {
     const raft = oldLeader === null ? null : this.#raft(oldLeader)
     if (oldLeader === null || raft === null || this.#coordinators.length < 3) return this.#end()
     const { term } = raft
-    // Cut the leader off from the other coordinators only. It still receives the requests of clients.
+    // Block only what the leader sends to the other coordinators. It still receives their messages, and the
+    // requests of clients.
     this.#replaceCuts(
       this.#coordinators.filter((name) => name !== oldLeader).map((name) => [oldLeader, name]),
     )
-    for (const client of cluster.clients) cluster.burst(client, this.#fault.tail)
-    const hasUncommittedEntries = () => raft.log.last - raft.commit >= this.#fault.tail
+    const { tail: uncommittedEntriesWanted } = this.#fault
+    for (const client of cluster.clients) cluster.burst(client, uncommittedEntriesWanted)
+    const hasUncommittedEntries = () => raft.log.last - raft.commit >= uncommittedEntriesWanted
     this.#when(
       hasUncommittedEntries,
       UNCOMMITTED_WITHIN_MS,

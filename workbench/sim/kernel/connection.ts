@@ -70,12 +70,13 @@ interface End {
   isOpening: boolean
   /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
-  /** Messages that wait because the network between the two ends is cut, in the order of sending. */
+  /** Messages from this end that wait for the link to open or for a cut to heal, in the order of sending. */
   readonly held: InFlightMessage[]
   /** Messages in flight to this end, in the order of arrival. */
   readonly incoming: InFlightMessage[]
   /** Messages that have arrived and are not handled yet: the process may be busy or paused. */
   readonly arrived: InFlightMessage[]
+  /** Number of the last message that this end has sent. */
   sent: number
   /** Number of the last message that was delivered to the process. */
   received: number
@@ -153,22 +154,22 @@ export class SimConnection {
   /**
    * Opens the connection.
    *
-   * @param as - the name under which the listener sees the caller.
+   * @param callerName - the name under which the listener sees the caller.
    * @param findListener - returns null if nobody listens. It is null itself if the address is unknown, and
    * the dial then gets no answer.
    */
-  dial(as: string, findListener: (() => SimListener | null) | null): void {
+  dial(callerName: string, findListener: (() => SimListener | null) | null): void {
     if (findListener === null || this.#isCut()) {
       this.#scheduler.after(this.#network.model.dialTimeoutUs, () => this.break('no answer'))
       return
     }
     this.#scheduler.after(this.#network.latencyUs(this.#near.process.name, this.#to), () => {
-      if (!this.#broken) this.#onDialArrived(findListener(), as)
+      if (!this.#broken) this.#onDialArrived(findListener(), callerName)
     })
   }
 
-  #onDialArrived(listener: SimListener | null, as: string): void {
-    const far = listener === null ? null : this.#offerTo(listener, as)
+  #onDialArrived(listener: SimListener | null, callerName: string): void {
+    const far = listener === null ? null : this.#offerTo(listener, callerName)
     const returnUs = this.#network.latencyUs(this.#to, this.#near.process.name)
     if (far === null) {
       this.#scheduler.after(returnUs, () => this.break('refused'))
@@ -182,10 +183,10 @@ export class SimConnection {
   }
 
   /** Returns the listener's end of the connection, or null if the listener refuses it. */
-  #offerTo({ process, accept }: SimListener, as: string): End | null {
+  #offerTo({ process, accept }: SimListener, callerName: string): End | null {
     const far = newEnd(process, null)
     process.onCrash(() => this.#endCrashed(far))
-    far.events = accept(this.#createEndpoint(far, this.#near.process.name), as)
+    far.events = accept(this.#createEndpoint(far, this.#near.process.name), callerName)
     return far.events === null ? null : far
   }
 
@@ -199,6 +200,7 @@ export class SimConnection {
 
   #announceOpening(end: End): void {
     end.isOpening = true
+    // No handler is needed here: `#notify` itself calls `onOpen` before any other event.
     this.#notify(end, () => {})
   }
 

@@ -71,9 +71,9 @@ export class SimDataDirectory {
       get isFull() {
         return disk.full
       },
-      inBackground: (kind, work) =>
+      inBackground: (reaches, work) =>
         process.inPoolThread(work, (end) =>
-          kind === 'sync' ? disk.afterSync(end) : process.kernel.scheduler.after(POOL_THREAD_US, end),
+          reaches === 'disk' ? disk.afterSync(end) : process.kernel.scheduler.after(POOL_THREAD_US, end),
         ),
     })
   }

@@ -8,8 +8,12 @@ export interface DiskAccess {
   readonly isOver: boolean
   /** Whether every write fails. */
   readonly isFull: boolean
-  /** Does work in a pool thread. A `sync` takes as long as the disk needs. */
-  inBackground<Result>(kind: 'sync' | 'write', work: () => Result): Promise<Result>
+  /**
+   * Does work in a pool thread.
+   *
+   * @param reaches - work that reaches the `disk` takes as long as a sync. Work in the `page-cache` is quick.
+   */
+  inBackground<Result>(reaches: 'disk' | 'page-cache', work: () => Result): Promise<Result>
 }
 
 /** The reading part of a simulated file system. Paths begin at `root`. */
@@ -91,7 +95,7 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
   }
 
   renameAsync(from: string, to: string): Promise<void> {
-    return this.#access.inBackground('write', () => this.rename(from, to))
+    return this.#access.inBackground('page-cache', () => this.rename(from, to))
   }
 
   link(from: string, to: string): void {
@@ -133,9 +137,9 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
         let at = position
         for (const bytes of buffers) at += write(bytes, at)
       },
-      writeAsync: (bytes, position) => access.inBackground('write', () => write(bytes, position)),
+      writeAsync: (bytes, position) => access.inBackground('page-cache', () => write(bytes, position)),
       readAsync: (length, position) =>
-        access.inBackground('sync', () => file().cached.bytes.slice(position, position + length)),
+        access.inBackground('disk', () => file().cached.bytes.slice(position, position + length)),
       truncate: (length) => file().change((content) => content.resize(length)),
       sync: () => {
         const endSync = requireOpen().beginSync()
@@ -143,7 +147,7 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
       },
       syncAsync: () => {
         const endSync = requireOpen().beginSync()
-        return access.inBackground('sync', () => {
+        return access.inBackground('disk', () => {
           requireOpen()
           endSync()
         })

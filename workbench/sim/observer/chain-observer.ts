@@ -237,10 +237,12 @@ export class ChainInvariantObserver {
       seen = createObservedReplicaState(replica)
       chain.seen.set(server.name, seen)
     }
+    // The order matters. The start of serving may shorten the history, a commit then extends it, and the
+    // later checks compare the replica with the result.
     if (replica.config !== seen.config) this.#checkConfig(chain, seen, replica)
     if (replica.serving && (!seen.serving || replica.incarnation !== seen.incarnation))
       this.#checkStartOfServing(chain, replica)
-    if (replica.log.commit.seq !== seen.commit) this.#checkCommit(chain, seen, replica)
+    if (replica.log.commit.seq !== seen.commit) this.#recordAndCheckCommit(chain, seen, replica)
     if (chain.newest !== null && replica.config?.epoch === chain.newest.epoch) checkTail(chain.log, replica)
     this.#checkReads(chain, seen, replica)
     checkNeighbourInvariants(replica, (name) => chain.seen.get(name)?.replica ?? null)
@@ -332,7 +334,8 @@ export class ChainInvariantObserver {
     chain.overridden = false
   }
 
-  #checkCommit(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica): void {
+  /** Appends to the chain's history the entries that this replica commits first, and checks the others. */
+  #recordAndCheckCommit(chain: ObservedChain, seen: ObservedReplicaState, replica: Replica): void {
     const { log, self } = replica
     const upTo = log.commit.seq
     // A replica's commit point may go back only while it is not serving. That happens when it restarts from a
@@ -397,12 +400,13 @@ export class ChainInvariantObserver {
     const tailConfigNow = isTail(replica) && replica.serving ? replica.config : null
     // Also consider the configuration at the previous check. The replica may have committed as the tail, and
     // then adopted an epoch in which it is no longer the tail, all in one event-loop iteration.
-    const before = seen.serving && wasTail(seen, self) ? seen.config : null
-    const config = tailConfigNow ?? before
+    const tailConfigBefore = seen.serving && wasTail(seen, self) ? seen.config : null
+    const config = tailConfigNow ?? tailConfigBefore
     // Skip the check if we cannot know whether the replica was the tail. It may have passed through an epoch
     // between two of our checks, or may have been the tail until its disk failed just now.
-    if (config === null && (epochNow > epochBefore + 1 || (replica.storageFailed && epochNow > epochBefore)))
-      return
+    const mayHaveBeenTailUnseen =
+      epochNow > epochBefore + 1 || (replica.storageFailed && epochNow > epochBefore)
+    if (config === null && mayHaveBeenTailUnseen) return
     assertInvariant(
       'CleanMeansCommitted',
       config !== null,
@@ -411,11 +415,14 @@ export class ChainInvariantObserver {
     )
     const newest = chain.log.at(chain.log.last)
     if (newest === null) return
-    const wasTailInBothEpochs = epochNow !== epochBefore && before !== null && tailConfigNow !== null
+    // A tail of both epochs may have committed in either, so only the members of both must hold the entry.
+    const wasTailInBothEpochs =
+      epochNow !== epochBefore && tailConfigBefore !== null && tailConfigNow !== null
+    const wasMemberBefore = (member: Member) =>
+      tailConfigBefore !== null && findMemberByIncarnation(tailConfigBefore, member) !== null
     const members = config.members.filter(
       (member) =>
-        (member.serving || member.server === self) &&
-        (!wasTailInBothEpochs || (before !== null && findMemberByIncarnation(before, member) !== null)),
+        (member.serving || member.server === self) && (!wasTailInBothEpochs || wasMemberBefore(member)),
     )
     if (this.#hasSyncDurability && !chain.isRemoved)
       checkEntrySurvivesPowerCut(newest, self, { members }, (member) =>

@@ -9,7 +9,7 @@ import { assertInvariant } from '../rules/violation.ts'
 
 /**
  * The single true history of a chain: every entry that any replica has ever committed, and the resulting
- * state. Nothing in it may change or disappear.
+ * state. It only grows, unless a run allows a loss of committed entries (`forgetAbove`, `returnTo`).
  */
 export class CommittedLog {
   readonly chain: string

@@ -84,13 +84,14 @@ export class RaftInvariantObserver {
   checkAfterEvent(member: ObservedCoordinator): void {
     const { raft, name } = member
     if (raft === null) return
-    const seen = this.#seenOf(name, raft)
+    const seen = this.#trackIncarnation(name, raft)
     if (isUnchanged(seen, raft)) return
     if (this.#wiped.has(name)) this.#checkAbstains(name, raft)
-    if (seen.raft === raft) this.#checkTermAndVote(name, seen, raft)
-    this.#checkRole(name, seen, raft)
-    this.#checkLog(name, seen, raft)
-    this.#checkCommit(name, seen, raft)
+    const isSameIncarnation = seen.raft === raft
+    if (isSameIncarnation) this.#checkTermAndVote(name, seen, raft)
+    this.#recordAndCheckRole(name, seen, raft)
+    this.#recordAndCheckLog(name, seen, raft)
+    this.#recordAndCheckCommit(name, seen, raft)
     seen.raft = raft
     seen.term = raft.term
     seen.votedFor = raft.votedFor
@@ -98,7 +99,8 @@ export class RaftInvariantObserver {
     seen.lastTerm = raft.log.lastTerm
   }
 
-  #seenOf(name: string, raft: RaftNodeState): LastSeenMember {
+  /** Returns what was last seen of a member. It creates that record, or resets it after a restart. */
+  #trackIncarnation(name: string, raft: RaftNodeState): LastSeenMember {
     let seen = this.#seen.get(name)
     if (seen === undefined) {
       seen = {
@@ -151,7 +153,7 @@ export class RaftInvariantObserver {
     )
   }
 
-  #checkRole(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
+  #recordAndCheckRole(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     if (raft.role.type !== 'leader') {
       seen.leadership = null
       return
@@ -179,7 +181,7 @@ export class RaftInvariantObserver {
   }
 
   /** Checks each entry that is new in this log. */
-  #checkLog(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
+  #recordAndCheckLog(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     const { log } = raft
     const { terms } = seen
     for (let index: number = log.last; index > log.base.lastIndex; index--) {
@@ -210,7 +212,7 @@ export class RaftInvariantObserver {
       if (directory !== undefined) this.#admitted.add(directory)
   }
 
-  #checkCommit(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
+  #recordAndCheckCommit(name: string, seen: LastSeenMember, raft: RaftNodeState): void {
     for (let index = seen.commit + 1; index <= raft.commit; index++) {
       const term = raft.log.termAt(asLogIndex(index))
       const known = this.#committed[index - 1]?.entry

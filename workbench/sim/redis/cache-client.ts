@@ -118,7 +118,7 @@ export class SimCacheClient extends NotificationClient {
 
   #drawReads(count: number): DrawnRedisCommand[] {
     const { rng, context } = this
-    const { database, tags, type } = context.groups.of(this.#database)
+    const { database, tags, type } = context.groups.groupWithRoom(this.#database)
     const target = { database, tags: [rng.pick(tags)] }
     const reads: DrawnRedisCommand[] = []
     while (reads.length < count) {

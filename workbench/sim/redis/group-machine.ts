@@ -204,7 +204,8 @@ function applyWrites(before: Content, writes: readonly Mutation[]): Content {
     const part = decodeCollectionPartKey(key)
     if (part === null) continue
     const root = decodeCollectionRoot(content.get(part.key)?.value ?? new Uint8Array())
-    if (root === null || collectionPartKeyPrefix(part.key, root.born) !== part.siblings) content.delete(key)
+    if (root === null || collectionPartKeyPrefix(part.key, root.born) !== part.partKeyPrefix)
+      content.delete(key)
   }
   return content
 }

@@ -81,7 +81,7 @@ export class KeyClient extends SimRedisClient {
     const { rng } = this
     await this.pause(this.#options.thinkMs)
     const tagIndex = rng.below(2)
-    const connection = this.#connectionFor(this.#group.tags[tagIndex] ?? '')
+    const connection = this.#connectionFor(this.#groupWithRoom().tags[tagIndex] ?? '')
     const length = Math.max(this.#nextBurstLength, rng.scale(1, PIPELINE_MAX))
     const gapMs = this.#nextBurstLength > 0 ? 0 : rng.pick([0, 0, 3, 30, 100])
     this.#nextBurstLength = 0
@@ -125,8 +125,9 @@ export class KeyClient extends SimRedisClient {
     }
   }
 
-  get #group(): RedisKeyGroup {
-    return this.context.groups.of(this.#options.database)
+  /** Two calls may return different groups, because a group that is full is replaced. */
+  #groupWithRoom(): RedisKeyGroup {
+    return this.context.groups.groupWithRoom(this.#options.database)
   }
 
   #connectionFor(tag: string): SimRedisClientConnection {
@@ -177,7 +178,7 @@ export class KeyClient extends SimRedisClient {
 
   #sendAny(connection: SimRedisClientConnection, tagIndex: number): Promise<unknown> {
     if (this.rng.chance(KEYLESS_SHARE)) return this.#sendKeyless(connection)
-    const group = this.#group
+    const group = this.#groupWithRoom()
     const count = this.rng.chance(TRANSACTION_SHARE) ? this.rng.between(2, 4) : 1
     const target = this.#drawTarget(group, connection, tagIndex)
     const commands = this.#drawCommands(group, target, count)
@@ -213,7 +214,7 @@ export class KeyClient extends SimRedisClient {
    * has not changed since the WATCH.
    */
   async #checkAndSet(connection: SimRedisClientConnection, tagIndex: number): Promise<void> {
-    const group = this.#group
+    const group = this.#groupWithRoom()
     const target = this.#drawTarget(group, connection, tagIndex)
     const template = this.rng.pick([
       'get $s',
@@ -232,6 +233,8 @@ export class KeyClient extends SimRedisClient {
       const operation = await this.#perform(connection, group, this.#drawCommands(group, target, 2))
       if (operation.outcome === 'done') {
         if (hasChanged) this.fail('a change of a watched key aborts the transaction', read.words.join(' '))
+        // The key has not changed, so the read must still hold at the moment of the transaction. Adding it to
+        // the recorded operation makes the checker verify that.
         operation.commands = [read, ...operation.commands]
         operation.replies = [...replies, ...operation.replies]
       }

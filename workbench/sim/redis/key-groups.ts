@@ -72,8 +72,11 @@ export class RedisKeyGroupPool {
     return [...this.#current.values()]
   }
 
-  /** Returns the group of keys that the next operation on this Redis database should use. */
-  of(database: number): RedisKeyGroup {
+  /**
+   * Returns the group of keys for the next operation on this Redis database. If the present group is full, or
+   * there is none, it draws a new one.
+   */
+  groupWithRoom(database: number): RedisKeyGroup {
     const group = this.#current.get(database)
     if (group !== undefined && hasRoom(group)) return group
     const tag = (letter: string) => `{${letter}${this.all.length}.${this.#rng.below(100)}}`

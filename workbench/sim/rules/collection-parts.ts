@@ -33,14 +33,14 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
   for (const { key } of store.scan({ ...all, prefix: RESERVED_KEYS_START })) {
     if (isChangefeedHintKey(key)) throw new RuleViolation(RULE, `${who}: a note was stored`)
     const part = decodeCollectionPartKey(key)
-    if (part === null || prefixesToDelete.has(part.siblings) || checked.has(part.siblings)) continue
-    checked.add(part.siblings)
+    if (part === null || prefixesToDelete.has(part.partKeyPrefix) || checked.has(part.partKeyPrefix)) continue
+    checked.add(part.partKeyPrefix)
     const root = decodeCollectionRoot(store.get(part.key)?.value ?? new Uint8Array())
     const isAlive =
-      root !== null && !root.isPacked && collectionPartKeyPrefix(part.key, root.born) === part.siblings
+      root !== null && !root.isPacked && collectionPartKeyPrefix(part.key, root.born) === part.partKeyPrefix
     const isLeaked =
       !isAlive ||
-      (hasUnusedParts(store, root, part.siblings) && !store.get(trimRecordKey(part.key, root.born)))
+      (hasUnusedParts(store, root, part.partKeyPrefix) && !store.get(trimRecordKey(part.key, root.born)))
     if (isLeaked) throw new RuleViolation(RULE, `${who}: a part of ${JSON.stringify(part.key)} is lost`)
   }
 }

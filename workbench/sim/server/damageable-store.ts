@@ -104,7 +104,7 @@ export class DamageableStore extends MemoryStore {
     if (this.damage === 'file') this.#throwDamaged(null)
     const isCopy = options.prefix === '' && options.limit >= COPIED_AT_ONCE && options.keysOnly !== true
     return found.flatMap((item) => {
-      if (isCopy && this.#has('skipped', item.key)) return []
+      if (isCopy && this.#hasDamage('skipped', item.key)) return []
       if (!this.damagedValues.has(item.key)) return item
       if (!isCopy) this.#throwDamaged(item.key, item.key)
       // Mutant: damaged-rows-copied
@@ -116,7 +116,8 @@ export class DamageableStore extends MemoryStore {
   override expired(wallMs: Millis, limit: number, from?: ExpiryIndexEntry): ExpiryIndexEntry[] {
     if (this.damage === 'file') this.#throwDamaged(null)
     const found = super.expired(wallMs, limit, from)
-    if (this.#damage !== null && found.some(({ key }) => this.#has('expiry', key))) this.#throwDamaged(null)
+    if (this.#damage !== null && found.some(({ key }) => this.#hasDamage('expiry', key)))
+      this.#throwDamaged(null)
     return found
   }
 
@@ -191,6 +192,7 @@ export class DamageableStore extends MemoryStore {
    * stays hidden. Here the rows with an even version count as large.
    */
   override checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
+    // The base class reads rows through this store's methods, which would throw. So hide the damage meanwhile.
     const damaged = [...this.damagedValues]
     this.damagedValues.clear()
     try {
@@ -203,10 +205,11 @@ export class DamageableStore extends MemoryStore {
     }
   }
 
-  #has(kind: RowDamageKind, key: Key): boolean {
+  #hasDamage(kind: RowDamageKind, key: Key): boolean {
     return this.#damage !== null && this.#damage.kind === kind && this.#damage.key === key
   }
 
+  /** Reports the damage and throws. `#report` describes `key` and `row`. */
   #throwDamaged(key: Key | null, row: RowId | null = null): void {
     throw this.#report(key, row)
   }

@@ -60,9 +60,9 @@ function extendOrder(operations: readonly HistoryOperation[], order: readonly nu
   const fitting = findPossibleNext(remaining).find(
     (operation) => replayOperation(new Map(state), operation) === null,
   )
-  return fitting === undefined || remaining.length === 1
-    ? order
-    : extendOrder(operations, [...order, fitting.id])
+  // The history is known to fail, so one operation must stay outside the order, even if it seems to fit.
+  if (fitting === undefined || remaining.length === 1) return order
+  return extendOrder(operations, [...order, fitting.id])
 }
 
 /** Lists operations in the order of their calls, and marks those that contradict each other. */

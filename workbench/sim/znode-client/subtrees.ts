@@ -70,11 +70,11 @@ export class WorkloadSubtreeSequence {
     this.#operationsMax = rng.scale(...OPERATIONS_MAX)
   }
 
-  get present(): WorkloadSubtree {
-    if (
-      this.#present.operationCount >= this.#operationsMax ||
-      this.#present.unknownOutcomeCount >= UNKNOWN_MAX
-    ) {
+  /** Returns the subtree for the next operation. If the present one is used up, a new one replaces it first. */
+  advanceIfUsedUp(): WorkloadSubtree {
+    const { operationCount, unknownOutcomeCount } = this.#present
+    const isUsedUp = operationCount >= this.#operationsMax || unknownOutcomeCount >= UNKNOWN_MAX
+    if (isUsedUp) {
       this.#present = this.#next()
       this.#operationsMax = this.#rng.scale(...OPERATIONS_MAX)
     }

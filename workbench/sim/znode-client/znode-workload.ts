@@ -227,15 +227,17 @@ export class ZnodeWorkload {
 
   #draw(): DrawnZnodeOperation {
     const value = `${this.#options.process.name.replace(/\D+/g, '')}.${++this.#valueCount}`
-    return drawZnodeOperation(this.#rng, this.#options.shared.subtrees.present, { value, watch: () => {} })
+    const subtree = this.#options.shared.subtrees.advanceIfUsedUp()
+    return drawZnodeOperation(this.#rng, subtree, { value, watch: () => {} })
   }
 
+  /** Call it right after drawing `operation`, so that both steps use the same subtree. */
   #perform(session: ZnodeSession, operation: DrawnZnodeOperation): Promise<void> {
     const { shared, process } = this.#options
     process.note('asks', () => `${session.nameInHistory} ${JSON.stringify(operation.input)}`)
     return runAndRecordZnodeOperation(operation, {
       session,
-      subtree: shared.subtrees.present,
+      subtree: shared.subtrees.advanceIfUsedUp(),
       history: shared.history,
       addPending: (pending) => this.#pending.add(pending),
       removePending: (pending) => this.#pending.delete(pending),
@@ -248,7 +250,8 @@ export class ZnodeWorkload {
   }
 
   async #syncAndRead(session: ZnodeSession): Promise<void> {
-    const read = () => this.#perform(session, drawZnodeRead(this.#rng, this.#options.shared.subtrees.present))
+    const { subtrees } = this.#options.shared
+    const read = () => this.#perform(session, drawZnodeRead(this.#rng, subtrees.advanceIfUsedUp()))
     const synced = this.#perform(session, znodeSyncOperation())
     if (this.#rng.chance(0.5)) await synced
     await Promise.all([synced, read()])
@@ -276,10 +279,10 @@ export class ZnodeWorkload {
   }
 
   #syncOrRead(session: ZnodeSession): Promise<void> {
-    const { present } = this.#options.shared.subtrees
+    const subtree = this.#options.shared.subtrees.advanceIfUsedUp()
     return this.#perform(
       session,
-      this.#rng.chance(0.2) ? znodeSyncOperation() : drawZnodeRead(this.#rng, present),
+      this.#rng.chance(0.2) ? znodeSyncOperation() : drawZnodeRead(this.#rng, subtree),
     )
   }
 

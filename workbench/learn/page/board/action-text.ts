@@ -1,5 +1,10 @@
 /** Describes the visitor's actions in words, for the timeline and for buttons. */
-import type { ClientOperation, VisitorAction, ZnodeOperation } from './action.ts'
+import {
+  type ClientOperation,
+  DEFAULT_MESSAGE_DELAY_MS,
+  type VisitorAction,
+  type ZnodeOperation,
+} from './action.ts'
 
 export function describeClientOperation(operation: ClientOperation): string {
   const { type, key } = operation
@@ -50,7 +55,7 @@ export function describeVisitorAction(action: VisitorAction): string {
     case 'slow-link':
       return `slow ${action.from} to ${action.to}: ${action.factor} times`
     case 'message':
-      return `${action.do} message ${action.id}${action.do === 'delay' ? ` by ${action.byMs ?? 100} ms` : ''}`
+      return `${action.do} message ${action.id}${action.do === 'delay' ? ` by ${action.byMs ?? DEFAULT_MESSAGE_DELAY_MS} ms` : ''}`
     case 'blackout':
       return 'power cut of everything'
     case 'heal-all':

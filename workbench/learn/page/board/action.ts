@@ -14,6 +14,8 @@ import {
 /** The highest event number or message number that an action may name. */
 export const EVENT_OR_MESSAGE_NUMBER_MAX = 1e9
 
+export const DEFAULT_MESSAGE_DELAY_MS = 100
+
 const node = stringMatchingSchema(
   /^(n|coordinator-|client-)[1-9][0-9]?$/,
   'must name a process, as n1, coordinator-1 or client-1',
@@ -90,7 +92,7 @@ const ACTION = v.variant('type', [
      * also block the later ones.
      */
     do: v.picklist(['drop', 'deliver', 'hold', 'delay']),
-    /** Length of a `delay`. Default: 100. */
+    /** Length of a `delay`. Default: `DEFAULT_MESSAGE_DELAY_MS`. */
     byMs: v.optional(numberInRangeSchema(0, 60_000)),
   }),
   /** The operator asks a server to leave its chains, or lets it come back. */

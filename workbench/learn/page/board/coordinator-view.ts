@@ -98,14 +98,15 @@ export function buildZnodeViews(tree: ZnodeTree): ZnodeView[] {
 export const buildSessionViews = (tree: ZnodeTree): CoordinatorSessionView[] =>
   [...tree.sessions.values()].map(({ id, timeoutMs, owner, ephemerals }) => {
     const paths = [...ephemerals].sort()
-    const server = paths.find((path) => path.startsWith(`${CLUSTER_ZNODE_PATHS.servers}/`))
-    const manager = paths.find((path) => path.startsWith(`${CLUSTER_ZNODE_PATHS.manager}/`))
+    const serverPath = paths.find((path) => path.startsWith(`${CLUSTER_ZNODE_PATHS.servers}/`))
+    const managerPath = paths.find((path) => path.startsWith(`${CLUSTER_ZNODE_PATHS.manager}/`))
+    const serverName = serverPath?.slice(`${CLUSTER_ZNODE_PATHS.servers}/`.length).split('/')[0]
     return {
       id: id.toString(16),
       timeoutMs,
       at: `coordinator-${owner.member}`,
       ephemerals: paths,
-      who: server?.split('/')[3] ?? (manager === undefined ? null : managerOf(tree, manager)),
+      who: serverName ?? (managerPath === undefined ? null : managerOf(tree, managerPath)),
     }
   })
 

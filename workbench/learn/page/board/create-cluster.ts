@@ -15,11 +15,8 @@ import type { SimulationFailure } from '../../../sim/result.ts'
 import { PAGE_RULES } from './mutants.ts'
 import { type BoardOptions, SLOW_MOTION_LEASE_MS } from './options.ts'
 
-/**
- * The link latency, in ms, for which the heartbeat and election timeouts are tuned. With slower links, the
- * timeouts are made longer.
- */
-const USUAL_LATENCY_MS = 20
+/** The longest link latency that the usual timeouts allow for. Slower links stretch them in proportion. */
+const LATENCY_MS_AT_PACE_1 = 10
 const PACE_MIN = 2
 const SPARES_MAX = 3
 
@@ -65,8 +62,7 @@ class BrokenHost extends ChainHost {
 }
 
 /** Returns the factor by which the timeouts are stretched. */
-const paceOf = ({ latencyMs }: BoardOptions): number =>
-  Math.max(PACE_MIN, latencyMs / (USUAL_LATENCY_MS / PACE_MIN))
+const paceOf = ({ latencyMs }: BoardOptions): number => Math.max(PACE_MIN, latencyMs / LATENCY_MS_AT_PACE_1)
 
 function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
   const { coordinators, servers, chains, replicationFactor, clients, durability, replication } = options
@@ -105,12 +101,19 @@ function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
   }
 }
 
+/** Returns the times, in microseconds, that lie `percent` below and above a mean. */
+function rangeUsAround(meanMs: number, { percent }: { readonly percent: number }): [number, number] {
+  const usPerMs = 1000
+  const spread = (usPerMs * percent) / 100
+  return [meanMs * (usPerMs - spread), meanMs * (usPerMs + spread)]
+}
+
 function environmentOf({ latencyMs, fsyncMs }: BoardOptions): SimEnvironment {
   return {
-    latencyUs: [latencyMs * 500, latencyMs * 1500],
+    latencyUs: rangeUsAround(latencyMs, { percent: 50 }),
     slowMessageShare: 0,
     breakAfterUs: BREAK_AFTER_US,
-    fsyncUs: [fsyncMs * 750, fsyncMs * 1250],
+    fsyncUs: rangeUsAround(fsyncMs, { percent: 25 }),
     slowSyncShare: 0,
     clockRates: {},
   }

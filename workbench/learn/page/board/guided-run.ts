@@ -46,8 +46,8 @@ export interface GuidedRun {
  */
 const POLL_MS = 100
 /** The maximum real time that playback spends between two events, and between two stops. */
-const EVENT_MS_MAX = 900
-const STOP_MS_MAX = 6000
+const REAL_MS_BETWEEN_EVENTS_MAX = 900
+const REAL_MS_BETWEEN_STOPS_MAX = 6000
 
 /** @throws {Error} the run never reaches the state that a stop describes. */
 export async function recordGuidedRun(
@@ -55,7 +55,8 @@ export async function recordGuidedRun(
   yieldToBrowser: YieldToBrowser | null = null,
 ): Promise<GuidedRun> {
   const earlierActions = actions.filter(({ atMs }) => atMs <= fromMs)
-  const laterActions = actions.slice(earlierActions.length)
+  // `recordNext` removes each action from this list when it performs it.
+  const pendingActions = actions.slice(earlierActions.length)
   const board = await Board.open(options, earlierActions, {
     untilMs: fromMs,
     isGuided: true,
@@ -65,9 +66,11 @@ export async function recordGuidedRun(
   const eventsMs = new Set<number>()
   for (const stop of stops) {
     board.skipsCoordinatorEvents = !highlightsCoordinators(stop)
-    while (board.view.atMs === recordedStops.at(-1)?.atMs || !stop.when(board.view, board.verdict)) {
+    // Playback finds a stop by its time, so two stops must not have the same time.
+    const previousStopMs = recordedStops.at(-1)?.atMs
+    while (board.view.atMs === previousStopMs || !stop.when(board.view, board.verdict)) {
       if (board.view.atMs >= untilMs) throw new Error(`The run never reaches this stop: ${stop.sentence}`)
-      if (await board.recordNext(laterActions, POLL_MS)) eventsMs.add(board.view.atMs)
+      if (await board.recordNext(pendingActions, POLL_MS)) eventsMs.add(board.view.atMs)
       await yieldToBrowser?.()
     }
     recordedStops.push({ ...stop, atMs: board.view.atMs, view: board.view, verdict: board.verdict })
@@ -95,7 +98,7 @@ export function advancePlaybackTime(
   const fromMs = run.stops.findLast(({ atMs }) => atMs <= nowMs)?.atMs ?? 0
   const toMs = run.stops.find(({ atMs }) => atMs > nowMs)?.atMs ?? nowMs
   const events = run.eventsMs.filter((atMs) => atMs > fromMs && atMs <= toMs)
-  const realMsPerEvent = Math.min(EVENT_MS_MAX, STOP_MS_MAX / events.length)
+  const realMsPerEvent = Math.min(REAL_MS_BETWEEN_EVENTS_MAX, REAL_MS_BETWEEN_STOPS_MAX / events.length)
   let shownMs = nowMs
   let leftMs = realMs
   for (const [i, eventMs] of events.entries()) {

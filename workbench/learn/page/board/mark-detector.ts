@@ -1,3 +1,5 @@
+import type { Replica } from '../../../../chain/state.ts'
+import type { RaftNodeState } from '../../../../coordinator/raft/state.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
 import type { TimelineMarkKind } from './view.ts'
 
@@ -48,20 +50,19 @@ export class TimelineMarkDetector {
         this.#terms.set(name, raft.term)
         this.#onMark('election', `${name} leads term ${raft.term}`)
       }
-      // The names of the roles differ in length, so the length stands for the role.
-      const checksum = raft.term * 1e9 + raft.commit * 1e3 + raft.log.last * 7 + raft.role.type.length
+      const checksum = raftChecksum(raft)
       if (this.#updateChecksum(name, checksum)) changed = { processName: name, cause: 'coordinator' }
     }
     for (const server of this.#cluster.servers) {
       this.#markCrashOrRestart(server.name)
       for (const replica of server.replicas?.values() ?? []) {
-        const { chain, counters, log, walDurable, config, serving } = replica
+        const { chain, counters, walDurable } = replica
         const subject = `${server.name} ${chain}`
         const queries = counters.versionQueries + counters.barriers
         const before = this.#queryCounts.get(subject) ?? 0
         if (queries > before) this.#onMark('dirty-read', `${server.name} asks what is committed`)
         if (queries !== before) this.#queryCounts.set(subject, queries)
-        const checksum = (config?.epoch ?? 0) * 1e9 + log.last * 1e5 + log.commit.seq * 11 + (serving ? 1 : 0)
+        const checksum = replicaChecksum(replica)
         if (this.#updateChecksum(subject, checksum)) changed = { processName: server.name, cause: 'server' }
         if (this.#updateChecksum(`${subject} disk`, walDurable))
           changed = { processName: server.name, cause: 'disk' }
@@ -100,3 +101,12 @@ export class TimelineMarkDetector {
     }
   }
 }
+
+// The factors of both checksums are arbitrary. They only make it unlikely that two changes cancel each other.
+
+/** The names of the roles differ in length, so the length stands for the role. */
+const raftChecksum = ({ term, commit, log, role }: RaftNodeState): number =>
+  term * 1e9 + commit * 1e3 + log.last * 7 + role.type.length
+
+const replicaChecksum = ({ config, log, serving }: Replica): number =>
+  (config?.epoch ?? 0) * 1e9 + log.last * 1e5 + log.commit.seq * 11 + (serving ? 1 : 0)

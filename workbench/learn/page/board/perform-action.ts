@@ -5,7 +5,7 @@ import { rangesContainSlot, slotOfKey } from '../../../../protocol/slots.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
 import type { InFlightMessageAction } from '../../../sim/kernel/in-flight-message.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
-import type { VisitorAction } from './action.ts'
+import { DEFAULT_MESSAGE_DELAY_MS, type VisitorAction } from './action.ts'
 import { describeVisitorAction } from './action-text.ts'
 import type { VisitorClient } from './visitor-client.ts'
 import type { VisitorCoordinatorSession } from './visitor-session.ts'
@@ -18,8 +18,6 @@ interface ActionTarget {
   /** Starts a client, or restarts it as a new incarnation. */
   startClient(name: string): void
 }
-
-const DEFAULT_MESSAGE_DELAY_MS = 100
 
 /** @returns null on success, or else an error message. After an error nothing has changed. */
 export function performVisitorAction(target: ActionTarget, action: VisitorAction): string | null {

@@ -77,7 +77,10 @@ export class SimulationRun {
   startCount = 0
   /** The number of actions that the visitor has performed. */
   actions = 0
-  /** The number of client operations that have ended. */
+  /**
+   * The number of client operations that have ended. Each of the visitor's operations counts at once. Those of
+   * the workload are added only when the history is checked, so the number may lag by `ANSWERS_PER_CHECK`.
+   */
   answers = 0
   caption: HandlerCaptionView | null = null
   /** If true, stepping does not stop at events of the coordinators, and no caption describes them. */
@@ -117,7 +120,7 @@ export class SimulationRun {
             this.#weakReads++
             return -this.#weakReads
           },
-          onAnswer: (isOutcomeKnown) => this.#onAnswer(isOutcomeKnown),
+          onAnswer: (hasSucceeded) => this.#onAnswer(hasSucceeded),
         }),
       )
     this.session = this.#makeSession()
@@ -252,14 +255,16 @@ export class SimulationRun {
         ? handled !== null && isCoordinatorMessage(handled.description)
         : changed.cause === 'coordinator'
     if (!this.skipsCoordinatorEvents || !isCoordinatorEvent) this.#updateCaption(changed, handled)
+    if (this.options.workload) this.#checkWorkloadIfDue()
+  }
+
+  /** The workload does not report its answers, so they are counted in the history. */
+  #checkWorkloadIfDue(): void {
     const { counts } = this.cluster.history
-    if (this.options.workload) {
-      const ended = counts.ok + counts.failed + counts.unknown
-      if (ended >= this.answers + ANSWERS_PER_CHECK) {
-        this.answers = ended
-        this.#checkHistory()
-      }
-    }
+    const ended = counts.ok + counts.failed + counts.unknown
+    if (ended < this.answers + ANSWERS_PER_CHECK) return
+    this.answers = ended
+    this.#checkHistory()
   }
 
   #updateCaption(changed: ChangedProcessAndCause | null, handled: HandledMessage | null): void {
@@ -312,15 +317,11 @@ export class SimulationRun {
     for (const id of this.descriptions.keys()) if (!inFlightIds.has(id)) this.descriptions.delete(id)
   }
 
-  /**
-   * Called when a client's operation ends. `isOutcomeKnown` is true if the client knows the outcome. The
-   * history is checked only in that case, because an operation with an unknown outcome cannot violate
-   * linearizability.
-   */
-  #onAnswer(isOutcomeKnown: boolean): void {
+  /** Counts an operation of the visitor that has ended. Only one that has succeeded can start a check. */
+  #onAnswer(hasSucceeded: boolean): void {
     this.answers++
     this.#sawSignificantEvent = true
-    if (isOutcomeKnown && (this.answers < ANSWERS_PER_CHECK || this.answers % ANSWERS_PER_CHECK === 0))
+    if (hasSucceeded && (this.answers < ANSWERS_PER_CHECK || this.answers % ANSWERS_PER_CHECK === 0))
       this.#checkHistory()
   }
 
@@ -334,6 +335,7 @@ export class SimulationRun {
   }
 
   #onFailure({ what, kind }: SimulationFailure): void {
+    // The text of a violated invariant has the form `process: invariant: details`.
     const [processName = '', invariant = '', ...details] = what.split(': ')
     const text = kind === 'invariant' && details.length > 0 ? [processName, ...details].join(': ') : what
     const name = kind === 'invariant' ? invariant : null

@@ -20,6 +20,8 @@ import type { ClientOperationView } from './view.ts'
 const TIMEOUT_MS = 10_000
 /** The estimated size of a request. The visitor's keys and values are short. */
 const REQUEST_BYTES = 64
+const ANSWER_LENGTH_MAX = 120
+const DEFAULT_STALENESS = { ms: 1000, versions: 1 }
 const encoder = new TextEncoder()
 const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
 
@@ -37,7 +39,7 @@ export class VisitorClient {
   readonly operations: ClientOperationView[] = []
   readonly #network: Network
   readonly #history: HistoryRecorder
-  readonly #onAnswer: (isOutcomeKnown: boolean) => void
+  readonly #onAnswer: (hasSucceeded: boolean) => void
   readonly #nowMs: () => number
   readonly #nextWeakReadId: () => number
   #indexById = new Map<number, number>()
@@ -60,8 +62,8 @@ export class VisitorClient {
      * negative.
      */
     readonly nextWeakReadId: () => number
-    /** Called when an operation ends. `isOutcomeKnown` is true if its outcome is known. */
-    readonly onAnswer: (isOutcomeKnown: boolean) => void
+    /** Called when an operation ends. */
+    readonly onAnswer: (hasSucceeded: boolean) => void
   }) {
     this.client = options.client
     this.#network = options.network
@@ -168,9 +170,10 @@ export class VisitorClient {
     if (operation === undefined || index === undefined || !this.#openOperationIds.delete(id)) return
     const { process } = this.client
     const returnedMs = this.#nowMs()
-    this.operations[index] = { ...operation, state, returnedMs, answer: truncateForDisplay(answer, 120) }
+    const shownAnswer = truncateForDisplay(answer, ANSWER_LENGTH_MAX)
+    this.operations[index] = { ...operation, state, returnedMs, answer: shownAnswer }
     process.note(state, () => `${id} ${answer}`)
-    if (id > 0) {
+    if (operation.checked) {
       if (state === 'ok') this.#history.ok(id, output)
       else if (state === 'failed') this.#history.fail(id, answer)
       else this.#history.info(id, answer)
@@ -280,9 +283,9 @@ function consistencyOf({ consistency, bound }: Extract<ClientOperation, { type: 
     case 'eventual':
       return { type: 'eventual' }
     case 'bounded-age':
-      return { type: 'bounded-age', maxAgeMs: asMillis(bound ?? 1000) }
+      return { type: 'bounded-age', maxAgeMs: asMillis(bound ?? DEFAULT_STALENESS.ms) }
     case 'bounded-versions':
-      return { type: 'bounded-versions', maxVersions: bound ?? 1 }
+      return { type: 'bounded-versions', maxVersions: bound ?? DEFAULT_STALENESS.versions }
     default:
       return { type: 'strong' }
   }

@@ -37,6 +37,7 @@ const LATE_ANSWER_STOP = createStop({
 })
 
 interface MemberDeath extends Pick<BoardScenario, 'id' | 'title' | 'outcome'> {
+  /** The crash and the actions that surround it. */
   readonly fault: readonly TimedVisitorAction[]
   /** The stops between the first and the last one, which all three scenarios share. */
   readonly stops: readonly Stop[]
@@ -54,11 +55,10 @@ const memberDeathScenario = ({ id, title, fault, outcome, stops }: MemberDeath):
     outcome,
     actions: [
       timedPutAction(0, 'client-1', 'x', 'A'),
-      ...fault.filter(({ atMs }) => atMs < SCENARIO_START_MS + 1000),
       timedPutAction(1000, 'client-1', 'x', 'B'),
-      ...fault.filter(({ atMs }) => atMs >= SCENARIO_START_MS + 1000),
+      ...fault,
       timedGetAction(6000, 'client-2', 'x'),
-    ],
+    ].toSorted((a, b) => a.atMs - b.atMs),
     untilMs: SCENARIO_START_MS + 7000,
     stops: [
       FIRST_STOP,

@@ -61,6 +61,8 @@ export function checkBarsLinearizable(bars: readonly OperationTimeBar[]): Operat
   }
   const order = part?.longestPrefix ?? []
   const ordered = order.flatMap((index) => bars[index] ?? [])
+  // A point cannot come before the start of an earlier bar, or after the end of a later one. Within these
+  // limits, each point lies a little further on than the previous one, so that no two coincide.
   const points = order.map((index, position) => {
     const earliest = Math.max(...ordered.slice(0, position + 1).map(({ from }) => from))
     const latest = Math.min(...ordered.slice(position).map(({ to }) => to))

@@ -40,7 +40,10 @@ export const replicasHaveFields = (names: string, fields: Partial<ReplicaView>):
     (Object.keys(fields) as (keyof ReplicaView)[]).every((field) => replica[field] === fields[field]),
   )
 
-/** True if the named replicas have exactly these versions of a key, newest first: `2 dirty, 1 clean`. */
+/**
+ * True if the named replicas have exactly these versions of a key. `wanted` lists their values and states,
+ * newest first: `B dirty, A clean`. It is empty if the key is absent.
+ */
 export const replicasHaveKeyVersions = (names: string, wanted: string, key = 'x'): StopCondition =>
   replicasSatisfy(names, ({ keys }) => {
     const versions = keys.find((each) => each.key === key)?.versions ?? []
@@ -82,23 +85,23 @@ export const linkHasFault =
   ({ links }) =>
     links.some(({ from, to, cut }) => `${from}>${to}` === direction && cut === (fault === 'cut'))
 
-const operation =
+const operationSatisfies =
   (text: string, predicate: (operation: ClientOperationView) => boolean): StopCondition =>
   ({ clients }) =>
     clients.some(({ operations }) => operations.some((each) => each.text === text && predicate(each)))
 
 /** True if an operation such as `put x=2` is in the given state. */
 export const operationHasState = (text: string, wanted: ClientOperationView['state']): StopCondition =>
-  operation(text, ({ state }) => state === wanted)
+  operationSatisfies(text, ({ state }) => state === wanted)
 
 export const operationReturnedValue = (text: string, value: string): StopCondition =>
-  operation(text, ({ state, answer }) => state === 'ok' && answer?.split(' ')[0] === value)
+  operationSatisfies(text, ({ state, answer }) => state === 'ok' && answer?.split(' ')[0] === value)
 
 export const operationLatencyInRange = (
   text: string,
   [minMs, maxMs]: readonly [number, number],
 ): StopCondition =>
-  operation(
+  operationSatisfies(
     text,
     ({ calledMs, returnedMs }) =>
       returnedMs !== null && returnedMs - calledMs >= minMs && returnedMs - calledMs <= maxMs,
@@ -111,7 +114,7 @@ export const checkerBlamesOperations =
   (...texts: readonly string[]): StopCondition =>
   (view, verdict) =>
     verdict.culprits.length === texts.length &&
-    texts.every((text) => operation(text, ({ id }) => verdict.culprits.includes(id))(view, verdict))
+    texts.every((text) => operationSatisfies(text, ({ id }) => verdict.culprits.includes(id))(view, verdict))
 
 export const violatesInvariant =
   (name: string): StopCondition =>

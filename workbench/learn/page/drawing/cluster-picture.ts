@@ -152,22 +152,23 @@ const isDown = ({ state }: ProcessView): boolean => state === 'crashed' || state
 function serverMachine(server: ServerView, context: Context): Machine {
   const { layers, configs, nowMs } = context
   const { name, state } = server
-  const own = configs.find((config) => membersAndJoiner(config).includes(name))
-  const config = own ?? configs[0]
+  const ownConfig = configs.find((config) => membersAndJoiner(config).includes(name))
+  // A server outside all chains is drawn with what it knows of the first one.
+  const config = ownConfig ?? configs[0]
   const replica = server.replicas.find(({ chain }) => chain === config?.chain || config === undefined)
-  const role = isDown(server)
-    ? STATE_WORDS[state]
-    : (ROLE_WORDS[replica?.role ?? 'outside'] ?? replica?.role ?? '')
-  const isRemoved = own === undefined && config !== undefined && !['spare', 'removed', 'dead'].includes(role)
+  const believedRole = replica?.role ?? 'outside'
+  const roleWords = isDown(server) ? STATE_WORDS[state] : (ROLE_WORDS[believedRole] ?? believedRole)
+  const believesItIsMember = believedRole !== 'outside' && believedRole !== 'removed'
+  const isRemovedUnawares = ownConfig === undefined && config !== undefined && believesItIsMember
   const title = isDown(server)
-    ? boldText(role, 'bad')
-    : plainText(configs.length > 1 && own ? `${role} of ${own.chain}` : role)
+    ? boldText(roleWords, 'bad')
+    : plainText(configs.length > 1 && ownConfig ? `${roleWords} of ${ownConfig.chain}` : roleWords)
   const showsLease = layers.leases && !isDown(server) && replica?.role !== 'member'
   return {
     name,
     kind: 'server',
-    label: `server ${name}, ${role}`,
-    isOut: isDown(server) || own === undefined,
+    label: `server ${name}, ${roleWords}`,
+    isOut: isDown(server) || ownConfig === undefined,
     rows: [
       layers.names ? [boldText(name), title] : [title],
       ...(replica === undefined ? [] : replica.keys.map((key) => keyRow(key, context))),
@@ -175,7 +176,7 @@ function serverMachine(server: ServerView, context: Context): Machine {
       ...(replica === undefined || isDown(server)
         ? []
         : replicaDetailRows(replica, config?.epoch ?? 0, layers)),
-      ...(isRemoved && !isDown(server) ? [[boldText('removed', 'bad')]] : []),
+      ...(isRemovedUnawares && !isDown(server) ? [[boldText('removed', 'bad')]] : []),
       ...faultRows(server),
     ],
   }
@@ -368,18 +369,22 @@ function coordinatorFaultRows(name: string, view: DrawnCluster, { coordinators }
   ])
 }
 
-function buildLinks(view: DrawnCluster, { configs, layers }: Context): Link[] {
-  const { links: faults, coordinators, servers } = view
-  const faultsBetween = (from: string, to: string) =>
-    faults.filter((fault) => haveSameEnds(fault, { from, to }))
+function buildLinks(view: DrawnCluster, context: Context): Link[] {
+  const wires = replicationWires(view, context)
   const withFaults = (link: Link): Link => {
-    const own = faultsBetween(link.from, link.to)
-    const slow = Math.max(1, ...own.map((fault) => fault.slow))
-    const texts = slow === 1 ? [] : [layers.logs ? `slow ×${slow}` : 'slow']
-    return { ...link, isCut: own.some(({ cut }) => cut), texts }
+    const faults = view.links.filter((fault) => haveSameEnds(fault, link))
+    const slow = Math.max(1, ...faults.map((fault) => fault.slow))
+    const texts = slow === 1 ? [] : [context.layers.logs ? `slow ×${slow}` : 'slow']
+    return { ...link, isCut: faults.some(({ cut }) => cut), texts }
   }
+  const faultTrails = trailsOfOtherFaults(view, context, wires)
+  return [...leaseRenewalTrails(view, context), ...[...wires, ...faultTrails].map(withFaults)]
+}
+
+/** Joins the neighbours in a chain, or all pairs of members in a quorum. */
+function replicationWires({ servers }: DrawnCluster, { configs }: Context): Link[] {
   const isQuorum = servers.some(({ replicas }) => replicas[0]?.role === 'member')
-  const wires = configs.flatMap((config) => {
+  return configs.flatMap((config) => {
     const names = membersAndJoiner(config)
     return names.flatMap((to, i) =>
       names
@@ -387,23 +392,30 @@ function buildLinks(view: DrawnCluster, { configs, layers }: Context): Link[] {
         .map((from): Link => ({ from, to, shape: to === config.joining ? 'trail' : 'wire' })),
     )
   })
-  const isCoordinator = (name: string) => coordinators.some((each) => each.name === name)
-  const otherFaultyLinks = faults.flatMap(({ from, to }, i): Link[] => {
-    const isDrawn = (link: Pick<Link, 'from' | 'to'>) => haveSameEnds(link, { from, to })
+}
+
+/** Returns one trail for each pair of processes that has a faulty link, but no wire on which to show it. */
+function trailsOfOtherFaults(view: DrawnCluster, { layers }: Context, wires: readonly Link[]): Link[] {
+  const isCoordinator = (name: string) => view.coordinators.some((each) => each.name === name)
+  return view.links.flatMap(({ from, to }, i): Link[] => {
+    const isDrawn = [...wires, ...view.links.slice(0, i)].some((link) => haveSameEnds(link, { from, to }))
     const other = isCoordinator(from) ? to : from
     const isHidden =
       [from, to].some(isCoordinator) && (layers.coordinators === 'one' || commonFault(other, view) !== null)
-    return isHidden || wires.some(isDrawn) || faults.slice(0, i).some(isDrawn)
-      ? []
-      : [{ from, to, shape: 'trail', tone: 'soft' }]
+    return isHidden || isDrawn ? [] : [{ from, to, shape: 'trail', tone: 'soft' }]
   })
-  const from = coordinators[0]?.name ?? ''
-  const renewals = configs
-    .flatMap(({ members }) => (layers.coordinators === 'one' && layers.leases ? members : []))
-    .filter(({ server }) => !faultsBetween(from, server).some(({ cut }) => cut))
-    .filter(({ server }) => servers.some(({ name, state }) => name === server && state === 'up'))
+}
+
+/** Joins the single box of the coordinators to each member that can renew its lease. */
+function leaseRenewalTrails(view: DrawnCluster, { configs, layers }: Context): Link[] {
+  if (layers.coordinators !== 'one' || !layers.leases) return []
+  const from = view.coordinators[0]?.name ?? ''
+  const isUp = (server: string) => view.servers.some(({ name, state }) => name === server && state === 'up')
+  const isCutOff = (to: string) => view.links.some((fault) => fault.cut && haveSameEnds(fault, { from, to }))
+  return configs
+    .flatMap(({ members }) => members)
+    .filter(({ server }) => isUp(server) && !isCutOff(server))
     .map(({ server }): Link => ({ from, to: server, shape: 'trail', tone: 'lease' }))
-  return [...renewals, ...[...wires, ...otherFaultyLinks].map(withFaults)]
 }
 
 /** The share of its way at which a held message is drawn, by the reason why it is held. */

@@ -15,6 +15,12 @@ export type MakeElement<Node> = (
 const SERVER_CORNER_RADIUS = 10
 const PILL_RADIUS_MAX = 22
 const SIGN_LENGTH_MAX = 4
+/** A longer sign widens the circle of its message. */
+const ROUND_SIGN_LENGTH_MAX = 2
+const WIDE_SIGN = { padding: 8, characterWidth: 8 }
+const DOT_RADIUS = { other: 3, coloured: 4.5 }
+/** The radius around a message within which the pointer hits it. */
+const REACH_RADIUS = { dot: 9, sign: 19 }
 const CROSS_PATH = 'M-5 -5L5 5M5 -5L-5 5'
 const ARROWHEAD_PATH = 'M-7 -4L-1 0L-7 4'
 
@@ -56,7 +62,9 @@ const tooltip = <Node>(h: MakeElement<Node>, hint: string | undefined): Node[] =
 
 function controlAttributes(control: Control | undefined): Record<string, unknown> {
   if (control === undefined) return {}
-  const press = () => control.isDisabled || control.press()
+  const press = () => {
+    if (!control.isDisabled) control.press()
+  }
   const enter = () => control.hover?.(true)
   const leave = () => control.hover?.(false)
   return {
@@ -66,7 +74,10 @@ function controlAttributes(control: Control | undefined): Record<string, unknown
     'aria-pressed': control.isOn,
     'aria-disabled': control.isDisabled,
     // The second click of a double click would hit whatever the first one has put under the pointer.
-    onClick: ({ detail }: { readonly detail: number }) => detail > 1 || press(),
+    onClick: ({ detail: clickCount }: { readonly detail: number }) => {
+      if (clickCount > 1) return
+      press()
+    },
     onKeyDown: (event: { readonly key: string; preventDefault(): void }) => {
       if (event.key !== 'Enter' && event.key !== ' ') return
       event.preventDefault()
@@ -178,13 +189,14 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
 
 function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node {
   const { id, tone, sign, hint, isHeld, isHighlighted, control } = placement.message
-  const dotRadius = tone === 'other' ? 3 : 4.5
-  const radius = sign === '' ? dotRadius : MESSAGE_RADIUS
+  const isDot = sign === ''
+  const dotRadius = tone === 'other' ? DOT_RADIUS.other : DOT_RADIUS.coloured
+  const radius = isDot ? dotRadius : MESSAGE_RADIUS
   const { x = 0, y = 0, lines = [] } = placement.label ?? {}
   const top = y - ((lines.length - 1) * LINE_HEIGHT) / 2
   const shownSign = sign.length > SIGN_LENGTH_MAX ? `${sign.slice(0, SIGN_LENGTH_MAX - 1)}…` : sign
-  // A sign of several characters widens the circle.
-  const width = sign.length > 2 ? 8 + 8 * Math.min(sign.length, SIGN_LENGTH_MAX) : 2 * radius
+  const wideWidth = WIDE_SIGN.padding + WIDE_SIGN.characterWidth * shownSign.length
+  const width = sign.length > ROUND_SIGN_LENGTH_MAX ? wideWidth : 2 * radius
   return h(
     'g',
     {
@@ -199,9 +211,11 @@ function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node
       transform: movedTo(placement),
       ...controlAttributes(control),
     },
-    ...(control || isHeld ? [h('circle', { class: 'reach', r: sign === '' ? 9 : 19 })] : []),
+    ...(control || isHeld
+      ? [h('circle', { class: 'reach', r: isDot ? REACH_RADIUS.dot : REACH_RADIUS.sign })]
+      : []),
     h('rect', { ...centred(width, 2 * radius), rx: radius }),
-    ...(sign === '' ? [] : [h('text', {}, shownSign)]),
+    ...(isDot ? [] : [h('text', {}, shownSign)]),
     ...lines.map((line, i) =>
       h('text', { class: 'label', x: round(x), y: round(top + i * LINE_HEIGHT) }, line),
     ),

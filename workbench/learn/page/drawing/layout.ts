@@ -118,89 +118,120 @@ export function heightsForAll(pictures: readonly Picture[], isNarrow: boolean): 
 /** The width of a race's picture if several stand side by side. */
 const LANE_WIDTH = 224
 const WIDE_WIDTH_MIN = 470
-const PLAIN_COORDINATOR_WIDTH = 96
+/** The box of a single coordinator that has nothing to show. It stands between the two clients. */
+const PLAIN_COORDINATOR = { width: 96, gap: 12 }
+/** The space between two rows of boxes, through which messages travel. */
+const ROW_GAP = { race: 26, cluster: 50 }
+/** The space above the servers, in which a message arches over the servers between its two ends. */
+const ARCH_ROOM = { lane: 16, wide: 34 }
 
+const machinesOfKind = ({ machines }: Picture, kind: MachineKind): Machine[] =>
+  machines.filter((machine) => machine.kind === kind)
+
+function pictureWidth(picture: Picture, isNarrow: boolean): number {
+  if (picture.layout === 'race') return isNarrow ? LANE_WIDTH : NARROW_WIDTH
+  const shapes = shapesOf(picture, isNarrow)
+  const rowWidths = (['server', 'client', 'coordinator'] as const).map((kind) => {
+    const { width, gap, perRow } = shapes[kind]
+    return Math.min(machinesOfKind(picture, kind).length, perRow) * (width + gap) - gap + 2 * MARGIN
+  })
+  const fullWidth = Math.max(picture.machines.length > 2 ? WIDE_WIDTH_MIN : LANE_WIDTH, ...rowWidths)
+  return isNarrow ? Math.min(NARROW_WIDTH, fullWidth) : fullWidth
+}
+
+/** Stacks the coordinators, the servers and the clients, from the top down. */
 function layOutRows(picture: Picture, { isNarrow, heights: heightsMin }: LayoutOptions): Layout {
   const isRace = picture.layout === 'race'
   const shapes = shapesOf(picture, isNarrow)
-  const machinesOfKind = (kind: MachineKind) => picture.machines.filter((machine) => machine.kind === kind)
-  const servers = machinesOfKind('server')
-  const coordinators = machinesOfKind('coordinator')
-  const clients = machinesOfKind('client')
-  const rowWidth = ({ width, gap, perRow }: Shape, { length }: readonly Machine[]) =>
-    Math.min(length, perRow) * (width + gap) - gap + 2 * MARGIN
-  const widthMin = picture.machines.length > 2 ? WIDE_WIDTH_MIN : LANE_WIDTH
-  const fullWidth = Math.max(
-    widthMin,
-    rowWidth(shapes.server, servers),
-    rowWidth(shapes.client, clients),
-    rowWidth(shapes.coordinator, coordinators),
-  )
-  const raceWidth = isNarrow ? LANE_WIDTH : NARROW_WIDTH
-  const clusterWidth = isNarrow ? Math.min(NARROW_WIDTH, fullWidth) : fullWidth
-  const width = isRace ? raceWidth : clusterWidth
-  // A single coordinator that has nothing to show stands between the two clients.
+  const width = pictureWidth(picture, isNarrow)
+  const rowGap = isRace ? ROW_GAP.race : ROW_GAP.cluster
+  const coordinators = machinesOfKind(picture, 'coordinator')
   const isCoordinatorBetweenClients =
-    coordinators.length === 1 && clients.length === 2 && coordinators[0]?.rows.length === 1
+    coordinators.length === 1 &&
+    machinesOfKind(picture, 'client').length === 2 &&
+    coordinators[0]?.rows.length === 1
+  const hasCoordinatorRow = coordinators.length > 0 && !isCoordinatorBetweenClients
+  const needsArchRoom = !hasCoordinatorRow && machinesOfKind(picture, 'server').length > 2
+  const kinds: MachineKind[] = hasCoordinatorRow ? ['coordinator', 'server', 'client'] : ['server', 'client']
+
   const heights = { ...(heightsMin ?? (isRace ? RACE_HEIGHTS_MIN : HEIGHTS_MIN)) }
   const boxes = new Map<string, Box>()
-  const rowGap = isRace ? 26 : 50
   let top = MARGIN
+  if (needsArchRoom) top += width === LANE_WIDTH ? ARCH_ROOM.lane : ARCH_ROOM.wide
+  for (const kind of kinds) {
+    const machines = machinesOfKind(picture, kind)
+    if (machines.length === 0) continue
+    const sharesRow = kind === 'client' && isCoordinatorBetweenClients
+    const grid = placeGrid(machines, shapes[kind], {
+      top,
+      width,
+      reservedWidth: sharesRow ? PLAIN_COORDINATOR.width + PLAIN_COORDINATOR.gap : 0,
+      boxHeightMin: heights[kind],
+      rowGap: kind === 'server' ? rowGap : PADDING,
+    })
+    for (const box of grid.boxes) boxes.set(box.machine.name, box)
+    heights[kind] = grid.boxHeight
+    top += grid.height + rowGap
+  }
+  const bottom = top - rowGap
+  for (const machine of isCoordinatorBetweenClients ? coordinators : [])
+    boxes.set(machine.name, plainCoordinatorBox(machine, { x: width / 2, y: bottom - heights.client / 2 }))
+  return { width, height: bottom + MARGIN, isRing: false, boxes, beside: [], heights }
+}
 
-  /** Adds the boxes of one kind in rows that begin at `top`, and moves `top` below them. */
-  const placeBoxes = (kind: MachineKind, machines: readonly Machine[], shape: Shape, reservedWidth = 0) => {
-    const rowCount = Math.ceil(machines.length / shape.perRow)
-    const perRow = Math.ceil(machines.length / rowCount)
-    const room = width - 2 * MARGIN
-    const boxWidth = Math.min(shape.width, (room - reservedWidth - (perRow - 1) * shape.gap) / perRow)
-    const contents = machines.map(({ rows }) => placeRows(rows, boxWidth - PADDING))
-    const height = Math.max(heights[kind], ...contents.map((content) => content.height + 2 * PADDING))
-    heights[kind] = height
-    const pitch = perRow === 1 ? 0 : (room - boxWidth) / (perRow - 1)
-    for (const [i, machine] of machines.entries()) {
-      const row = Math.floor(i / perRow)
-      const column = i % perRow
-      const count = Math.min(perRow, machines.length - row * perRow)
-      const { items = [], height: used = 0 } = contents[i] ?? {}
-      const shift = kind === 'server' ? PADDING + 1 - height / 2 : -used / 2
-      // Buttons that end a box stay at its bottom, so that a finger never finds one in place of a value.
-      const buttonShift =
-        kind === 'server' && machine.rows.at(-1)?.[0]?.type === 'button' ? height - used - 2 * PADDING : 0
-      boxes.set(machine.name, {
-        machine,
-        x: width / 2 + (column - (count - 1) / 2) * pitch,
-        y: top + row * (height + (kind === 'server' ? rowGap : PADDING)) + height / 2,
-        width: boxWidth,
-        height,
-        column,
-        items: items.map((each) => ({
-          ...each,
-          y: each.y + shift + (each.item.type === 'button' ? buttonShift : 0),
-        })),
-      })
+interface GridArea {
+  readonly top: number
+  readonly width: number
+  /** The part of the width that stays free between the boxes. */
+  readonly reservedWidth: number
+  readonly boxHeightMin: number
+  readonly rowGap: number
+}
+
+/** Places machines of one kind in centred rows of equal boxes. */
+function placeGrid(
+  machines: readonly Machine[],
+  shape: Shape,
+  { top, width, reservedWidth, boxHeightMin, rowGap }: GridArea,
+): { readonly boxes: readonly Box[]; readonly boxHeight: number; readonly height: number } {
+  const rowCount = Math.ceil(machines.length / shape.perRow)
+  const perRow = Math.ceil(machines.length / rowCount)
+  const room = width - 2 * MARGIN
+  const boxWidth = Math.min(shape.width, (room - reservedWidth - (perRow - 1) * shape.gap) / perRow)
+  const contents = machines.map((machine) => ({ machine, ...placeRows(machine.rows, boxWidth - PADDING) }))
+  const boxHeight = Math.max(boxHeightMin, ...contents.map((content) => content.height + 2 * PADDING))
+  const pitch = perRow === 1 ? 0 : (room - boxWidth) / (perRow - 1)
+  const boxes = contents.map(({ machine, items, height: used }, i): Box => {
+    const row = Math.floor(i / perRow)
+    const column = i % perRow
+    const countInRow = Math.min(perRow, machines.length - row * perRow)
+    // The content of a server begins at the top of its box. That of any other machine is centred.
+    const isServer = machine.kind === 'server'
+    const shift = isServer ? PADDING + 1 - boxHeight / 2 : -used / 2
+    // Buttons that end a box stay at its bottom, so that a finger never finds one in place of a value.
+    const endsWithButton = isServer && machine.rows.at(-1)?.[0]?.type === 'button'
+    const buttonShift = endsWithButton ? boxHeight - used - 2 * PADDING : 0
+    return {
+      machine,
+      x: width / 2 + (column - (countInRow - 1) / 2) * pitch,
+      y: top + row * (boxHeight + rowGap) + boxHeight / 2,
+      width: boxWidth,
+      height: boxHeight,
+      column,
+      items: items.map((each) => ({
+        ...each,
+        y: each.y + shift + (each.item.type === 'button' ? buttonShift : 0),
+      })),
     }
-    top += rowCount * height + (rowCount - 1) * (kind === 'server' ? rowGap : PADDING) + rowGap
-  }
+  })
+  return { boxes, boxHeight, height: rowCount * boxHeight + (rowCount - 1) * rowGap }
+}
 
-  if (coordinators.length > 0 && !isCoordinatorBetweenClients)
-    placeBoxes('coordinator', coordinators, shapes.coordinator)
-  else if (servers.length > 2) top += width === LANE_WIDTH ? 16 : 34 // Messages arch over the servers in between.
-  if (servers.length > 0) placeBoxes('server', servers, shapes.server)
-  if (clients.length > 0)
-    placeBoxes(
-      'client',
-      clients,
-      shapes.client,
-      isCoordinatorBetweenClients ? PLAIN_COORDINATOR_WIDTH + 12 : 0,
-    )
-  for (const machine of isCoordinatorBetweenClients ? coordinators : []) {
-    const { items, height } = placeRows(machine.rows, PLAIN_COORDINATOR_WIDTH)
-    const y = top - rowGap - heights.client / 2
-    const content = items.map((item) => ({ ...item, y: item.y - height / 2 }))
-    const size = { width: PLAIN_COORDINATOR_WIDTH, height: HEIGHTS_MIN.coordinator }
-    boxes.set(machine.name, { machine, x: width / 2, y, ...size, column: 0, items: content })
-  }
-  return { width, height: top - rowGap + MARGIN, isRing: false, boxes, beside: [], heights }
+function plainCoordinatorBox(machine: Machine, centre: Point): Box {
+  const { width } = PLAIN_COORDINATOR
+  const content = placeRows(machine.rows, width)
+  const items = content.items.map((item) => ({ ...item, y: item.y - content.height / 2 }))
+  return { machine, ...centre, width, height: HEIGHTS_MIN.coordinator, column: 0, items }
 }
 
 const RING = { server: 88, radius: 98, radiusPerServer: 26, margin: 10, wayGap: 7, wayOffsetRadians: 0.26 }

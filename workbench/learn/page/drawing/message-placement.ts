@@ -19,6 +19,12 @@ interface Rect extends Point {
 export const MESSAGE_RADIUS = 11
 const LABEL_WIDTH_MAX = 120
 const LABEL_LINES_MAX = 3
+/** The largest share of a way that a message leaves free at each end. */
+const END_MARGIN_MAX = 0.3
+/** A message covers another one whose centre is nearer than this. */
+const COVER_DISTANCE = { dot: 4, sign: MESSAGE_RADIUS / 2 }
+/** The distance from the middle of a link down to its first text. */
+const LINK_TEXT_DROP = 20
 
 /** A message from or to a machine that is not drawn is left out. */
 export function placeMessages(
@@ -33,16 +39,9 @@ export function placeMessages(
     const way = wayBetween(layout, from, to)
     // A message keeps clear of the boxes at both ends.
     const length = Math.hypot(way.to.x - way.from.x, way.to.y - way.from.y)
-    const endMargin = message.sign === '' ? 0 : Math.min(0.3, MESSAGE_RADIUS / length)
+    const endMargin = message.sign === '' ? 0 : Math.min(END_MARGIN_MAX, MESSAGE_RADIUS / length)
     const { x, y } = pointOnWay(way, endMargin + message.share * (1 - 2 * endMargin))
-    const covering = placed.find(
-      (other) =>
-        other.message.from === message.from &&
-        other.message.to === message.to &&
-        // A dot never covers a message that has a sign.
-        (other.message.sign !== '' || message.sign === '') &&
-        Math.hypot(other.x - x, other.y - y) < (other.message.sign === '' ? 4 : MESSAGE_RADIUS / 2),
-    )
+    const covering = placed.find((other) => covers(other, { message, x, y }))
     if (covering === undefined || message.control?.isOn)
       placed.push({ message, x, y, coveredCount: 0, label: null })
     else covering.coveredCount++
@@ -53,8 +52,16 @@ export function placeMessages(
     ...links.flatMap((link) => placeLinkTexts(link, layout)),
     ...placed.map(({ x, y }) => ({ x, y, width: size, height: size })),
   ]
-  for (const each of placed) each.label = findRoomForLabel(each, layout, taken)
+  for (const each of placed) each.label = claimRoomForLabel(each, layout, taken)
   return placed
+}
+
+/** Only messages with the same direction cover each other, and a dot never covers a message with a sign. */
+function covers(upper: PlacedMessage, lower: Point & { readonly message: Message }): boolean {
+  if (upper.message.from !== lower.message.from || upper.message.to !== lower.message.to) return false
+  const distance = Math.hypot(upper.x - lower.x, upper.y - lower.y)
+  if (upper.message.sign !== '') return distance < COVER_DISTANCE.sign
+  return lower.message.sign === '' && distance < COVER_DISTANCE.dot
 }
 
 /** Places the texts of a link beneath its middle. */
@@ -69,14 +76,14 @@ export function placeLinkTexts(
   return texts.map((text, i) => ({
     text,
     x,
-    y: y + 20 + i * LINE_HEIGHT,
+    y: y + LINK_TEXT_DROP + i * LINE_HEIGHT,
     width: textWidth(text),
     height: LINE_HEIGHT,
   }))
 }
 
 /** Returns the first free place for a message's label, and adds it to `taken`. */
-function findRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): PlacedMessage['label'] {
+function claimRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): PlacedMessage['label'] {
   const { message, coveredCount } = at
   const from = layout.boxes.get(message.from)
   const to = layout.boxes.get(message.to)

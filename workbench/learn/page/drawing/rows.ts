@@ -19,6 +19,11 @@ const INDENT = 16
 const GAP = { x: 4, y: 3 }
 const CHARACTER_WIDTH = { narrow: 4.2, usual: 7.6, wide: 11.4 }
 const BOLD_WIDTH_FACTOR = 1.12
+/** The text of a value is larger than other text, by `fontScale`. */
+const VALUE = { padding: 10, fontScale: 1.25, gapBelow: 2 }
+const ENTRY = { widthMin: 18, padding: 4, height: 20 }
+const BAR = { widthMax: 72, margin: 8, height: 7 }
+const BUTTON = { padding: 12, height: 26 }
 
 /** Estimates the width of a text in a wide font. To measure it would need a browser. */
 export function textWidth(text: string, isBold = false): number {
@@ -59,15 +64,15 @@ function sizeOf(item: Item, width: number): readonly [width: number, height: num
       return [textWidth(item.text, item.isBold), LINE_HEIGHT]
     case 'value':
       return [
-        Math.max(VALUE_SIZE, 10 + 1.25 * textWidth(item.text, true)),
-        VALUE_SIZE + (item.note === undefined ? 2 : LINE_HEIGHT),
+        Math.max(VALUE_SIZE, VALUE.padding + VALUE.fontScale * textWidth(item.text, true)),
+        VALUE_SIZE + (item.note === undefined ? VALUE.gapBelow : LINE_HEIGHT),
       ]
     case 'entry':
-      return [Math.max(18, 4 + textWidth(item.text, true)), 20]
+      return [Math.max(ENTRY.widthMin, ENTRY.padding + textWidth(item.text, true)), ENTRY.height]
     case 'bar':
-      return [Math.min(width - 8, 72), 7]
+      return [Math.min(width - BAR.margin, BAR.widthMax), BAR.height]
     case 'button':
-      return [12 + textWidth(item.text), 26]
+      return [BUTTON.padding + textWidth(item.text), BUTTON.height]
     case 'branch':
       return [INDENT * item.depth, 0]
   }
@@ -83,20 +88,23 @@ export function placeRows(
   isFlushLeft = false,
 ): { readonly items: readonly PlacedItem[]; readonly height: number } {
   const items: PlacedItem[] = []
+  // This holds the lower edge of the latest row at each depth of a tree. A child's branch begins there.
   const parentYs: number[] = []
   let top = 0
   for (const row of rows) {
-    const indent = row[0]?.type === 'branch' ? INDENT * row[0].depth + GAP.x : null
-    const margin = indent === null ? 0 : GAP.x
-    const pieces = row.flatMap((item) => piecesOf(item, width - margin - (indent ?? 0)))
-    for (const [i, line] of breakIntoLines(pieces, width - margin, indent ?? 0).entries()) {
+    const [first] = row
+    const isInTree = first?.type === 'branch'
+    const indent = first?.type === 'branch' ? INDENT * first.depth + GAP.x : 0
+    const margin = isInTree ? GAP.x : 0
+    const pieces = row.flatMap((item) => piecesOf(item, width - margin - indent))
+    for (const [i, line] of breakIntoLines(pieces, width - margin, indent).entries()) {
       const sizes = line.map((item) => sizeOf(item, width))
       const height = Math.max(...sizes.map(([, each]) => each))
       const used = sizes.reduce((sum, [each]) => sum + each + GAP.x, -GAP.x)
       const hasNotes = line.some((item) => item.type === 'value' && item.note !== undefined)
       const y = top + (hasNotes ? VALUE_SIZE : height) / 2
-      const isCentred = indent === null && !isFlushLeft
-      const hangingIndent = i > 0 ? (indent ?? 0) : 0
+      const isCentred = !isInTree && !isFlushLeft
+      const hangingIndent = i > 0 ? indent : 0
       let left = isCentred ? -used / 2 : margin - width / 2 + hangingIndent
       for (const item of line) {
         const [itemWidth, itemHeight] = sizeOf(item, width)

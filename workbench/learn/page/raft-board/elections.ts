@@ -18,6 +18,9 @@ export function simulateElectionPerCandidate(
   texts: Readonly<Record<string, string>>,
 ): readonly SlideshowFrame[] {
   const logs = Object.fromEntries(Object.entries(texts).map(([id, text]) => [id, parseTerms(id, text)]))
+  const serverCount = Object.keys(logs).length
+  if (serverCount < SERVERS_MIN || serverCount > SERVERS_MAX)
+    throw new RangeError(`${serverCount} servers; the board shows ${SERVERS_MIN} to ${SERVERS_MAX}`)
   checkLogMatching(logs)
   const initialCluster = new ScriptedRaftCluster({ logs })
   initialCluster.draw(
@@ -28,6 +31,7 @@ export function simulateElectionPerCandidate(
   const electionFrames = Object.keys(logs).flatMap((id) => {
     const cluster = new ScriptedRaftCluster({ logs })
     cluster.startElection(id)
+    // The first wave holds the requests for votes, and the second one the replies.
     const voters = cluster
       .deliver(2)
       .flatMap(({ from, message }) => (message.type === 'vote-reply' && message.granted ? [from] : []))
@@ -45,7 +49,8 @@ export function simulateElectionPerCandidate(
   initialCluster.draw(
     `With these logs, ${joinWithAnd(winners)} can be elected. The timers decide who tries first.`,
   )
-  return [...initialCluster.frames.slice(0, 1), ...electionFrames, ...initialCluster.frames.slice(1)]
+  // The first and the last frame both show the logs as the reader has entered them.
+  return initialCluster.frames.toSpliced(1, 0, ...electionFrames)
 }
 
 function parseTerms(id: string, text: string): readonly number[] {
@@ -71,8 +76,6 @@ function parseTerms(id: string, text: string): readonly number[] {
  */
 function checkLogMatching(logs: Readonly<Record<string, readonly number[]>>): void {
   const ids = Object.keys(logs)
-  if (ids.length < SERVERS_MIN || ids.length > SERVERS_MAX)
-    throw new RangeError(`${ids.length} servers; the board shows ${SERVERS_MIN} to ${SERVERS_MAX}`)
   for (const a of ids)
     for (const b of ids) {
       const ours = logs[a] ?? []

@@ -57,6 +57,7 @@ interface ScriptedRaftOptions {
 const LIMITS = { ...DEFAULT_RAFT_LIMITS, retainedEntriesMax: 0, retainedBytesMax: 0 }
 /** Creates a fake random number generator, from which Raft always draws this election timeout. */
 const fixedTimeoutRng = (ticks = LIMITS.electionTicksMax) => ({
+  // The core divides the range from 0 to 1 evenly among its timeouts. This is the middle of the wanted part.
   next: () =>
     (ticks - LIMITS.electionTicksMin + 0.5) / (LIMITS.electionTicksMax - LIMITS.electionTicksMin + 1),
 })
@@ -94,8 +95,8 @@ export class ScriptedRaftCluster {
           entries: entriesOf(terms),
         },
         send: (to, message) => {
-          if (options.preVotes || message.type !== 'pre-vote-request')
-            this.#inFlight.push({ from: id, to, message })
+          const isSkippedPreVote = !options.preVotes && message.type === 'pre-vote-request'
+          if (!isSkippedPreVote) this.#inFlight.push({ from: id, to, message })
         },
         ...(longestLogWins ? { broken: BREAKABLE_RAFT_RULES['longest-log'].raft } : {}),
       })
@@ -187,13 +188,21 @@ export class ScriptedRaftCluster {
     this.timeOut(id, tick)
   }
 
-  /** Lets the election timer of one server run out. No time passes at the others. */
+  /**
+   * Lets the election timer of one server run out. No time passes at the others.
+   *
+   * @param tick - the result of `#beginTicks` for a wave that has already begun. By default a new one begins.
+   */
   timeOut(id: string, tick = this.#beginTicks()): void {
     const { electionTimeout, electionElapsed } = this.raft(id)
     for (let ticks = electionElapsed; ticks < electionTimeout; ticks++) tick(id)
   }
 
-  /** Begins a wave in which time passes. @returns a function that lets one tick pass at a server. */
+  /**
+   * Begins a wave in which time passes.
+   *
+   * @returns a function that lets one tick pass at a server, and counts it in that wave.
+   */
   #beginTicks(): (id: string) => void {
     const ticks: Record<string, number> = {}
     this.#waves.push({ nodes: this.#nodes(), arrows: [], ticks })
@@ -345,14 +354,18 @@ export class ScriptedRaftCluster {
       for (const wanted of effects.of('read-snapshot')) completeDiskWork(server.readSnapshot(wanted))
       if (server.pending.length > 0) completeDiskWork(server.sync())
     }
-    try {
-      completeDiskWork(server.step(event))
-      for (const from of this.#options.preVotes ? [] : server.raft.voters) {
+    // The paper has no pre-votes. So a pre-candidate gets made-up grants until it is a candidate.
+    const grantPreVotes = () => {
+      for (const from of server.raft.voters) {
         const { role, term } = server.raft
         const message = { type: 'pre-vote-reply', term, forTerm: term, granted: true } as const
         if (role.type === 'pre-candidate' && from !== id)
           completeDiskWork(server.step({ type: 'message', from, message }))
       }
+    }
+    try {
+      completeDiskWork(server.step(event))
+      if (!this.#options.preVotes) grantPreVotes()
     } catch (error) {
       if (!(error instanceof InvariantViolation)) throw error
       this.#violations.set(id, error.invariant)

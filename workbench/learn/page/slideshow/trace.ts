@@ -104,13 +104,15 @@ function parseArrow(step: string, clientsByRequest: Map<string, string>): Slides
     const { from = '', label = '', request } = groups
     const to = groups['to'] ?? clientsByRequest.get(request ?? '') ?? ''
     if (from === '' || to === '') return null
-    const newRequest = /\(#(\d+)\)/.exec(label)?.[1]
-    if (newRequest !== undefined && groups['request'] === undefined && !clientsByRequest.has(newRequest))
-      clientsByRequest.set(newRequest, from)
-    const text = request === undefined ? label : `#${request}${label}`
+    const isAnswer = request !== undefined
+    // The first message that mentions a request, as in `(#3)`, comes from its client.
+    const mentionedRequest = /\(#(\d+)\)/.exec(label)?.[1]
+    if (mentionedRequest !== undefined && !isAnswer && !clientsByRequest.has(mentionedRequest))
+      clientsByRequest.set(mentionedRequest, from)
+    const text = isAnswer ? `#${request}${label}` : label
     const short = summarizeJson(text)
     const truncated = short.length > LABEL_LENGTH_MAX ? `${short.slice(0, LABEL_LENGTH_MAX)}…` : short
-    const deliveredSign = request === undefined ? '≡' : '✓'
+    const deliveredSign = isAnswer ? '✓' : '≡'
     const sign = outcome === 'refused' ? '✕' : deliveredSign
     return {
       from,
@@ -118,7 +120,7 @@ function parseArrow(step: string, clientsByRequest: Map<string, string>): Slides
       label: truncated,
       fields: [text],
       outcome,
-      tone: request === undefined ? 'other' : 'ack',
+      tone: isAnswer ? 'ack' : 'other',
       sign,
     }
   }

@@ -92,17 +92,18 @@ class Quorum {
     this.slideshow.draw(caption, { ...options, arrows: this.#arrows.splice(0) })
   }
 
-  #step(from: number, event: AbdEvent): void {
-    const abd = this.#members[from]
-    if (abd === undefined) throw new RangeError(`no member ${from} in this slideshow`)
+  /** Runs one event at a member as a whole iteration, in which its disk syncs at once. */
+  #step(member: number, event: AbdEvent): void {
+    const abd = this.#members[member]
+    if (abd === undefined) throw new RangeError(`no member ${member} in this slideshow`)
     const out: AbdOutbox = {
-      send: (to, message) => this.#inFlight.push({ from, to, message }),
+      send: (to, message) => this.#inFlight.push({ from: member, to, message }),
       reply: (request, result) => {
         const value = result.type === 'values' ? textOf(result.values[0]?.value) : null
         this.slideshow.answer(request, value === null ? {} : { found: { value } })
         this.#arrows.push(
           createSlideshowArrow(
-            nameOf(from),
+            nameOf(member),
             this.#clients[request] ?? '',
             value === null ? COMMON_MESSAGES.ok : COMMON_MESSAGES.got(value),
           ),

@@ -11,10 +11,14 @@ import { isHolding, repairInWords } from './situation.ts'
 export type Pacer = (board: Board) => number
 
 const SPEEDS = {
+  /** A drawn message travels between two servers, or between a server and a client. */
   betweenServers: 1 / 90,
   withClient: 1 / 40,
+  /** No drawn message travels, but one may follow within `SETTLES_MS`. */
   unseen: 0.25,
+  /** A client repeats its request during a repair. */
   retry: 0.2,
+  /** Only a timeout can cause the next message. */
   waiting: 2,
   stopped: 0,
 }
@@ -44,6 +48,7 @@ export function createPacer(): Pacer {
     if (visible.length > 0)
       return isRepairing && atMs - lastActionMs > FIRST_ATTEMPT_MS ? SPEEDS.retry : SPEEDS.withClient
 
+    // The last movement lies in the future if the reader has gone back in time.
     const quietMs = atMs - Math.max(Math.min(lastMovementMs, atMs), lastActionMs)
     if (quietMs < SETTLES_MS) return SPEEDS.unseen
 

@@ -34,6 +34,9 @@ const DIALOGS = {
 
 const FONT_SIZE_PX = 14
 const FULL_HD = { width: 1920, height: 1080 }
+/** The factor by which presented text grows in a window of `FULL_HD`, and its lower bound in a small one. */
+const SLIDE_TEXT_SCALE = { atFullHd: 2, min: 0.75 }
+const DOCUMENT_TEXT_SCALE = { atFullHd: 1.5, min: 1 }
 
 /**
  * Returns the size of the text. In a lecture, and when the page is embedded in another site, it is the
@@ -42,7 +45,8 @@ const FULL_HD = { width: 1920, height: 1080 }
 function fontSizePx({ lecture, embed, route }: PageState): number {
   if ((!lecture && !embed) || isPhone() || route.type === 'essay') return FONT_SIZE_PX
   const share = Math.min(innerWidth / FULL_HD.width, innerHeight / FULL_HD.height)
-  return FONT_SIZE_PX * (route.type === 'board' ? Math.max(0.75, 2 * share) : Math.max(1, 1.5 * share))
+  const { atFullHd, min } = route.type === 'board' ? SLIDE_TEXT_SCALE : DOCUMENT_TEXT_SCALE
+  return FONT_SIZE_PX * Math.max(min, atFullHd * share)
 }
 
 export function App({ page }: { readonly page: PageStore }) {

@@ -92,7 +92,7 @@ function onMessage(state: HermesState, from: ServerId, message: HermesMessage, o
   if (message.epoch !== (state.config?.epoch ?? NO_EPOCH)) return exchangeConfig(state, from, message, out)
   const peer = state.peers.find(({ server }) => server === from)
   if (peer === undefined) return
-  if (!peer.hasReachedEpoch) repeatNewestProbe(state, peer)
+  if (!peer.hasReachedEpoch) onPeerReachedEpoch(state, peer)
   // The updates that have just arrived begin first, or the INVs of this message could make them wait.
   beginRoundsForNewUpdates(state, out)
   switch (message.type) {
@@ -122,8 +122,8 @@ function exchangeConfig(
   else if (state.alive) sendBatch(state, from, emptyOutgoingBatch(), out)
 }
 
-/** Repeats the newest probe to a peer that has just reached this epoch, and may have dropped it. */
-function repeatNewestProbe(state: HermesState, peer: HermesPeer): void {
+/** Notes that a peer has reached this epoch, and repeats the newest probe, which it may have dropped. */
+function onPeerReachedEpoch(state: HermesState, peer: HermesPeer): void {
   peer.hasReachedEpoch = true
   outgoingBatchForPeer(peer).probe = state.lastProbe
 }

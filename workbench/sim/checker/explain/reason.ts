@@ -58,15 +58,12 @@ const formatInterval = ({ call, return: end }: HistoryOperation) =>
  */
 function writersOf(
   observed: ObservedKeyValue,
-  all: readonly OperationWithFacts[],
-  except: OperationWithFacts,
+  candidates: readonly OperationWithFacts[],
 ): readonly OperationWithFacts[] | null {
-  const writes = all.flatMap((each) => each.facts.writes.filter(({ key }) => key === observed.key))
+  const writes = candidates.flatMap((each) => each.facts.writes.filter(({ key }) => key === observed.key))
   if (writes.some(({ isAppend, value }) => isAppend || value === undefined)) return null
-  return all.filter(
-    (each) =>
-      each !== except &&
-      each.facts.writes.some((write) => write.key === observed.key && write.value === observed.value),
+  return candidates.filter(({ facts }) =>
+    facts.writes.some((write) => write.key === observed.key && write.value === observed.value),
   )
 }
 
@@ -76,11 +73,8 @@ function explainUnwrittenValue(
   all: readonly OperationWithFacts[],
   initial: string | null,
 ): string | null {
-  const writers = writersOf(
-    observed,
-    all.filter(({ operation }) => operation.id !== reader.operation.id),
-    reader,
-  )
+  const others = all.filter(({ operation }) => operation.id !== reader.operation.id)
+  const writers = writersOf(observed, others)
   if (writers === null || observed.value === initial) return null
   const finding = `${describeCall(reader)} found ${describeObserved(observed)}`
   if (writers.length === 0) return `${finding}, which nothing wrote`
@@ -100,8 +94,8 @@ function explainStaleRead(
 ): string | null {
   // The shrunk history includes the write of this value, because shrinking never drops a write
   // while it keeps a read of that write.
-  const writers = writersOf(observed, shrunk, reader)
-  if (writers === null) return null
+  const writers = writersOf(observed, shrunk)?.filter((writer) => writer !== reader)
+  if (writers === undefined) return null
   const newer = shrunk.find(({ operation, facts }) => {
     const writesOtherValue = facts.writes.some(
       ({ key, value }) => key === observed.key && value !== observed.value,
@@ -193,9 +187,9 @@ function explainOppositeOrders(shrunk: readonly OperationWithFacts[]): string | 
       const to = second.facts.observations[0]
       const isTransition =
         from !== undefined && to !== undefined && from.key === to.key && from.value !== to.value
-      return isTransition && [from, to].every((each) => writersOf(each, shrunk, first)?.length === 1)
-        ? [{ first, second, from, to }]
-        : []
+      const hasOneOtherWriter = (observed: ObservedKeyValue) =>
+        writersOf(observed, shrunk)?.filter((writer) => writer !== first).length === 1
+      return isTransition && [from, to].every(hasOneOtherWriter) ? [{ first, second, from, to }] : []
     }),
   )
   for (const one of transitions) {
@@ -226,7 +220,7 @@ function explainLostUpdate(
         (observed) =>
           replaces(one, observed) &&
           replaces(two, observed) &&
-          (writersOf(observed, all, one)?.length ?? Infinity) <= 1,
+          (writersOf(observed, all)?.length ?? Infinity) <= 1,
       )
       if (base !== undefined)
         return `both ${describeCall(one)} and ${describeCall(two)} replaced ${describeObserved(base)}, which was there only once: one of the two updates is lost`

@@ -65,8 +65,8 @@ export class EdnReader {
   }
 
   /**
-   * Reads the next EDN value, and ignores a pair of brackets around the whole file. So `[{a} {b}]` is read
-   * like `{a} {b}`.
+   * Reads the next EDN value, after skipping all square and round brackets before it, matched or not. So
+   * `[{a} {b}]` is read like `{a} {b}`.
    */
   nextInside(): Form | null {
     let token = this.#readToken()

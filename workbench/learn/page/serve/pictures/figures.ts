@@ -29,10 +29,10 @@ function drawAll(pictures: readonly Picture[]): string[] {
 
 export async function renderGuidedRunPictures(
   runScript: GuidedRunScript,
-  chapter: number,
+  chapterNumber: number,
 ): Promise<RenderedStop[]> {
   const run = await recordGuidedRun(runScript)
-  const svgs = drawAll(picturesOfStops(run, layersOfChapter(chapter)))
+  const svgs = drawAll(picturesOfStops(run, layersOfChapter(chapterNumber)))
   return run.stops.map(({ sentence, verdict }, i) => ({
     sentence,
     picture: svgs[i] + (verdict.conclusion === 'not-linearizable' ? renderCheckerVerdict(false) : ''),

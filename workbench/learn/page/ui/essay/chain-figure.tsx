@@ -26,7 +26,9 @@ import { createRecordingHook, type Recorded } from './use-recording.ts'
 
 /** The speed of playback. A message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
+/** The opening rests at its last stop for this long, in real time, before it begins again. */
 const OPENING_REST_MS = 1500
+const OPENING_DIRTY_READ_STOP = 1
 
 // The reader is waiting for the opening, so nothing may interrupt its recording.
 const useGuidedRun = createRecordingHook((scenario: EssayScenario) =>
@@ -38,12 +40,15 @@ export function OpeningFigure() {
   const { element, isInView } = useVisibility()
   const shown = useGuidedRun(OPENING_FIGURE_SCENARIO)
   const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
-  const [at, setAt] = useState<{ ms: number; restedMs: number } | null>(null)
+  // Null means that playback has not begun, or begins again.
+  const [progress, setProgress] = useState<{ ms: number; restedMs: number } | null>(null)
   const { stops, advance } = timelineOf(shown?.recording)
-  const nowMs = at?.ms ?? stops[isPlaying ? 0 : 1]?.atMs ?? 0
+  const initialStop = stops[isPlaying ? 0 : OPENING_DIRTY_READ_STOP]
+  const nowMs = progress?.ms ?? initialStop?.atMs ?? 0
   useAnimationFrames(isPlaying && isInView && shown !== null, (realMs) => {
-    const restedMs = nowMs === stops.at(-1)?.atMs ? (at?.restedMs ?? 0) + realMs : 0
-    setAt(restedMs > OPENING_REST_MS ? null : { ms: advance({ nowMs, realMs }), restedMs })
+    const isAtEnd = nowMs === stops.at(-1)?.atMs
+    const restedMs = isAtEnd ? (progress?.restedMs ?? 0) + realMs : 0
+    setProgress(restedMs > OPENING_REST_MS ? null : { ms: advance({ nowMs, realMs }), restedMs })
   })
   return (
     <figure class="opening" ref={element}>
@@ -126,6 +131,7 @@ function Scene({ shown, nowMs, layers, showsHighlights = false }: SceneProps) {
     () => stops.map(({ view }) => essayPicture(withoutPreparation(view, fromMs), { nowMs, layers })),
     [shown],
   )
+  // This moves the shared board, so it must come before `board.view` and `board.verdict` are read.
   board?.seek(nowMs)
   const stop = stops[stopIndexAt(stops, nowMs)]
   const picture = essayPicture(board === undefined ? FIRST_CLUSTER : withoutPreparation(board.view, fromMs), {

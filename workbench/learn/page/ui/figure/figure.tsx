@@ -30,6 +30,7 @@ export function Figure({
   heights,
   renderOverlay,
 }: FigureProps) {
+  // Each render stores its heights in this object, so boxes only grow. A changed dependency starts afresh.
   const tallest = useMemo(
     () => ({ heights: heights ?? heightsForAll(relatedPictures ?? [], isNarrow) }),
     [relatedPictures, heights, isNarrow, picture.isDetailed],

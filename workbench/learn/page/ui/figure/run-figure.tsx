@@ -9,6 +9,9 @@ import { FaultMenu } from './fault-menu.tsx'
 import { Figure, Popover } from './figure.tsx'
 import { MessageInspector } from './message-inspector.tsx'
 
+/** The distance from the middle of a link down to the inspector of its message. */
+const INSPECTOR_OFFSET = 30
+
 interface RunFigureProps extends Omit<ClusterPictureOptions, 'nowMs' | 'culprits' | 'showsRoutine'> {
   readonly label: string
   readonly isNarrow?: boolean
@@ -33,10 +36,12 @@ export function RunFigure(props: RunFigureProps) {
   })
   if (board === null) return null
   const { view, verdict } = board
-  const showsRoutine = routine && layers.logs === true
+  // The `logs` layer belongs to the detailed view, which also has the fault menus and the message inspector.
+  const isDetailed = layers.logs === true
+  const showsRoutine = routine && isDetailed
   const basePicture = clusterPicture(view, { ...props, nowMs, culprits: verdict.culprits, showsRoutine })
 
-  const withMenu = (machine: Machine): Machine => {
+  const withDetailControls = (machine: Machine): Machine => {
     const { name, kind, label, rows } = machine
     if (kind === 'client') {
       const press = () => page.set({ client: name })
@@ -49,10 +54,11 @@ export function RunFigure(props: RunFigureProps) {
       press: () => setMenuOwner(menuOwner === name ? null : name),
     }
     const button: Item = { type: 'button', text: 'faults…', tone: 'soft', control }
-    const last = rows.at(-1) ?? []
+    const lastRow = rows.at(-1) ?? []
+    const endsWithButtons = lastRow[0]?.type === 'button'
     return {
       ...machine,
-      rows: last[0]?.type === 'button' ? rows.with(-1, [...last, button]) : [...rows, [button]],
+      rows: endsWithButtons ? rows.with(-1, [...lastRow, button]) : [...rows, [button]],
     }
   }
   const inspectorControl = ({ id, hint = '' }: Message): Control => ({
@@ -61,12 +67,12 @@ export function RunFigure(props: RunFigureProps) {
     press: () => page.set({ pinned: id === pinned ? null : Number(id) }),
     hover: (isOver) => setHovered(isOver ? Number(id) : null),
   })
-  const controlOf = layers.logs ? inspectorControl : touchMessage
+  const controlOf = isDetailed ? inspectorControl : touchMessage
   const picture: Picture = {
     ...basePicture,
     machines: basePicture.machines
       .map((each) => touchMachine(each, view))
-      .map((each) => (layers.logs ? withMenu(each) : each)),
+      .map((each) => (isDetailed ? withDetailControls(each) : each)),
     messages: basePicture.messages.map((message) =>
       controlOf ? { ...message, control: controlOf(message) } : message,
     ),
@@ -85,7 +91,7 @@ export function RunFigure(props: RunFigureProps) {
           <Popover
             class={message.id === pinned ? 'inspector pinned' : 'inspector'}
             label={`message ${message.id}`}
-            at={{ x: middle.x, y: middle.y + 30 }}
+            at={{ x: middle.x, y: middle.y + INSPECTOR_OFFSET }}
             layout={layout}
           >
             <MessageInspector message={message} all={view.messages} pinned={message.id === pinned} />
@@ -110,5 +116,5 @@ export function RunFigure(props: RunFigureProps) {
       </>
     )
   }
-  return <Figure {...props} picture={picture} {...(layers.logs && { renderOverlay: renderPopovers })} />
+  return <Figure {...props} picture={picture} {...(isDetailed && { renderOverlay: renderPopovers })} />
 }

@@ -76,16 +76,29 @@ export function NarrationBar(props: NarrationBarProps) {
     if (slide !== null) void openGuidePosition(page, slide)
   }
   const openNextSlide = () => openSlide(nextSlide)
-  const move = (by: -1 | 1) => {
-    const to = by > 0 ? Math.floor(at) + 1 : Math.ceil(at) - 1
-    if (by > 0 && onSkip?.()) return
-    if (by > 0 && to < count && onAdvance !== undefined && !playing && !prefersReducedMotion()) onAdvance()
-    else if (to >= 0 && to < count) onGo?.(to)
-    else if (by < 0) openSlide(previousSlide)
-    else if (!isOpenEnded) openNextSlide()
+  const isStop = (index: number) => index >= 0 && index < count
+  const goBack = () => {
+    const to = Math.ceil(at) - 1
+    if (isStop(to)) onGo?.(to)
+    else openSlide(previousSlide)
   }
-  usePrerecordedSlide(at >= (count - 1) / 2 && !playing ? nextSlide?.slide : undefined)
-  usePrerecordedSlide(at <= (count - 1) / 2 && !playing ? previousSlide?.slide : undefined)
+  const goForward = () => {
+    const hasSkippedTransition = onSkip?.()
+    if (hasSkippedTransition) return
+    const to = Math.floor(at) + 1
+    if (!isStop(to)) {
+      if (!isOpenEnded) openNextSlide()
+      return
+    }
+    const playsToStop = onAdvance !== undefined && !playing && !prefersReducedMotion()
+    if (playsToStop) onAdvance()
+    else onGo?.(to)
+  }
+  const move = (by: -1 | 1) => (by > 0 ? goForward() : goBack())
+  // Only the nearer neighbour is recorded, and not during playback, which the recording would slow down.
+  const middleStop = (count - 1) / 2
+  usePrerecordedSlide(at >= middleStop && !playing ? nextSlide?.slide : undefined)
+  usePrerecordedSlide(at <= middleStop && !playing ? previousSlide?.slide : undefined)
   useLayoutEffect(() => {
     page.playbackKeys = { move, openNextSlide, toggle: onPlay ?? null }
     return () => {
@@ -197,13 +210,13 @@ export function DetailsButton({ title }: { readonly title: string }) {
 }
 
 /** Records the run of a neighbouring slide in the background, so that it opens without delay. */
-function usePrerecordedSlide(next: ChapterSlide | undefined): void {
+function usePrerecordedSlide(slide: ChapterSlide | undefined): void {
   const { player } = usePageStore()
   useEffect(() => {
-    if (typeof next !== 'object' || next.kind !== 'board') return
-    const timer = setTimeout(() => void player.prepare(next), PREPARE_AFTER_MS)
+    if (typeof slide !== 'object' || slide.kind !== 'board') return
+    const timer = setTimeout(() => void player.prepare(slide), PREPARE_AFTER_MS)
     return () => clearTimeout(timer)
-  }, [next])
+  }, [slide])
 }
 
 function Stops({ at, count, onGo }: Required<Pick<NarrationBarProps, 'at' | 'count' | 'onGo'>>) {

@@ -90,8 +90,10 @@ function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly is
   const at = isAnswer ? LAST_STOP : (question.picturedAt ?? 0)
   const frame = frames.at(at)
   if (frame !== undefined) return <Figure picture={framePicture(frame)} label={PREVIEW_LABEL} isNarrow />
-  if (scenario?.kind === 'board') return <RunPreview scenario={scenario} number={chapter.number} at={at} />
+  if (scenario?.kind === 'board')
+    return <RunPreview scenario={scenario} chapterNumber={chapter.number} at={at} />
   if (scenario?.kind === 'race') return <RacePreview scenario={scenario} at={at} />
+  // A question about a history also shows the chapter's earlier histories.
   return scenarios.slice(0, index + 1).map(
     (each) =>
       each.kind === 'history' && (
@@ -105,14 +107,14 @@ function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly is
 
 function RunPreview(props: {
   readonly scenario: BoardScenario
-  readonly number: number
+  readonly chapterNumber: number
   readonly at: number
 }) {
-  const { scenario, number, at } = props
+  const { scenario, chapterNumber, at } = props
   const { player } = usePageStore()
   const [run, setRun] = useState<GuidedRun | null>(null)
   useEffect(() => void player.prepare(scenario).then(setRun), [scenario])
-  const layers = layersOfChapter(number)
+  const layers = layersOfChapter(chapterNumber)
   const picture =
     (run && picturesOfStops(run, layers).at(at)) ?? clusterPicture(FIRST_CLUSTER, { nowMs: 0, layers })
   // The placeholder keeps the room for the picture, so that nothing moves when the run has been recorded.
@@ -123,6 +125,7 @@ function RunPreview(props: {
   )
 }
 
+/** Shows only two lanes of the race, CRAQ and Raft with a lease, so that they fit side by side. */
 function RacePreview({ scenario, at }: { readonly scenario: ProtocolRaceScenario; readonly at: number }) {
   const nowMs = scenario.stops.at(at)?.atMs ?? 0
   const lanes = stillsOf(scenario).filter(

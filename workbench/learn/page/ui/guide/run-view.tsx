@@ -28,8 +28,11 @@ export function RunView() {
   const page = usePageStore()
   const { player, state } = page
   const { board } = player
-  const number = state.scenario === null ? undefined : findChapter(state.chapter)?.number
-  if (board === null || (player.loading && (number !== undefined || player.guidedRun !== null)))
+  const chapterNumber = findChapter(state.chapter)?.number
+  const isGuided = state.scenario !== null && chapterNumber !== undefined
+  // The player keeps the previous run while it loads. Only a board may stay in view until the next board.
+  const isEnteringOrLeavingGuidedRun = player.loading && (isGuided || player.guidedRun !== null)
+  if (board === null || isEnteringOrLeavingGuidedRun)
     return <p class="loading">{player.error === null ? 'The servers start…' : ''}</p>
   const { configs } = board.view
   return (
@@ -37,40 +40,40 @@ export function RunView() {
       {!areChainsDisjoint(configs) && (
         <ChainSelector configs={configs} chosen={state.chain} onChoose={(chain) => page.set({ chain })} />
       )}
-      {number === undefined ? (
+      {isGuided ? (
+        <GuidedRunView board={board} chapterNumber={chapterNumber} />
+      ) : (
         <>
           <TouchFigure isDetailed={state.details} />
           <p class="pills">
             <DetailsButton title="Details" />
           </p>
         </>
-      ) : (
-        <GuidedRunView board={board} number={number} />
       )}
       {state.details && (
-        <Details
-          board={board}
-          hidesCoordinators={number !== undefined && !layersOfChapter(number).coordinators}
-        />
+        <Details board={board} hidesCoordinators={isGuided && !layersOfChapter(chapterNumber).coordinators} />
       )}
     </>
   )
 }
 
-function GuidedRunView({ board, number }: { readonly board: Board; readonly number: number }) {
+function GuidedRunView({ board, chapterNumber }: { readonly board: Board; readonly chapterNumber: number }) {
   const { player, state } = usePageStore()
   const { guidedRun, nowMs } = player
   const { mutant } = board.options
   const layers = useMemo(() => {
-    const chapterLayers = layersOfChapter(number)
+    const chapterLayers = layersOfChapter(chapterNumber)
+    // Even with details, the coordinators appear only in the chapters that speak of them.
     const { coordinators: _, ...detailLayers } = ALL_LAYERS
     return state.details ? { ...detailLayers, ...chapterLayers } : chapterLayers
-  }, [number, state.details])
+  }, [chapterNumber, state.details])
   const relatedPictures = useMemo(
     () => (guidedRun === null ? [] : picturesOfStops(guidedRun, layers)),
     [guidedRun, layers],
   )
   const stop = guidedRun?.stops[player.stopIndex]
+  const upcomingStop = guidedRun?.stops.find(({ atMs }) => atMs >= nowMs)
+  const showsCoordinatorMessages = state.routine || highlightsCoordinators(upcomingStop)
   return (
     <>
       <p class="mutant" title={mutant === null ? undefined : demonstrationOf(mutant).tryThis}>
@@ -83,9 +86,7 @@ function GuidedRunView({ board, number }: { readonly board: Board; readonly numb
           relatedPictures={relatedPictures}
           chain={state.chain}
           highlights={(player.isAtStop && stop?.highlights) || []}
-          showsCoordinatorMessages={
-            state.routine || highlightsCoordinators(guidedRun?.stops.find(({ atMs }) => atMs >= nowMs))
-          }
+          showsCoordinatorMessages={showsCoordinatorMessages}
         />
       </div>
       <VerdictLine verdict={board.verdict} />
@@ -94,6 +95,7 @@ function GuidedRunView({ board, number }: { readonly board: Board; readonly numb
   )
 }
 
+/** Joins the names, because `memo` compares props with `===`. A new array would cause a redraw each time. */
 const namesOf = (processes: readonly { readonly name: string }[]): string =>
   processes.map(({ name }) => name).join(' ')
 

@@ -169,14 +169,14 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, diagram, colours 
     const endY = y(arrow.to)
     if (startY === null || endY === null) continue
     const arrived = arrow.receivedMs !== null && arrow.receivedMs <= nowMs
-    const until = arrived ? (arrow.receivedMs ?? nowMs) : nowMs
-    const endMs = arrow.receivedMs ?? until
-    const isDrawnInFull = arrived || endMs <= arrow.sentMs
+    // An unknown time of arrival counts as now.
+    const arrivalMs = arrow.receivedMs ?? nowMs
+    const isDrawnInFull = arrived || arrivalMs <= arrow.sentMs
     const share = isDrawnInFull
       ? 1
-      : Math.min(IN_FLIGHT_SHARE_MAX, (nowMs - arrow.sentMs) / (endMs - arrow.sentMs))
+      : Math.min(IN_FLIGHT_SHARE_MAX, (nowMs - arrow.sentMs) / (arrivalMs - arrow.sentMs))
     const startX = x(arrow.sentMs)
-    const endX = x(until)
+    const endX = x(Math.min(arrivalMs, nowMs))
     const tipY = startY + (endY - startY) * (arrow.lost ? LOST_SHARE : share)
     context.globalAlpha = arrow.routine ? ALPHA.routineArrow : ALPHA.arrow
     context.strokeStyle = arrow.lost ? colours.bad : (colours[arrow.tone] ?? colours.soft)

@@ -26,9 +26,11 @@ const GUIDED_RUN_ZOOM_SPEED = 0.2
 const ARROWS_LISTED_MAX = 12
 const SCROLL_SHARE_BY_KEY: Readonly<Record<string, number>> = { ArrowLeft: 0.2, ArrowRight: -0.2 }
 
-/** Chooses the zoom level that shows about five seconds of real time at this playback speed. */
+const SHOWN_REAL_MS = 5000
+
+/** Chooses the zoom level that shows about `SHOWN_REAL_MS` of real time at this playback speed. */
 const zoomFor = (speed: number): number => {
-  const index = ZOOM_WIDTHS_MS.findIndex((width) => width >= speed * 5000)
+  const index = ZOOM_WIDTHS_MS.findIndex((width) => width >= speed * SHOWN_REAL_MS)
   return index < 0 ? ZOOM_WIDTHS_MS.length - 1 : index
 }
 
@@ -116,6 +118,7 @@ function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & V
   const { root: canvas, width } = useElementWidth<HTMLCanvasElement>()
   const names = rowsOf(view).map(({ name }) => name)
   const height = diagramHeightPx(names.length)
+  // The registered painter keeps these two variables across renders, until one of its dependencies changes.
   let colours: DiagramColours | null = null
   let isOddFrame = false
   useAnimationPainter(
@@ -126,9 +129,10 @@ function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & V
       if (canvas.current === null || board === null || (player.playing && isOddFrame)) return
       colours ??= readDiagramColours(canvas.current)
       const span = spanAt(nowMs, { widthMs, scrollBackMs })
+      const showsCoordinatorMessages = player.guidedRun === null || page.state.routine
       const arrows = board
         .arrows(span.fromMs, Math.min(span.toMs, nowMs))
-        .filter((arrow) => player.guidedRun === null || page.state.routine || !isCoordinatorMessage(arrow))
+        .filter((arrow) => showsCoordinatorMessages || !isCoordinatorMessage(arrow))
       const marks = board.timeline.marks.filter(({ atMs }) => atMs >= span.fromMs && atMs <= nowMs)
       drawSpaceTimeDiagram(
         canvas.current,

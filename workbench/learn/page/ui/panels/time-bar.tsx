@@ -69,6 +69,7 @@ function TimeSlider({ timeline }: { readonly timeline: SimulationTimeline }) {
   const { player } = usePageStore()
   const input = useRef<HTMLInputElement>(null)
   const time = useRef<HTMLOutputElement>(null)
+  // The painter is registered once, so it keeps the variables of the first render. They spare DOM updates.
   let shownSpanMs = -1
   let shownText = ''
   useAnimationPainter((nowMs) => {

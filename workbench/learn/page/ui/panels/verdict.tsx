@@ -22,18 +22,22 @@ const culpritsOf = ({ verdict, clients }: VerdictProps) =>
     .filter(({ id }) => verdict.culprits.includes(id))
     .sort((a, b) => a.calledMs - b.calledMs)
 
-/** The checker's verdict in one line. If it is given the clients, it also says what went wrong. */
-export function VerdictLine(
-  props: Pick<VerdictProps, 'verdict'> &
-    Partial<VerdictProps> & { readonly titles?: Readonly<Record<string, string>> },
-) {
-  const { verdict, clients = [], titles = {} } = props
+interface VerdictLineProps {
+  readonly verdict: SimulationCheckerVerdict
+  /** If given, the line names the operations that contradict each other, instead of the broken invariant. */
+  readonly clients?: VerdictProps['clients']
+  /** Maps a client's name to the word that stands for it, such as `reader`. */
+  readonly titles?: Readonly<Record<string, string>>
+}
+
+/** The checker's verdict in one line, with what went wrong. */
+export function VerdictLine({ verdict, clients, titles = {} }: VerdictLineProps) {
   const [tone, heading] = HEADINGS[verdict.conclusion]
-  const culpritTexts = culpritsOf({ verdict, clients }).map((operation) => {
+  const culpritTexts = culpritsOf({ verdict, clients: clients ?? [] }).map((operation) => {
     const title = titles[operation.client]
     return `${title === undefined ? operation.client : `the ${title}`} ${operationInWords(operation, { layers: { names: true } })}`
   })
-  const brokenInvariant = props.clients === undefined ? verdict.violations[0]?.invariant : null
+  const brokenInvariant = clients === undefined ? verdict.violations[0]?.invariant : null
   return (
     <p class={`verdict is-${tone}`} role="status">
       <b>{heading}</b>

@@ -38,9 +38,10 @@ export function LaneCard(props: LaneCardProps) {
   const { lane, nowMs, view, isHighlighted } = props
   const { title } = RACE_PROTOCOLS[lane.protocol]
   const chartCanvas = useCanvasSurface()
-  const chart = useMemo(() => ({ drawnMs: Infinity }), [chartCanvas.surface, lane])
+  // The chart remembers how far it is drawn. A new surface, a new lane or a step back in time redraws all.
+  const chart = useMemo((): { drawnMs: number | null } => ({ drawnMs: null }), [chartCanvas.surface, lane])
   useLayoutEffect(() => {
-    const drawnMs = chart.drawnMs <= nowMs ? chart.drawnMs : null
+    const drawnMs = chart.drawnMs !== null && chart.drawnMs <= nowMs ? chart.drawnMs : null
     if (chartCanvas.surface !== null) drawLatencyMarks(chartCanvas.surface, lane, { drawnMs, nowMs })
     chart.drawnMs = nowMs
   }, [chartCanvas.surface, lane, nowMs, chart])
@@ -76,8 +77,10 @@ function StatisticsTable({ lane, view: { figures }, allStatistics }: LaneCardPro
   const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {
     const ms = figures[kind][column]
     const everyLaneMs = allStatistics.map((each) => each[kind][column] ?? Infinity)
-    const tieLimitMs = Math.max(Math.min(...everyLaneMs) * TIE_FACTOR, Math.min(...everyLaneMs) + TIE_MS)
-    const wins = ms !== null && ms <= tieLimitMs && Math.max(...everyLaneMs) > tieLimitMs
+    const bestMs = Math.min(...everyLaneMs)
+    const tieLimitMs = Math.max(bestMs * TIE_FACTOR, bestMs + TIE_MS)
+    const hasLoser = Math.max(...everyLaneMs) > tieLimitMs
+    const wins = ms !== null && ms <= tieLimitMs && hasLoser
     return <td key={column}>{wins ? <mark>{Math.round(ms)}</mark> : (ms?.toFixed(0) ?? '–')}</td>
   }
   return (

@@ -146,7 +146,7 @@ export class RacePlayer implements AnimationClock {
     this.playing = false
     cancelAnimationFrame(this.#frameRequestId)
     this.#wantedMs = atMs
-    this.#notify()
+    this.#publish()
   }
 
   /**
@@ -178,12 +178,12 @@ export class RacePlayer implements AnimationClock {
     this.#pace = pace
     this.playing = true
     this.#requestFrame(performance.now())
-    this.#notify()
+    this.#publish()
   }
 
   setSpeed(speed: number): void {
     this.speed = speed
-    this.#notify()
+    this.#publish()
   }
 
   /** Runs the race again with changed conditions. If playback is paused, it displays the end of the race. */
@@ -191,8 +191,9 @@ export class RacePlayer implements AnimationClock {
     this.#startSimulations(
       encodeRaceSettingChanges({ from: this.#scenario.conditions, to: { ...this.conditions, ...change } }),
     )
-    this.#wantedMs = Math.min(this.playing ? this.#wantedMs : Infinity, raceDurationMs(this.conditions))
-    this.#notify()
+    const endMs = raceDurationMs(this.conditions)
+    this.#wantedMs = this.playing ? Math.min(this.#wantedMs, endMs) : endMs
+    this.#publish()
   }
 
   /** Crashes a replica at the moment that is shown, and plays on. A race has at most one crash. */
@@ -205,7 +206,9 @@ export class RacePlayer implements AnimationClock {
 
   #syncWithPageState(): void {
     const { scenario, changes, stopIndex } = this.#page.state
-    if (scenario !== this.#scenario || (changes === this.#changes && stopIndex === this.stopIndex)) return
+    // `#publish` changes the page's state, which calls this method. Nothing may happen then.
+    const isInSync = changes === this.#changes && stopIndex === this.stopIndex
+    if (scenario !== this.#scenario || isInSync) return
     if (changes !== this.#changes) this.#startSimulations(changes)
     this.goTo((this.stops[stopIndex] ?? this.stops.at(-1))?.atMs ?? 0)
   }
@@ -236,7 +239,7 @@ export class RacePlayer implements AnimationClock {
       if (simulations !== this.#simulations) return
       const wasBehind = this.isBehind
       if (!(await run.next()).done) runs.push(run)
-      if (wasBehind && !this.isBehind) this.#notify()
+      if (wasBehind && !this.isBehind) this.#publish()
     }
   }
 
@@ -250,12 +253,13 @@ export class RacePlayer implements AnimationClock {
       const speed = this.#wantedMs < LOAD_START_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
       this.#wantedMs += Math.max(0, Math.min(FRAME_MAX_MS, realMs - lastMs)) * speed
       if (this.#wantedMs >= stopMs) this.goTo(stopMs)
-      else if (realMs >= this.#statisticsDueMs) this.#notify()
+      else if (realMs >= this.#statisticsDueMs) this.#publish()
       else this.#paint()
     })
   }
 
-  #notify(): void {
+  /** Chooses the lanes to show, writes the stop and the changes to the page's state, and redraws. */
+  #publish(): void {
     const { state } = this.#page
     const changes = this.#changes ?? ''
     const { stopIndex } = this

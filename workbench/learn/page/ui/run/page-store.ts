@@ -4,6 +4,7 @@ import type { ChapterScenario } from '../../chapters/chapter.ts'
 import type { PageDocument } from '../../documents.ts'
 import { type AnimationPainter, SimulationPlayer } from './simulation-player.ts'
 
+/** The route `board` covers every slide of the course, too. `showsBoard` says whether a cluster is shown. */
 export type Route =
   | { readonly type: 'essay' | 'board' }
   | { readonly type: 'document'; readonly document: PageDocument }

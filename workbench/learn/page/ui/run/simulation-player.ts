@@ -33,9 +33,13 @@ const GUIDED_RUN_SPEED = 0.05
 const CACHED_RUNS_MAX = 3
 /** A pacer is asked again after this much virtual time, so that no message passes unseen. */
 const PACED_CHUNK_MS = 4
+/** A paced frame ends when less real time than this is left of it. */
+const PACED_REMAINDER_MS = 0.01
+/** A step in the recorded past advances by this much virtual time, if no event time is known. */
 const PAST_STEP_MS = 5
 const MICROSECOND_MS = 0.001
 const ROUNDING_ERROR_MS = 1e-6
+/** A jump gives up after this much virtual time. It lets the browser draw after each chunk. */
 const JUMP_MAX_MS = 60_000
 const JUMP_CHUNK_MS = 500
 
@@ -164,6 +168,7 @@ export class SimulationPlayer {
 
   #record(runScript: GuidedRunScript): Promise<GuidedRun> {
     const run = this.#guidedRunCache.get(runScript) ?? recordGuidedRun(runScript, this.#yieldInBackground)
+    // Setting the entry anew moves it to the end of the map, so the least recently used run is dropped.
     this.#guidedRunCache.delete(runScript)
     this.#guidedRunCache.set(runScript, run)
     for (const old of [...this.#guidedRunCache.keys()].slice(0, -CACHED_RUNS_MAX))
@@ -330,6 +335,7 @@ export class SimulationPlayer {
         this.nowMs = Math.max(atMs, this.timeline.spanMs)
       }
       this.guidedRun = null
+      // A cached run shares its board with this player, so the action makes that recording wrong.
       this.#guidedRunCache.clear()
       this.error = board.act(action)
     })
@@ -357,6 +363,7 @@ export class SimulationPlayer {
     })
   }
 
+  /** Plays one frame: towards a guided run's next stop, at the pacer's speed, in the past, or live. */
   async #advance(board: Board, realMs: number): Promise<void> {
     const { guidedRun, nowMs, speed } = this
     if (!this.playing || realMs === 0) return
@@ -366,14 +373,14 @@ export class SimulationPlayer {
       return
     }
     if (this.#pacer !== null && board.isLive) return this.#advanceAtPace(board, this.#pacer, realMs)
-    const ms = realMs * speed
-    if (!board.isLive) return this.#seek(board, this.nowMs + ms)
+    const virtualMs = realMs * speed
+    if (!board.isLive) return this.#seek(board, this.nowMs + virtualMs)
     const deadlineMs = performance.now() + BUDGET_MS
-    let leftMs = ms
+    let leftMs = virtualMs
     while (leftMs > 0 && this.playing) {
       const chunkMs = Math.min(leftMs, CHUNK_MS, this.#msUntilNextAction())
-      if (chunkMs > 0 && (await board.runUntil('violation', chunkMs)) && isNewViolation(board.timeline))
-        this.playing = false
+      const hasViolation = chunkMs > 0 && (await board.runUntil('violation', chunkMs))
+      if (hasViolation && isNewViolation(board.timeline)) this.playing = false
       leftMs -= chunkMs
       this.#performDueActions(board)
       if (performance.now() > deadlineMs) break
@@ -383,11 +390,12 @@ export class SimulationPlayer {
 
   async #advanceAtPace(board: Board, pacer: Pacer, realMs: number): Promise<void> {
     const deadlineMs = performance.now() + BUDGET_MS
-    for (let leftMs = realMs; leftMs > 0.01 && this.playing && performance.now() <= deadlineMs; ) {
+    let realMsLeft = realMs
+    while (realMsLeft > PACED_REMAINDER_MS && this.playing && performance.now() <= deadlineMs) {
       const speed = pacer(board)
       if (speed === 0) this.playing = false
-      else await board.runFor(Math.min(leftMs * speed, PACED_CHUNK_MS))
-      leftMs -= PACED_CHUNK_MS / speed
+      else await board.runFor(Math.min(realMsLeft * speed, PACED_CHUNK_MS))
+      realMsLeft -= PACED_CHUNK_MS / speed
     }
     this.nowMs = this.timeline.spanMs
   }

@@ -22,8 +22,8 @@ export function syncPageWithUrl(page: PageStore): Promise<void> {
   const write = () => {
     isWriteScheduled = false
     const { player, state } = page
-    if (pendingOpenCount > 0 || player.loading || player.error !== null || state.route.type !== 'board')
-      return
+    const isOpening = pendingOpenCount > 0 || player.loading
+    if (isOpening || player.error !== null || state.route.type !== 'board') return
     const position = player.guidedRun === null ? null : currentGuidePosition(page)
     const fragment = position === null ? shareableUrlFragment(page) : formatGuideUrlFragment(position)
     if (fragment !== location.hash.slice(1)) history.replaceState(null, '', `#${fragment}`)
@@ -54,14 +54,19 @@ export function shareableUrlFragment(page: PageStore): string {
   if (position !== null && (!showsBoard(state) || player.isAtStop)) return formatGuideUrlFragment(position)
   if (!showsBoard(state) || recording === null) return location.hash.slice(1)
   const run = encodeRunRecordingForUrl(recording)
-  const actions = FIRST_RUN.actions.map((action) => ({ ...action, after: 0 }))
-  const options = { ...DEFAULT_BOARD_OPTIONS, ...FIRST_RUN.options }
-  if (run === encodeRunRecordingForUrl({ ...FIRST_RUN, options, actions })) return 'board'
+  if (run === encodeFirstRun()) return 'board'
   return [
     `run=${run}`,
     ...(state.chapter === null ? [] : [`chapter=${state.chapter}`]),
     ...(state.scenario === null ? [] : [`scenario=${state.scenario.id}`]),
   ].join('&')
+}
+
+/** Encodes the run that `#board` opens, with the defaults that a board adds to its recording. */
+function encodeFirstRun(): string {
+  const actions = FIRST_RUN.actions.map((action) => ({ ...action, after: 0 }))
+  const options = { ...DEFAULT_BOARD_OPTIONS, ...FIRST_RUN.options }
+  return encodeRunRecordingForUrl({ ...FIRST_RUN, options, actions })
 }
 
 /**

@@ -24,7 +24,10 @@ const QUORUM_LAYERS: Layers = { names: true, versions: true }
 /** A client begins with room for three operations, so that the figure does not grow while it is used. */
 const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
 
-/** @param props.isInColumn - whether it stands in the essay's column, whose wide row holds four servers. */
+/** In the essay's column, the wide layout is used only for exactly this many servers, which fill its row. */
+const WIDE_ROW_SERVER_COUNT = 4
+
+/** @param props.isInColumn - whether the figure stands in the essay's column. */
 export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const { player, state } = usePageStore()
   const [challenge, setChallenge] = useState<Challenge | null>(null)
@@ -70,7 +73,7 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
         <RunFigure
           label={isQuorum ? 'A quorum that you can touch' : 'A chain that you can touch'}
           layers={isDetailed ? ALL_LAYERS : basicLayers}
-          isNarrow={isPhone() || (isInColumn && view.servers.length !== 4)}
+          isNarrow={isPhone() || (isInColumn && view.servers.length !== WIDE_ROW_SERVER_COUNT)}
           heights={HEIGHTS}
           chain={state.chain}
           showsCoordinatorMessages={isDetailed}
@@ -141,9 +144,11 @@ function Situation({ board, isDetailed }: { readonly board: Board; readonly isDe
       if (held === 'visitor') void player.touch({ type: 'message', id, do: what })
   }
   const instructions = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
+  // The essay has no notice above its figures, so an error takes the place of this text there.
+  const essayError = state.route.type === 'essay' ? player.error : null
   return (
     <p class="situation" aria-live="polite">
-      {(state.route.type === 'essay' ? player.error : null) ??
+      {essayError ??
         (isHolding(view) ? (
           <>
             You hold a message, and all that follows it on its link. You can still read and write.{' '}
