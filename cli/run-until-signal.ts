@@ -30,6 +30,7 @@ export async function runServerUntilSignal(
   process.on('uncaughtException', exitOnBug)
   process.on('unhandledRejection', exitOnBug)
 
+  // This resolves with the name of a signal, or with a sentence. The log shows either in its field `signal`.
   const stopRequest = new Promise<string>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // If the demo or a test has started this process, stop when that parent process exits.
@@ -40,16 +41,16 @@ export async function runServerUntilSignal(
 
   const outcome = await Promise.race([
     start(logger).then((server) => ({ type: 'started', server }) as const),
-    stopRequest.then((signal) => ({ type: 'stop-requested', signal }) as const),
+    stopRequest.then((reason) => ({ type: 'stop-requested', reason }) as const),
   ])
   if (outcome.type === 'stop-requested') {
-    logger.info({ signal: outcome.signal }, 'stopped before it was up')
+    logger.info({ signal: outcome.reason }, 'stopped before it was up')
     process.exit(0) // do not wait for the start, which may never finish
   }
 
-  const signal = await stopRequest
+  const reason = await stopRequest
   for (const secondSignal of ['SIGTERM', 'SIGINT'] as const) process.once(secondSignal, () => process.exit(1))
-  logger.info({ signal }, 'stopping')
+  logger.info({ signal: reason }, 'stopping')
   await outcome.server.stop()
   exitDespiteWaitingOutput()
 }

@@ -101,8 +101,8 @@ export interface EarlyAnswer {
 }
 
 /**
- * Messages from a data server to a client of our own protocol. Each request gets exactly one reply. The
- * server also sends `recall` unasked, to make the client drop a key from its cache.
+ * Messages from a data server to a client of our own protocol. Each request but `returned` and `listen` gets
+ * exactly one reply. The server also sends `recall`, `held`, `early-answer` and new maps, which end no request.
  */
 export type ServerToClientMessage =
   | { readonly type: 'write-reply'; readonly call: number; readonly result: WriteResult }

@@ -111,15 +111,16 @@ export function encodeCollectionRoot({ type, born, counts, body, isPacked }: Col
 export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
   if (!isCollectionRoot(value)) return null
   const layoutByte = value[ROOT_MARKER.length] ?? 0
-  const numbers = layoutByte >>> NUMBERS_SHIFT
-  const bodyAt = numbers === 0 ? value.length : NUMBERS_AT + numbers * NUMBER_BYTES
+  const numbersBeforeBody = layoutByte >>> NUMBERS_SHIFT
+  const hasBody = numbersBeforeBody !== 0
+  const bodyAt = hasBody ? NUMBERS_AT + numbersBeforeBody * NUMBER_BYTES : value.length
   const counts: number[] = []
   for (let at = COUNTS_AT; at < bodyAt; at += NUMBER_BYTES) counts.push(numberAt(value, at))
   return {
     type: COLLECTION_TYPES[layoutByte & TYPE_BITS] ?? 'hash',
     born: asSeq(numberAt(value, NUMBERS_AT)),
     counts,
-    body: numbers === 0 ? undefined : value.subarray(bodyAt),
+    body: hasBody ? value.subarray(bodyAt) : undefined,
     isPacked: (layoutByte & PACKED) !== 0,
   }
 }
@@ -165,8 +166,8 @@ export const partKeyPrefixOfAnyCollection = (key: Key): Key =>
   asKey(collectionPartKeyPrefix(key, asSeq(0)).slice(0, -NUMBER_BYTES))
 
 /** Given the key of a part, returns that of its collection's tombstone. */
-export const tombstoneKeyForPart = ({ siblings }: DecodedCollectionPartKey): Key =>
-  asKey(TOMBSTONE_PREFIX + siblings.slice(PART_PREFIX.length))
+export const tombstoneKeyForPart = ({ partKeyPrefix }: DecodedCollectionPartKey): Key =>
+  asKey(TOMBSTONE_PREFIX + partKeyPrefix.slice(PART_PREFIX.length))
 
 /**
  * Returns the key of a tombstone: the record that a collection was deleted, and that its members still have
@@ -198,8 +199,8 @@ export const partPrefixOfTombstoneOrTrim = (record: Key): Key =>
   asKey(PART_PREFIX + record.slice(TOMBSTONE_PREFIX.length))
 
 /** Given the common prefix of a collection's parts, returns the key of its trim record. */
-export const trimRecordKeyForPartPrefix = (siblings: Key): Key =>
-  asKey(TRIM_RECORD_KEY_PREFIX + siblings.slice(PART_PREFIX.length))
+export const trimRecordKeyForPartPrefix = (partKeyPrefix: Key): Key =>
+  asKey(TRIM_RECORD_KEY_PREFIX + partKeyPrefix.slice(PART_PREFIX.length))
 
 /** Whether a write with this key is a hint, which no store keeps. */
 export const isChangefeedHintKey = (key: Key): boolean =>
@@ -251,7 +252,7 @@ export interface DecodedCollectionPartKey {
   /** The key of its collection. */
   readonly key: Key
   /** The prefix that this internal key shares with those of all other items of the same collection. */
-  readonly siblings: Key
+  readonly partKeyPrefix: Key
   /**
    * The type of the collection, if this item is one of its members (such as a field of a hash). Null if the
    * item holds other data of the collection.
@@ -274,7 +275,7 @@ export function decodeCollectionPartKey(key: Key): DecodedCollectionPartKey | nu
   const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_TYPE_TAGS[each] === key[tagAt]) ?? null
   return {
     key: asKey(key.slice(from, end)),
-    siblings: asKey(key.slice(0, tagAt)),
+    partKeyPrefix: asKey(key.slice(0, tagAt)),
     type,
     member: type === 'list' ? '' : key.slice(tagAt + 1 + MEMBER_NAME_HASH_BYTES),
   }

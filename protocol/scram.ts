@@ -95,7 +95,12 @@ export const DEFAULT_PBKDF2_ITERATIONS = 100_000
 /** The peer has violated SCRAM, or has failed to authenticate. */
 export class ScramError extends Error {
   override readonly name = 'ScramError'
-  /** `invalid-proof` and `other-error` are error names of RFC 5802 §7, and are sent to the peer. */
+  /**
+   * The kind of failure. The last two are error names of RFC 5802 §7.
+   * - `malformed`: the peer's message breaks the protocol.
+   * - `invalid-proof`: our password or the server's signature is wrong, or the connection is intercepted.
+   * - `other-error`: the server has refused the login for another reason, so a later one may succeed.
+   */
   readonly code: 'malformed' | 'invalid-proof' | 'other-error'
 
   constructor(code: ScramError['code'], message: string) {
@@ -187,7 +192,7 @@ export function createScramPasswordRecord(
 export class ScramClient {
   readonly first: string
   readonly #primitives: ScramCrypto
-  readonly #binding: string
+  readonly #bindingText: string
   readonly #nonce: string
   readonly #iterationsMin: number
   #challenge = ''
@@ -202,7 +207,7 @@ export class ScramClient {
     const { primitives, nonce, user, iterationsMin = PBKDF2_ITERATIONS_MIN } = options
     this.#iterationsMin = iterationsMin
     this.#primitives = primitives
-    this.#binding = bindingText(options)
+    this.#bindingText = bindingText(options)
     this.#nonce =
       nonce ??
       `${options.isEncrypted === false ? PLAIN_NONCE_PREFIX : ''}${toBase64(primitives.random(NONCE_BYTES))}`
@@ -235,7 +240,7 @@ export class ScramClient {
   proof(salted: Uint8Array): string {
     const primitives = this.#primitives
     const clientKey = primitives.hmac(salted, utf8('Client Key'))
-    const final = `c=${this.#binding},r=${this.#wholeNonce}`
+    const final = `c=${this.#bindingText},r=${this.#wholeNonce}`
     const message = utf8(`${withoutHeader(this.first)},${this.#challenge},${final}`)
     const signature = primitives.hmac(primitives.sha256(clientKey), message)
     this.#expectedSignature = primitives.hmac(primitives.hmac(salted, utf8('Server Key')), message)
@@ -279,7 +284,7 @@ export class ScramServer {
   #user = ''
   /** The record whose salt the challenge has named. */
   #record: ScramPasswordRecord | null = null
-  #binding = ''
+  #bindingText = ''
   #firstBare = ''
   #challenge = ''
   #wholeNonce = ''
@@ -307,9 +312,10 @@ export class ScramServer {
     const { primitives, binding, users, nonce } = this.#options
     // The client chooses whether to bind to TLS. The proof covers the header, so nobody can change that
     // choice.
-    const bindings = text.startsWith(headerOf(this.#options)) ? this.#options : { binding }
+    const usesAllOurBindings = text.startsWith(headerOf(this.#options))
+    const bindings: Bindings = usesAllOurBindings ? this.#options : { binding, tlsBinding: null }
     const header = headerOf(bindings)
-    this.#binding = bindingText(bindings)
+    this.#bindingText = bindingText(bindings)
     const [, name = '', clientNonce = ''] =
       CLIENT_FIRST.exec(text.startsWith(header) ? text.slice(header.length) : '') ?? []
     const user = fromSaslName(name)
@@ -340,7 +346,8 @@ export class ScramServer {
     if (record === null || proof?.length !== record.storedKey.length)
       throw malformed('the final SCRAM message is malformed')
     if (nonce !== this.#wholeNonce) throw malformed('the SCRAM nonce does not match')
-    if (clientBinding !== this.#binding || (isEncrypted && nonce.startsWith(PLAIN_NONCE_PREFIX)))
+    const isRelayedFromPlain = isEncrypted === true && nonce.startsWith(PLAIN_NONCE_PREFIX)
+    if (clientBinding !== this.#bindingText || isRelayedFromPlain)
       return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
     const user = users.find(this.#user)
@@ -351,7 +358,8 @@ export class ScramServer {
       const { storedKey, isGenerated } = password ?? record
       const clientKey = xor(proof, primitives.hmac(storedKey, message))
       const isRight = primitives.areEqual(primitives.sha256(clientKey), storedKey)
-      return password && (isGenerated || !onlyGenerated) && isRight
+      const exists = password !== null && password !== undefined
+      return exists && (isGenerated || !onlyGenerated) && isRight
     })
     if (!proved)
       return {

@@ -97,8 +97,8 @@ export interface PeerOrigin {
 export type HandshakeRefusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
 
 /**
- * Events of a transport. They never come from inside one of its own methods, so a handler may use the
- * transport freely.
+ * Events of a transport. Of its own methods, only `refuse` may emit one before it returns, so a handler may use
+ * the transport freely.
  */
 export interface TransportEvents {
   /**

@@ -18,7 +18,10 @@ export type CoordinatorSecurityOptions = Pick<CoordinatorOptions, 'auth' | 'acl'
  */
 export interface CoordinatorSource {
   addresses(): readonly string[]
-  /** Returns why the coordinator at `address` must be skipped, given the id in its tree; or null. */
+  /**
+   * Returns why the coordinator at `address` must be skipped, given the id in its tree; or null. A source may
+   * remember each call, so the same arguments can get another answer later.
+   */
   refusalOf(clusterId: string | null, address: string): string | null
 }
 
@@ -33,18 +36,20 @@ export function ownClusterSource(
   logger: Logger,
 ): CoordinatorSource {
   const coordinatorCount = new Set(parseCoordinatorAddresses(addresses).addresses.map(formatAddress)).size
-  const foreign = new Set<string>()
+  // These coordinators have been foreign since the last time that we reached one of our own cluster.
+  const foreignInARow = new Set<string>()
   const reported = new Set<string>()
   return {
     addresses: () => addresses,
     refusalOf(theirs, address) {
       const refusal = foreignCoordinatorRefusal(ownClusterId(), theirs)
       if (refusal === null) {
-        foreign.clear()
+        foreignInARow.clear()
         return null
       }
-      foreign.add(address)
-      if (foreign.size >= coordinatorCount) return null
+      foreignInARow.add(address)
+      const areAllForeign = foreignInARow.size >= coordinatorCount
+      if (areAllForeign) return null
       if (!reported.has(address)) logger.warn(`the coordinator at ${address} is skipped: ${refusal}`)
       reported.add(address)
       return refusal
@@ -55,7 +60,7 @@ export function ownClusterSource(
 /**
  * The `ControlPlaneEnvironment` of a real Node.js process. All its sessions are opened with `access`.
  * @param source - replaces the addresses of each session.
- * @param dial - opens the connections to those addresses. Default: sockets of this thread.
+ * @param dial - opens the connections to those addresses, and is ignored without `source`. Default: sockets of this thread.
  */
 export const nodeControlPlaneEnvironment = (
   logger: Logger,

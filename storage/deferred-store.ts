@@ -65,21 +65,26 @@ export class DeferredStore implements DurableStore {
   }
 
   catchUp(): void {
-    this.#upToDateStore()
+    this.#applyDeferred()
     this.#isUsed = false
   }
 
+  /** Notes a use of the store, and applies the deferred entries so that the caller sees them. */
   #upToDateStore(): DurableStore {
     this.#isUsed = true
+    this.#applyDeferred()
+    return this.#store
+  }
+
+  #applyDeferred(): void {
     const entries = this.#deferred
-    if (entries.length === 0) return this.#store
+    if (entries.length === 0) return
     this.#deferred = []
     this.#deferredBytes = 0
     for (const next of entries) {
       if (next instanceof EntryBatch) this.#store.applyBatch(next)
       else this.#store.apply(next)
     }
-    return this.#store
   }
 
   get(key: Key): VersionedValue | null {

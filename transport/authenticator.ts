@@ -34,6 +34,8 @@ export interface ScramAuthenticatorOptions {
 }
 
 const REFUSAL_MS = 1000
+/** The refusal code that tells our clients that a later login may succeed. */
+const TRY_AGAIN_LATER: ScramRefusalCode = 'other-error'
 /**
  * The most failed logins from one address (in IPv6: one network) whose replies may be delayed at the same
  * time. While this limit is reached, users' logins from that address are refused without checking the
@@ -190,13 +192,16 @@ export class InboundConnectionLogin {
     // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.
     if (isThrottled && verdict.type === 'refused') {
       this.#authenticator.count('busy')
-      connection.sendProof(loginRefusalMessage('other-error'))
+      connection.sendProof(loginRefusalMessage(TRY_AGAIN_LATER))
       throw new FrameError('too many wrong logins have come from its address')
     }
     if (verdict.type === 'refused') {
-      const isEarly = !this.#wereUsersLoaded && verdict.code !== 'channel-bindings-dont-match'
-      this.#authenticator.count(isEarly || verdict.code === 'other-error' ? 'busy' : 'refused')
-      this.#refuse(isEarly ? 'came before this process had read its users' : verdict.reason, verdict.code)
+      // A correct password may fail while the users are loading. An intercepted login fails in any case.
+      const isIntercepted = verdict.code === 'channel-bindings-dont-match'
+      const isTooEarly = !this.#wereUsersLoaded && !isIntercepted
+      const maySucceedLater = isTooEarly || verdict.code === TRY_AGAIN_LATER
+      this.#authenticator.count(maySucceedLater ? 'busy' : 'refused')
+      this.#refuse(isTooEarly ? 'came before this process had read its users' : verdict.reason, verdict.code)
       return null
     }
     this.#authenticator.count('accepted')
@@ -212,7 +217,7 @@ export class InboundConnectionLogin {
     const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`
     onFailed(reason)
     this.#authenticator.delayRefusal(this.#origin, () => {
-      connection.sendProof(loginRefusalMessage(this.#wereUsersLoaded ? code : 'other-error'))
+      connection.sendProof(loginRefusalMessage(this.#wereUsersLoaded ? code : TRY_AGAIN_LATER))
       connection.closeGracefully(reason)
     })
   }

@@ -23,10 +23,10 @@ interface InboundEvents {
    */
   refusalOf(hello: Hello): string | null
   /**
-   * Returns why the authenticated peer may not use the node name that it has announced, or null if it may.
-   * For example, a user may not take the name of a server.
+   * Counts the authenticated peer against the listener's limits, so call it only once for a connection. Returns
+   * null if the peer is admitted, and otherwise the reason, such as a user that takes the name of a server.
    */
-  refusalOfPrincipal(inbound: InboundConnection): string | null
+  admitOrRefuse(inbound: InboundConnection): string | null
   /** The connection was accepted, and payloads may follow. */
   onAccepted(inbound: InboundConnection): void
   onProtocolError(reason: string): void
@@ -140,11 +140,11 @@ export class InboundConnection {
   #accept(principal: Principal, welcome: () => void = () => {}): void {
     this.#principal = principal
     const { events } = this.#options
-    const refusal = events.refusalOfPrincipal(this)
+    const refusal = events.admitOrRefuse(this)
     if (refusal !== null) return this.connection.refuse(refusal)
     this.#login = null
     welcome()
-    this.connection.accept(this.peer, principal)
+    this.connection.acceptAsListener(this.peer, principal)
     events.onAccepted(this)
   }
 }

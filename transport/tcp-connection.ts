@@ -79,8 +79,8 @@ function keepStaging(bytes: number): void {
 
 export interface TcpConnectionEvents {
   /**
-   * The peer's first frame, the hello, has arrived. Until `accept` is called, later frames count as login
-   * messages and go to `onProof`.
+   * The peer's first frame, the hello, has arrived. Until the connection is accepted, later frames count as
+   * login messages and go to `onProof`.
    */
   onHello(hello: Hello): void
   /** A login message has arrived. Its bytes are valid only during this call. */
@@ -218,18 +218,21 @@ export class TcpConnection {
     this.#handshakeTimer = timer.unref()
   }
 
-  /**
-   * Ends the handshake. All later frames are delivered as payloads of this peer.
-   *
-   * @param silenceMs - given by the dialler, which closes the connection if a write gets no answer for this
-   *   long.
-   */
-  accept(peer: string, principal: Principal, silenceMs?: number): void {
+  /** Ends the handshake at the listener, which from now on answers all bytes, if only with a sign of life. */
+  acceptAsListener(peer: string, principal: Principal): void {
+    this.#accept(peer, principal, new SignOfLifeSender(nodeEventLoop, this))
+  }
+
+  /** Ends the handshake at the dialler, which closes the connection if a write has no answer for `silenceMs`. */
+  acceptAsDialler(peer: string, principal: Principal, silenceMs: number): void {
+    const onSilent = () => this.#fail(`silent for ${silenceMs} ms`)
+    this.#accept(peer, principal, new SilenceDetector(nodeEventLoop, silenceMs, onSilent))
+  }
+
+  /** Delivers all later frames as payloads of this peer. */
+  #accept(peer: string, principal: Principal, activity: LinkActivityObserver): void {
     if (this.#isClosed) return
-    this.#activity =
-      silenceMs === undefined
-        ? new SignOfLifeSender(nodeEventLoop, this)
-        : new SilenceDetector(nodeEventLoop, silenceMs, () => this.#fail(`silent for ${silenceMs} ms`))
+    this.#activity = activity
     this.#peer = peer
     this.#principal = principal
     clearTimeout(this.#handshakeTimer)

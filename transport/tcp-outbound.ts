@@ -241,8 +241,10 @@ class TcpLink {
   #waiting: Uint8Array[] = []
   #waitingBytes = 0
   #closed = false
-  /** The number of failed attempts since the peer has refused a user's password, or null if it has not. */
-  #failuresSinceRefusal: number | null = null
+  /** Whether the peer has refused a user's password, and no server has accepted that password since. */
+  #isPasswordRefused = false
+  /** The number of failed attempts by which the long backoff after a refused password has grown. */
+  #failuresSinceRefusal = 0
 
   /** @param peer - a node's id, or `@...` for any node that answers at the address. */
   constructor(peer: string, address: Address, dialler: Dialler) {
@@ -327,9 +329,9 @@ class TcpLink {
     const socket = dialSocket(this.address, tlsOptions, { acceptsUnverified, borrowsChunks })
     if (this.#dialler.unref) socket.unref()
     socket.once('connect', () => this.#unfinishedLogins++)
-    let isRefused = false
+    let isNobodyListening = false
     socket.once('error', (error) => {
-      isRefused = 'code' in error && error.code === 'ECONNREFUSED'
+      isNobodyListening = 'code' in error && error.code === 'ECONNREFUSED'
       if (isPermanentTlsError(error))
         events.onRefused?.(peer, `${remote}: ${outboundTlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
@@ -346,7 +348,7 @@ class TcpLink {
         onHello: (hello) => this.#onHello({ connection, socket, tlsOptions }, own, hello),
         onProof: (payload) => this.#login?.onFrame(payload),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
-        onClosed: (reason) => this.#fail(`${remote}: ${reason}`, isRefused),
+        onClosed: (reason) => this.#fail(`${remote}: ${reason}`, isNobodyListening),
       },
     })
     this.#connection = connection
@@ -400,7 +402,7 @@ class TcpLink {
         onRefused: (why) => {
           const reason = `as user "${scramCredentials.user}": ${why}`
           if (scramCredentials.user !== CLUSTER_MEMBER_PRINCIPAL.name) {
-            this.#failuresSinceRefusal ??= 0
+            this.#isPasswordRefused = true
             this.#dialler.events.onLoginRefused?.(this.#peer, reason)
           }
           refuseLogin(reason)
@@ -417,7 +419,7 @@ class TcpLink {
   #accept(connection: TcpConnection): void {
     // The login is mutual: the peer has proved that it has our password's record. Only the cluster's own
     // servers have such records. So after a login, the peer is known to be one of those servers.
-    connection.accept(
+    connection.acceptAsDialler(
       this.#peer,
       this.#dialler.scramCredentials === null ? UNRESTRICTED_PRINCIPAL : CLUSTER_MEMBER_PRINCIPAL,
       silenceLimitMs(performance.now() - this.#dialledMs),
@@ -430,14 +432,15 @@ class TcpLink {
     this.#waiting = []
     this.#waitingBytes = 0
     for (const payload of waiting) connection.send(payload)
-    for (const link of this.#dialler.links.values()) link.#forgetRefusal()
+    for (const link of this.#dialler.links.values()) link.#forgetPasswordRefusal()
     this.#dialler.events.onUp?.(this.#peer)
   }
 
   /** Ends the long backoff, because some server has accepted the password. */
-  #forgetRefusal(): void {
-    if (this.#failuresSinceRefusal === null) return
-    this.#failuresSinceRefusal = null
+  #forgetPasswordRefusal(): void {
+    if (!this.#isPasswordRefused) return
+    this.#isPasswordRefused = false
+    this.#failuresSinceRefusal = 0
     this.#dialNotBeforeMs = 0
     if (this.#dialTimer === null) return
     clearTimeout(this.#dialTimer)
@@ -446,26 +449,26 @@ class TcpLink {
   }
 
   /** Lengthens the backoff after a refused password. It grows only while no other server accepts that password. */
-  #backOffIfRefused(): void {
-    if (this.#failuresSinceRefusal === null) return
+  #backOffIfPasswordRefused(): void {
+    if (!this.#isPasswordRefused) return
     const isAcceptedElsewhere = [...this.#dialler.links.values()].some((link) => link.#isUp)
     this.#failuresSinceRefusal = isAcceptedElsewhere ? 1 : this.#failuresSinceRefusal + 1
     this.#dialNotBeforeMs =
       performance.now() + refusedLoginBackoffMs(this.#failuresSinceRefusal, Math.random())
   }
 
-  #fail(reason: string, isRefused = false): void {
-    const stable = this.#isUp && performance.now() - this.#upSinceMs >= STABLE_MS
-    this.#failures = stable ? 0 : this.#failures + 1
+  #fail(reason: string, isNobodyListening = false): void {
+    const wasStable = this.#isUp && performance.now() - this.#upSinceMs >= STABLE_MS
+    this.#failures = wasStable ? 0 : this.#failures + 1
     // The backoff grows with the number of failed attempts to connect. Losing an established connection
     // (`#isUp`) is not such a failure. So subtract one in that case, which makes the first reconnection
     // immediate.
     this.#dialNotBeforeMs =
       performance.now() + reconnectBackoffMs(this.#isUp ? this.#failures - 1 : this.#failures, Math.random())
-    this.#backOffIfRefused()
+    this.#backOffIfPasswordRefused()
     this.#reset()
     runInMicrotask(() => {
-      if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isRefused)
+      if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isNobodyListening)
     })
   }
 

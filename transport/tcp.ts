@@ -183,7 +183,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       receiver: events,
       events: {
         refusalOf: (hello) => this.#refusalOf(hello),
-        refusalOfPrincipal: (inbound) => this.#refusalOfPrincipal(inbound),
+        admitOrRefuse: (inbound) => this.#admitOrRefuse(inbound),
         onAccepted: (inbound) => this.#onAccepted(inbound),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (inbound, reason) => this.#onClosed(inbound, reason),
@@ -213,11 +213,13 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   }
 
   /**
-   * Returns why an authenticated user's connection must be refused, or null to accept it. It is refused if it
-   * announces the name of a server or of another user's client, or if the user has too many connections.
-   * An accepted client is counted against the limits until its socket closes.
+   * Counts an authenticated client against the limits of descriptors, of its address and of its user. Whatever
+   * was counted is released when the socket closes, also after a refusal.
+   *
+   * @returns null if the peer is admitted. Otherwise it returns the reason: a limit is reached, or a user
+   * announces the name of a server or of another user's client.
    */
-  #refusalOfPrincipal({ peer, listens, principal, socket }: InboundConnection): string | null {
+  #admitOrRefuse({ peer, listens, principal, socket }: InboundConnection): string | null {
     // Without authentication, everybody has the rights of a member. A server then differs only by listening.
     const isClusterProcess = principal.member && (this.#requiresLogin || listens)
     if (!isClusterProcess && !takeClientDescriptor(socket))

@@ -86,7 +86,7 @@ export class BackupWriter {
       ? openStream(path)
       : openOutputFile(path, {
           content: CONTENT,
-          adviceIfExists: 'name another file, or move the existing one',
+          refuseExisting: { advice: 'name another file, or move the existing one' },
         })
   }
 

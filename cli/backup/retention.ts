@@ -8,7 +8,7 @@ import { DATED_BACKUP_NAME } from './backup-writer.ts'
 
 /**
  * Keeps `keep` whole backups, counted back from `newest`, and deletes what the same cluster has written before
- * them. That includes the drafts of commands that were killed.
+ * them. That includes the drafts of commands that were killed. `isWholeBackup` says which backups are *whole*.
  *
  * - A backup counts only after it has been verified, so a damaged file never displaces a good one.
  * - Backups of other clusters stay. After a disaster, the schedule may already run for the new, empty cluster.
@@ -35,10 +35,11 @@ export async function deleteOldBackups(
     }
     const header = await readBackupHeader(path).catch(skip)
     if (header === null || header.clusterId !== newestHeader.clusterId) continue
+    const isDraft = !DATED_BACKUP_NAME.test(basename(path))
     if (kept >= keep) {
       rmSync(path, { force: true })
       report(`deleted ${path}`)
-    } else if (DATED_BACKUP_NAME.test(basename(path)) && isWholeBackup(header)) {
+    } else if (!isDraft && isWholeBackup(header)) {
       const verified = await openBackup(path).then(readAndVerifyBackup).catch(skip)
       if (verified !== null) kept++
     }

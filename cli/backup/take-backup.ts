@@ -108,6 +108,7 @@ export async function takeBackup(
   options: TakeOptions = {},
 ): Promise<BackupResult> {
   const writer = new BackupWriter(path)
+  // The first try is always for a confirmed backup. Once the survivors are known, every try is for a stale one.
   let survivors: readonly DataServerStatus[] | null = null
   try {
     for (let tries = 1; ; tries++) {
@@ -140,6 +141,7 @@ async function takeOnce(
   survivors: readonly DataServerStatus[] | null,
 ): Promise<Omit<BackupResult, 'path'>> {
   const cluster = await readCluster()
+  const isStale = survivors !== null
   const all = cluster.chains.map(({ chain }) => chain)
   if (all.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
   const chains = all.filter((chain) => survivors === null || listStaleSources(survivors, chain).length > 0)
@@ -156,7 +158,7 @@ async function takeOnce(
     chains,
     ...(znodes !== null && { znodes: znodes.count }),
     ...(znodes !== null && znodes.refused.length > 0 && { znodesLeftOut: znodes.refused.length }),
-    ...(survivors !== null && { isStale: true, chainsLeftOut }),
+    ...(isStale && { isStale: true, chainsLeftOut }),
     ...(restores.length > 0 && { unfinishedRestores: [...restores] }),
   })
 
@@ -166,8 +168,8 @@ async function takeOnce(
   for (const chain of chains) {
     const copy = { chain, clusterId, readCluster, authorization, tls, callbacks }
     writer.beginChain()
-    if (survivors === null) chainHeaders.push(await copyChain(writer, copy, CHAIN_TRIES_MAX))
-    else chainHeaders.push(await copyChainAllowingStale(writer, copy, survivors))
+    if (isStale) chainHeaders.push(await copyChainAllowingStale(writer, copy, survivors))
+    else chainHeaders.push(await copyChain(writer, copy, CHAIN_TRIES_MAX))
   }
 
   checkSlots(
@@ -273,21 +275,22 @@ async function copyFromAnySource(
   const { chain, callbacks } = copy
   const stale = staleSlots === null ? '' : `&stale-slots=${JSON.stringify(staleSlots)}`
   const path = `/backup?chain=${encodeURIComponent(chain)}&format=${BACKUP_FORMAT_VERSION}${stale}`
-  let type: CopyOutcome['type'] = 'unavailable'
+  let isAnySourceAvailable = false
   let problem = 'none of its members is serving'
   for (const source of sources) {
     try {
       const response = await httpRequestToDataServer(source, path, copy)
-      type = 'failed' // the server has answered, so a later error does not mean that the chain is unavailable
+      isAnySourceAvailable = true
       return { type: 'copied', header: await copyFromResponse(writer, response, copy) }
     } catch (error) {
       if (error instanceof BackupRefusedError || error instanceof OutputError) throw error
-      if (error instanceof BusyError) type = 'failed'
+      if (error instanceof BusyError) isAnySourceAvailable = true
       problem = `${source.name}: ${(error as Error).message.trim()}`
       callbacks.onTrouble?.(`${chain} from ${problem}`)
       writer.rewind()
     }
   }
+  const type = isAnySourceAvailable ? 'failed' : 'unavailable'
   return { type, message: `${chain} could not be copied. Last attempt: ${problem}` }
 }
 

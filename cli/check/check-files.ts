@@ -112,8 +112,8 @@ function writePage(
 }
 
 /**
- * Refuses to check a history against another consistency model than its file names. The exception: a history
- * of single-key operations may also be checked as transactions.
+ * Refuses to check a history against another consistency model than its file names. The models `key-value`
+ * and `transactions` are an exception: each is accepted in place of the other.
  */
 function refuseOtherModel(fileModel: CheckerModelName, requestedModel: CheckerModelName | null): void {
   if (requestedModel === null || requestedModel === fileModel) return

@@ -22,7 +22,7 @@ export interface ReportedChain {
   readonly wanted: number | null
   /** Members in chain order, then the joiner, then other servers that have a replica. */
   readonly rows: readonly ServerReplica[]
-  /** The seq of the newest log entry that any replica of the chain holds. */
+  /** The seq of the newest log entry that a member or the joiner holds. Other replicas do not count. */
   readonly last: number
 }
 

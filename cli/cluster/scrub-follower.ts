@@ -51,7 +51,7 @@ const COMPARED_LATER_TEXT = 'it is compared with the members when it returns'
 export class ScrubFollower {
   readonly #options: ScrubFollowerOptions
   readonly #scrubs: readonly ChainScrub[]
-  /** The newest sentence about each damaged replica, by server and chain. */
+  /** The newest sentence about each kind of damage. Its key comes from `replicaKey` or `damagedRowsKey`. */
   readonly #damageFindings = new Map<string, string>()
   /** Holds one sentence for each server or replica that was not compared with the members of its chain. */
   readonly #skipped = new Set<string>()
@@ -73,9 +73,11 @@ export class ScrubFollower {
     this.#noteDamage(servers, reported)
     const configs = statusesOfAnsweringServers(servers).flatMap(({ configurations }) => configurations)
     for (const scrub of this.#scrubs) {
-      if (configs.some(({ chain, removed }) => chain === scrub.chain && removed)) scrub.findings ??= []
+      const hasEnded = scrub.findings !== null
+      if (hasEnded) continue
+      const isRemoved = configs.some(({ chain, removed }) => chain === scrub.chain && removed)
       const reportedChain = reported.find(({ chain }) => chain === scrub.chain)
-      scrub.findings ??= this.#follow(scrub, reportedChain, servers, nowMs)
+      scrub.findings = isRemoved ? [] : this.#follow(scrub, reportedChain, servers, nowMs)
       if (scrub.findings !== null) scrub.share = 1
     }
   }
@@ -124,13 +126,13 @@ export class ScrubFollower {
       const before = this.#options.before.find((other) => other.server === server)?.status?.damage
       const { lastRepair, marks } = damage
       if (lastRepair !== null && lastRepair.atWallMs !== before?.lastRepair?.atWallMs)
-        this.#damageFindings.set(`${server} ${lastRepair.chain}`, describeRepair(server, lastRepair))
-      this.#damageFindings.delete(server)
+        this.#damageFindings.set(replicaKey(server, lastRepair.chain), describeRepair(server, lastRepair))
+      this.#damageFindings.delete(damagedRowsKey(server))
       const rows = describeDamagedRows(status)
-      if (rows.length > 0) this.#damageFindings.set(server, rows.join('. '))
+      if (rows.length > 0) this.#damageFindings.set(damagedRowsKey(server), rows.join('. '))
       for (const mark of marks)
         this.#damageFindings.set(
-          `${server} ${mark.chain}`,
+          replicaKey(server, mark.chain),
           describeDamageMark(status, mark, { chains, servers }),
         )
     }
@@ -159,6 +161,11 @@ export class ScrubFollower {
     return [...this.#damageFindings.values(), ...this.#scrubs.flatMap(({ findings }) => findings ?? [])]
   }
 }
+
+/** Names the finding about one replica. The sentences about its damage and its repair replace each other. */
+const replicaKey = (server: string, chain: string): string => `${server} ${chain}`
+/** Names the finding about a server's damaged rows. It is dropped when the server no longer reports any. */
+const damagedRowsKey = (server: string): string => server
 
 const isUnfinished = ({ state }: Participant): boolean => state === null || state.isRunning
 

@@ -24,14 +24,23 @@ export const casCommand = defineCommand({
     '$0 put light red --if-absent': 'use put if the key must be absent',
   },
   handler: async (args) => {
-    const { key, version } = args
-    if (version === undefined && args.next === undefined)
-      throw new UsageError('cas KEY EXPECTED NEXT: NEXT is missing')
-    if (version !== undefined && args.next !== undefined)
-      throw new UsageError('cas KEY NEXT --version N: --version replaces EXPECTED, so leave that out')
-    const expected = version === undefined ? args.expected : parseWholeNumber(version, '--version', 1)
-    const next = args.next ?? args.expected
-    const outcome = await withStoreClient(args, (client) => client.compareAndSet(key, expected, next))
+    const { expected, next } = parseExpectedAndNext(args.expected, args.next, args.version)
+    const outcome = await withStoreClient(args, (client) => client.compareAndSet(args.key, expected, next))
     printConditionalWriteResult('stored', args, outcome)
   },
 })
+
+/** Reads the words after the key. They are `EXPECTED NEXT`, or only `NEXT` if a version is expected. */
+function parseExpectedAndNext(
+  firstWord: string,
+  secondWord: string | undefined,
+  version: string | undefined,
+): { readonly expected: string | number; readonly next: string } {
+  if (version === undefined) {
+    if (secondWord === undefined) throw new UsageError('cas KEY EXPECTED NEXT: NEXT is missing')
+    return { expected: firstWord, next: secondWord }
+  }
+  if (secondWord !== undefined)
+    throw new UsageError('cas KEY NEXT --version N: --version replaces EXPECTED, so leave that out')
+  return { expected: parseWholeNumber(version, '--version', 1), next: firstWord }
+}

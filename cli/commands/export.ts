@@ -52,13 +52,13 @@ export const exportCommand = defineCommand({
         'export does not connect to a Redis. Use: catenary export --format resp | redis-cli -h HOST --pipe',
       )
     const format = args.format === 'resp' ? respFormat() : JSON_FORMAT
-    const adviceIfExists = args.overwrite ? undefined : '--overwrite replaces it'
+    const refuseExisting = args.overwrite ? undefined : { advice: '--overwrite replaces it' }
     const isToStdout = isStandardOutput(file)
     let isConnected = false
     try {
       await withStoreClient(args, async (client) => {
         isConnected = true
-        const output = isToStdout ? null : openOutputFile(file, { content: 'the export', adviceIfExists })
+        const output = isToStdout ? null : openOutputFile(file, { content: 'the export', refuseExisting })
         await exportAll(client, { prefix, format, output }).finally(() => output?.close())
       })
     } finally {

@@ -73,7 +73,7 @@ interface Restore {
   readonly target: ClusterTarget
   readonly backup: BackupInput
   readonly saved: SavedTree
-  /** The parts that are left, in order. It is null until the first one begins. */
+  /** The parts that are left, in order, or null before the restore has begun. Only `runSteps` changes it. */
   partsLeft: readonly RestorePart[] | null
 }
 
@@ -123,7 +123,8 @@ export const restoreCommand = defineCommand({
       if (args.prefix === undefined || args.tree) await restoreWithTree(restore)
       else await restorePrefix(restore)
     } catch (cause) {
-      if (!restore.partsLeft?.length) throw cause
+      const isHalfDone = restore.partsLeft !== null && restore.partsLeft.length > 0
+      if (!isHalfDone) throw cause
       throw new Error(`${(cause as Error).message}\n${describeProgress(restore.partsLeft)}`, { cause })
     }
   },
@@ -133,7 +134,8 @@ export const restoreCommand = defineCommand({
 async function restoreWithTree(restore: Restore): Promise<void> {
   const { args, backup, saved } = restore
   const missing = describeMissingParts(saved.header)
-  if (args.tree && saved.header.znodes === undefined) throw new Error(`${backup.name} ${missing}`)
+  const backupHasTree = saved.header.znodes !== undefined
+  if (args.tree && !backupHasTree) throw new Error(`${backup.name} ${missing}`)
   if (missing !== null) printToStderr(`warning: ${backup.name} ${missing}`)
   await withDiscoveredCoordinatorSession({ ...args, endless: true }, async (session, target) => {
     await warnOfUnfinishedRestores(session)
@@ -149,12 +151,13 @@ async function restoreWithTree(restore: Restore): Promise<void> {
     }
     // Raise the fencing tokens first, and restore the users last. So an application that is already trying to
     // log in succeeds only when everything has been restored.
-    const runAll = async (...keySteps: Step[]) => {
+    const raiseTokensAndRun = async (steps: readonly Step[]) => {
       await raiseFencingTokens(session, saved)
-      await runSteps(restore, session, saved.header.znodes === undefined ? keySteps : [...keySteps, treeStep])
+      await runSteps(restore, session, steps)
     }
-    if (args.tree) await runAll()
-    else await withKeysStep(restore, runAll)
+    const treeSteps = backupHasTree ? [treeStep] : []
+    if (args.tree) await raiseTokensAndRun(treeSteps)
+    else await withKeysStep(restore, (keysStep) => raiseTokensAndRun([keysStep, ...treeSteps]))
   })
 }
 
@@ -168,7 +171,9 @@ function restorePrefix(restore: Restore): Promise<void> {
         await runSteps(restore, session, [step])
       })
     } catch (error) {
-      if (restore.partsLeft !== null) throw error
+      // An error before the first step comes from the coordinators, so the keys are restored without them.
+      const hasBegun = restore.partsLeft !== null
+      if (hasBegun) throw error
       printToStderr(`warning: \`catenary health\` will not know of this restore: ${(error as Error).message}`)
       await runSteps(restore, null, [step])
     }

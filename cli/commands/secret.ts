@@ -29,7 +29,7 @@ export const secretCommand = defineCommand({
     else
       writeOutputFile(file, `${secret}\n`, {
         content: 'the secret',
-        adviceIfExists: 'it may be in use, so name a new file',
+        refuseExisting: { advice: 'it may be in use, so name a new file' },
       })
   },
 })

@@ -57,7 +57,7 @@ export async function withCoordinatorSession<Result>(
   const { timeoutMs, ticket } = target
   const addresses = requireCoordinatorAddresses(target)
   const access = chooseCoordinatorLoginAndAcl(target)
-  if (target.areCoordinatorsClosed && access.acl === undefined)
+  if (target.areCoordinatorsClosed && !hasClusterLogin(access))
     throw new Error(
       `the coordinators serve only admins, and the user ${target.user?.user} lacks the grant admin:. \`catenary settings --zookeeper-apps\` opens them to others`,
     )
@@ -120,10 +120,10 @@ function sessionOptions(
 
 function adviceOnConnectTimeout(
   { whyNoServerAnswered }: DiscoveredClusterTarget,
-  { acl }: ZnodeAuthAndAcl,
+  access: ZnodeAuthAndAcl,
 ): string {
   let advice = 'Is a majority of them running? To use others, give --coordinator'
-  if (acl === undefined)
+  if (!hasClusterLogin(access))
     advice += '. The coordinators of nodes answer only an admin, or a command with --secret-file'
   if (whyNoServerAnswered !== null) advice += `\nBesides, ${whyNoServerAnswered}`
   return advice
@@ -157,6 +157,9 @@ export function chooseCoordinatorLoginAndAcl({
   return isOfAdmin(ticket) ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAuthAndAcl(secret)
 }
 
+/** Whether we have the cluster's secret, a member's certificate or an admin's ticket. Only these set an ACL. */
+export const hasClusterLogin = ({ acl }: ZnodeAuthAndAcl): boolean => acl !== undefined
+
 /** Only an admin's ticket has a `treeId`, which the access lists of the cluster's znodes name. */
 const isOfAdmin = (ticket: UserTicket | null): ticket is UserTicket & { treeId: string } =>
   Boolean(ticket?.treeId)
@@ -179,7 +182,7 @@ async function logInWithTicket(client: CoordinatorClient, ticket: UserTicket | n
  * Skips the coordinators of another cluster than the target's. A data server may have named an address, such
  * as 127.0.0.1, that means another process on this machine. `allAreForeign` rejects when none is left.
  */
-function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget, { acl }: ZnodeAuthAndAcl) {
+function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget, access: ZnodeAuthAndAcl) {
   const count = parseCoordinatorAddresses(coordinators).addresses.length
   const foreign = new Set<string>()
   const deniedAccess = new Set<string>()
@@ -190,7 +193,7 @@ function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget
   const refusalOf = (theirClusterId: string | null, address: string, deniesAccess: boolean) => {
     // Skip a coordinator that denies our login access to the cluster's znodes. If a majority denies it,
     // stop skipping, so that the command connects and reports the error.
-    if (deniesAccess && acl !== undefined) {
+    if (deniesAccess && hasClusterLogin(access)) {
       deniedAccess.add(address)
       if (deniedAccess.size <= count / 2) return 'it has another secret, or does not accept our login'
     }

@@ -38,7 +38,7 @@ export interface CollectedClusterState {
   readonly clones?: readonly RefusedClone[]
   /** The restores that have not ended. Absent if they could not be read from the coordinators. */
   readonly restores?: readonly UnfinishedRestore[]
-  /** The given addresses at which another cluster answers. Absent if there are none. */
+  /** The addresses of servers and nodes, given or discovered, at which another cluster answers. */
   readonly foreignAddresses?: readonly string[]
   /** Settings and registrations. Absent if they could not be read from the coordinators. */
   readonly metadata?: Pick<ClusterMetadata, 'options' | 'servers' | 'drains'>

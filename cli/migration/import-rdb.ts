@@ -4,7 +4,7 @@ import { RdbError } from '../../server/redis/rdb/rdb-error.ts'
 import { exitWithSignalStatus, printToStderr, waitForInterrupt } from '../output/print.ts'
 import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { ProgressIndicator } from '../records/progress.ts'
-import { type RdbKeyFilter, type RdbKeyImportOutcome, RdbRecordReader } from './rdb-records.ts'
+import { type RdbKeyDecision, type RdbKeyFilter, RdbRecordReader } from './rdb-records.ts'
 
 interface Options {
   /** The name of the input, for messages. */
@@ -20,8 +20,8 @@ interface Options {
  */
 const KEYS_PER_PAUSE = 1000
 
-const OUTCOME_LABELS: readonly (readonly [RdbKeyImportOutcome, string])[] = [
-  ['stored', 'to store'],
+const DECISION_LABELS: readonly (readonly [RdbKeyDecision, string])[] = [
+  ['to-store', 'to store'],
   ['expired', 'expired'],
   ['refused', 'cannot be stored'],
   ['unwanted', 'not selected'],
@@ -43,8 +43,8 @@ export function checkRdbAndReportImportPlan(
     throw new Error(`${name} cannot be imported, and nothing was stored: ${error.message}`, { cause: error })
   }
   for (const [database, counts] of reader.counts) {
-    const shown = OUTCOME_LABELS.filter(([outcome]) => counts[outcome] > 0).map(
-      ([outcome, text]) => `${counts[outcome]} ${text}`,
+    const shown = DECISION_LABELS.filter(([decision]) => counts[decision] > 0).map(
+      ([decision, text]) => `${counts[decision]} ${text}`,
     )
     printToStderr(`keys of database ${database}: ${shown.join(', ')}`)
   }
@@ -72,13 +72,13 @@ export async function importRdb(client: Client, reader: RdbRecordReader, options
   let problem: string | null = null
   try {
     for (const step of reader.steps(file)) {
-      importer.advanceTo(step.number)
+      importer.advanceTo(step.keyNumber)
       if (signal !== null || importer.error !== null) break
       if (step.type === 'left-out') {
         printToStderr(`catenary: left out ${step.what}`)
         leftOutCount++
-      } else if (step.type === 'record') await importer.put(step.number, step.record)
-      else if (step.number % KEYS_PER_PAUSE === 0) await setImmediate()
+      } else if (step.type === 'record') await importer.put(step.keyNumber, step.record)
+      else if (step.keyNumber % KEYS_PER_PAUSE === 0) await setImmediate()
       progress.addBytes(bytesLeft - file.left)
       bytesLeft = file.left
       progress.setRecordCount(importer.stored)

@@ -19,15 +19,15 @@ export interface RdbKeyFilter {
 }
 
 /**
- * The result of importing a key of the RDB file. `unwanted` means that the user's choice of database or
+ * The decision of the first pass about one key. `unwanted` means that the user's choice of database or
  * first key excludes it.
  */
-export type RdbKeyImportOutcome = 'stored' | 'expired' | 'refused' | 'unwanted'
+export type RdbKeyDecision = 'to-store' | 'expired' | 'refused' | 'unwanted'
 
-/** One step of the import. A key takes several steps, all with the same `number`. */
+/** One step of the import. A key takes several steps, all with the same `keyNumber`. */
 type Step = {
   /** The position of the key in the RDB file, counted from 1. */
-  readonly number: number
+  readonly keyNumber: number
 } & (
   | { readonly type: 'key-reached' }
   | { readonly type: 'record'; readonly record: ImportExportRecord }
@@ -47,8 +47,8 @@ export class RdbRecordReader {
    * the file finds these reasons when it checks the members.
    */
   readonly #refusedCollections = new Map<number, string>()
-  /** For each Redis database, how many of its keys are stored, expired, refused or unwanted. */
-  readonly counts = new Map<number, Record<RdbKeyImportOutcome, number>>()
+  /** For each Redis database, how many of its keys are to be stored, expired, refused or unwanted. */
+  readonly counts = new Map<number, Record<RdbKeyDecision, number>>()
 
   /**
    * Checks the whole file.
@@ -57,13 +57,13 @@ export class RdbRecordReader {
   constructor(fd: number, filter: RdbKeyFilter) {
     this.#fd = fd
     this.#filter = filter
-    let number = 0
+    let keyNumber = 0
     for (const item of readRdbItems(this.open())) {
       if (item.type !== 'key') continue
-      const counts = this.counts.get(item.database) ?? { stored: 0, expired: 0, refused: 0, unwanted: 0 }
-      number++
-      const outcome = this.#check(item, number)
-      counts[outcome]++
+      const counts = this.counts.get(item.database) ?? { 'to-store': 0, expired: 0, refused: 0, unwanted: 0 }
+      keyNumber++
+      const decision = this.#check(item, keyNumber)
+      counts[decision]++
       this.counts.set(item.database, counts)
     }
   }
@@ -74,37 +74,38 @@ export class RdbRecordReader {
 
   /** Reads the file again. It yields `key-reached` for each key, also for one that is not stored. */
   *steps(file: RdbFileReader): Generator<Step, void> {
-    let number = 0
+    let keyNumber = 0
     for (const item of readRdbItems(file)) {
       if (item.type === 'other') {
-        yield { type: 'left-out', number: number + 1, what: item.what }
+        // This item is not a key. It takes the number of the next key, where an import would resume.
+        yield { type: 'left-out', keyNumber: keyNumber + 1, what: item.what }
         continue
       }
-      number++
-      yield { type: 'key-reached', number }
-      if (this.#whyNotNeeded(item, number) !== null) continue
-      const refusal = whyKeyCannotBeStored(item) ?? this.#refusedCollections.get(number)
+      keyNumber++
+      yield { type: 'key-reached', keyNumber }
+      if (this.#whyNotNeeded(item, keyNumber) !== null) continue
+      const refusal = whyKeyCannotBeStored(item) ?? this.#refusedCollections.get(keyNumber)
       if (refusal === undefined) {
-        for (const record of this.#recordsOf(item)) yield { type: 'record', number, record }
+        for (const record of this.#recordsOf(item)) yield { type: 'record', keyNumber, record }
       } else {
         const what = `${quoteForMessage(item.key)} of database ${item.database}: ${refusal}`
-        yield { type: 'left-out', number, what }
+        yield { type: 'left-out', keyNumber, what }
       }
     }
   }
 
-  #whyNotNeeded({ database, expiresAt }: RdbKeyWithValue, number: number): 'unwanted' | 'expired' | null {
+  #whyNotNeeded({ database, expiresAt }: RdbKeyWithValue, keyNumber: number): 'unwanted' | 'expired' | null {
     const { database: wanted, fromKey } = this.#filter
-    if (number < fromKey || (wanted !== null && database !== wanted)) return 'unwanted'
+    if (keyNumber < fromKey || (wanted !== null && database !== wanted)) return 'unwanted'
     return expiresAt !== null && expiresAt <= this.#nowMs ? 'expired' : null
   }
 
-  #check(item: RdbKeyWithValue, number: number): RdbKeyImportOutcome {
-    const notNeeded = this.#whyNotNeeded(item, number)
+  #check(item: RdbKeyWithValue, keyNumber: number): RdbKeyDecision {
+    const notNeeded = this.#whyNotNeeded(item, keyNumber)
     if (notNeeded !== null) return notNeeded
     if (whyKeyCannotBeStored(item) !== null) return 'refused'
     const { value } = item
-    if (!('members' in value)) return 'stored'
+    if (!('members' in value)) return 'to-store'
 
     const key = rdbKeyToStoreKey(item)
     let refusal: string | null = null
@@ -114,8 +115,8 @@ export class RdbRecordReader {
       refusal ??= whyMemberCannotBeStored(key, value.type, member)
       count++
     }
-    if (refusal === null) return count === 0 ? 'expired' : 'stored'
-    this.#refusedCollections.set(number, refusal)
+    if (refusal === null) return count === 0 ? 'expired' : 'to-store'
+    this.#refusedCollections.set(keyNumber, refusal)
     return 'refused'
   }
 

@@ -50,8 +50,8 @@ export interface OutputFile extends OutputName {
 interface OutputFileOptions {
   /** Names the content in messages, such as `the backup`. */
   readonly content: string
-  /** The advice for the case that the file exists. Without it, the file is replaced. */
-  readonly adviceIfExists?: string | undefined
+  /** Refuses to replace an existing file, with this advice in the error. Default: the file is replaced. */
+  readonly refuseExisting?: { readonly advice: string } | undefined
 }
 
 /**
@@ -69,11 +69,11 @@ export function writeOutputFile(path: string, text: string, options: OutputFileO
 }
 
 /** @throws if the file exists and may not be replaced, or if its draft cannot be created. */
-export function openOutputFile(path: string, { content, adviceIfExists }: OutputFileOptions): OutputFile {
+export function openOutputFile(path: string, { content, refuseExisting }: OutputFileOptions): OutputFile {
   const name = { content, location: path }
   const existing = tryWrite(name, () => statOf(path))
-  if (adviceIfExists !== undefined && (existing?.isFile() || existing?.isBlockDevice()))
-    throw new Error(`${path} exists: ${adviceIfExists}`)
+  if (refuseExisting !== undefined && (existing?.isFile() || existing?.isBlockDevice()))
+    throw new Error(`${path} exists: ${refuseExisting.advice}`)
   if (existing !== undefined && (!existing.isFile() || isStandardOutput(path))) return openWithoutDraft(name)
   const target = existing === undefined ? path : realpathSync(path) // a symbolic link stays one
   const draft = join(dirname(target), `.${basename(target)}.${process.pid}.partial`)
@@ -93,7 +93,7 @@ export function openOutputFile(path: string, { content, adviceIfExists }: Output
       isComplete = true
       process.off('exit', removeDraft)
       try {
-        if (adviceIfExists === undefined) renameSync(draft, target)
+        if (refuseExisting === undefined) renameSync(draft, target)
         else renameWithoutReplacing(draft, target)
       } catch (cause) {
         throw new Error(`${(cause as Error).message}; ${content} is in ${draft}`, { cause })

@@ -88,8 +88,8 @@ export class RecordImporter {
   readonly #options: ImporterOptions
   /** The `firstLine` of each record with an outstanding write, by its key. The oldest comes first. */
   readonly #outstandingKeys = new ShortLivedMap<string, number>()
-  /** Records that have not been sent yet, by chain. Records that are sent alone are under the key null. */
-  readonly #unsentGroups = new Map<string | null, AcceptedRecord[]>()
+  /** Small values that wait to share a transaction, by chain. */
+  readonly #unsentGroups = new Map<string, AcceptedRecord[]>()
   /**
    * The key and input line of the latest record that began a new value. The following records may add more
    * members to that collection.
@@ -143,15 +143,15 @@ export class RecordImporter {
 
     const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && keyText.length > 0
     const chain = isSmall ? this.#destination.chainOf(record.key) : null
-    const group = this.#unsentGroups.get(chain) ?? this.#newGroup(chain)
     const continuesCollection = 'more' in record && record.more && this.#currentValue.keyText === keyText
     if (!continuesCollection) this.#currentValue = { keyText, line }
-    group.push({ line, firstLine: this.#currentValue.line, record, keyText, bytes })
+    const accepted = { line, firstLine: this.#currentValue.line, record, keyText, bytes }
     this.#outstandingKeys.set(keyText, this.#currentValue.line)
     this.#window.usedBytes += bytes + RECORD_COST_BYTES
     this.#outstandingBytes += bytes
     this.#nextLine = line + 1
-    if (chain === null || group.length >= GROUP_MAX) void this.#send(chain)
+    if (chain === null) void this.#send([accepted])
+    else this.#addToGroup(chain, accepted)
   }
 
   /** Resolves when no record is outstanding, or soon after `stop`. */
@@ -190,17 +190,27 @@ export class RecordImporter {
     )
   }
 
-  #newGroup(chain: string | null): AcceptedRecord[] {
+  #addToGroup(chain: string, accepted: AcceptedRecord): void {
+    const group = this.#unsentGroups.get(chain) ?? this.#newGroup(chain)
+    group.push(accepted)
+    if (group.length >= GROUP_MAX) this.#flushGroup(chain)
+  }
+
+  #newGroup(chain: string): AcceptedRecord[] {
     const group: AcceptedRecord[] = []
     this.#unsentGroups.set(chain, group)
-    if (chain !== null) setImmediate(() => void this.#send(chain))
+    setImmediate(() => this.#flushGroup(chain))
     return group
   }
 
-  async #send(chain: string | null): Promise<void> {
+  #flushGroup(chain: string): void {
     const group = this.#unsentGroups.get(chain)
     if (group === undefined) return
     this.#unsentGroups.delete(chain)
+    void this.#send(group)
+  }
+
+  async #send(group: readonly AcceptedRecord[]): Promise<void> {
     const sentMs = performance.now()
     // If the transaction is refused, store each record alone, so that only the invalid ones fail.
     if (group.length === 1 || (await this.#storeGroup(group)) === 'refused')

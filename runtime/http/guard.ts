@@ -91,6 +91,7 @@ export async function openGuardedHttpServer(
 ): Promise<HttpListener> {
   const { host, tls = null, isProtected, allowsPlain } = options
   const connections = createConnectionLimiter(options)
+  // The bound address is known only after `listen`, below. Until then, assume the case with the stricter check.
   let isOnLoopback = true
   const limits = { connectionsCheckingInterval: TIMEOUT_CHECK_INTERVAL_MS, maxHeaderSize: HEADER_BYTES_MAX }
   const server = createServer(limits, (request, response) => {
@@ -115,6 +116,7 @@ export async function openGuardedHttpServer(
   // With the 5 s of Node.js, an application that asks now and then would need a handshake for each request.
   if (options.servesKeys) server.keepAliveTimeout = SILENCE_MS
   // The server of Node.js gets a connection only after its first byte has shown whether it speaks TLS.
+  // So its own handler is taken off the event, and `admission` calls it.
   const [serveHttp] = server.listeners('connection')
   const admission = new PortAdmission({
     listener: 'http',
@@ -125,6 +127,7 @@ export async function openGuardedHttpServer(
     onSocket: (socket) => serveHttp?.call(server, socket),
   })
   server.removeAllListeners('connection').on('connection', (socket: Socket) => admission.accept(socket))
+  // If accepting a connection fails later, only that client is affected, and the listener goes on.
   const bound = await listen(server, { host, port: options.port }, () => {})
   isOnLoopback = LOOPBACK_ADDRESS.test(bound.host)
   return {

@@ -235,31 +235,34 @@ export class ClusterView {
     return this.#map
   }
 
-  /** Returns why a command must not be passed to the replica of this chain, or null if it may. */
+  /**
+   * Returns why a command must not be passed to the replica of this chain, or null if it may. Call it once for
+   * each request, because it also passes the keys to `keyCounters`.
+   */
   refusalOf(chain: ChainId, command: ReadCommand | WriteCommand | ChangefeedCommand): Failure | null {
     const missing = findUnsupportedFeature(this.protocol, command)
     if (missing !== null)
       return { type: 'failure', code: 'BAD_ARGUMENT', message: unsupportedFeatureMessage(missing) }
-    if (this.#owns(chain, command.type === 'changes' ? [] : keysOfCommand(command))) return null
+    const config = this.#chains.get(chain)
+    if (config !== undefined) {
+      const keys = command.type === 'changes' ? [] : keysOfCommand(command)
+      if (this.keyCounters.size > 0) for (const count of this.keyCounters) count(keys)
+      if (ownsOrReceivesKeys(config, keys)) return null
+    }
     return { type: 'failure', code: 'WRONG_CHAIN', message: `not all keys belong to ${chain}` }
   }
+}
 
-  /**
-   * Whether every key is in a slot that this chain owns or is receiving. A client with an old map may ask the
-   * wrong chain. For slots that are moving, the replica makes the final check. It also passes the keys to
-   * `keyCounters`.
-   */
-  #owns(chain: ChainId, keys: readonly Key[]): boolean {
-    const config = this.#chains.get(chain)
-    if (config === undefined) return false
-    if (this.keyCounters.size > 0) for (const count of this.keyCounters) count(keys)
-    const { moving } = config
-    const ranges = moving?.to === chain ? [...config.slots, ...moving.slots] : config.slots
-    // A chain that has all slots needs no hash of any key.
-    const [only] = ranges
-    if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
-    return keys.every((key) => rangesContainSlot(ranges, slotOfKey(key)))
-  }
+/**
+ * Whether every key is in a slot that this chain owns or is receiving. A client with an old map may ask the
+ * wrong chain. For slots that are moving, the replica makes the final check.
+ */
+function ownsOrReceivesKeys({ chain, slots, moving }: ChainConfig, keys: readonly Key[]): boolean {
+  const ranges = moving?.to === chain ? [...slots, ...moving.slots] : slots
+  // A chain that has all slots needs no hash of any key.
+  const [only] = ranges
+  if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
+  return keys.every((key) => rangesContainSlot(ranges, slotOfKey(key)))
 }
 
 const headAndTailOf = ({ members }: ChainConfig): string => `${members[0]?.server} ${members.at(-1)?.server}`

@@ -102,7 +102,7 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
     ...(savedState !== undefined && { savedState }),
     resources: () => machine.resources(wal?.syncs ?? 0),
   }
-  const server = data.read(
+  const server = data.openAndRecordRelease(
     () => new DataServer({ logLagBytes: data.wal.segmentBytesMax, ...options }, environment),
   )
   if (savedState !== undefined) savedState.onFailure = (error) => server.failStorage(error)

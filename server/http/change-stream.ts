@@ -13,7 +13,10 @@ import { shortClusterId } from './etags.ts'
 import { jsonWithValue, sendPieces } from './long-answer.ts'
 import { QueryParameters } from './request.ts'
 
-/** The seq at which a stream resumes in each chain. */
+/**
+ * The saved positions of a watch (client/saved-positions.ts). A field with a chain's name is the seq at which
+ * the stream resumes there. Any other field (`isSeenField`) names an entry that the stream has seen.
+ */
 type Positions = Readonly<Record<string, number>>
 
 interface StreamOptions {

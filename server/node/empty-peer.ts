@@ -104,29 +104,29 @@ export class EmptyPeer {
     const { peers } = this.#parts
     const answers = await askPeers(peers)
     if (this.#state === 'founded') return null
-    const members = answers.flatMap(({ decision, token }) =>
+    const clusterNodes = answers.flatMap(({ decision, token }) =>
       'secret' in decision && token ? { ...decision, token } : [],
     )
     // Choose at random, so that the retries do not all go to a peer through which the join fails.
-    const member = members[Math.floor(Math.random() * members.length)]
-    if (member === undefined) {
+    const chosen = clusterNodes[Math.floor(Math.random() * clusterNodes.length)]
+    if (chosen === undefined) {
       const others = answers.filter(({ decision }) => !('isEmpty' in decision)).map(describeAnswer)
       throw new Error(
         others.join('; ') || 'all peers are empty. For a new cluster, run `catenary node init` once',
       )
     }
     this.#state = 'joining'
-    if (members.some(({ clusterId }) => clusterId !== member.clusterId))
+    if (clusterNodes.some(({ clusterId }) => clusterId !== chosen.clusterId))
       throw new Error('the peers belong to several clusters: see `catenary health`')
     const access = { ...deriveZnodeAuthAndAcl(peers.secret), tls: peers.tls.dial }
-    const cluster = { clusterId: member.clusterId, access }
+    const cluster = { clusterId: chosen.clusterId, access }
     const removal = await withTemporarySession(
-      { ...cluster, members: member.coordinators, timeoutMs: REMOVAL_TIMEOUT_MS },
+      { ...cluster, members: chosen.coordinators, timeoutMs: REMOVAL_TIMEOUT_MS },
       (client) => this.#removeFormerNodes(client, cluster),
     )
     const hasTimedOut = removal === null
     if (hasTimedOut) throw new Error('the coordinators do not answer. A majority of them must run')
-    return member.token
+    return chosen.token
   }
 
   /** Removes the nodes that the roster has at this node's address. They have lost their directories. */
@@ -143,8 +143,9 @@ export class EmptyPeer {
         throw new Error(`${name} had this address, and still has its session`)
       await removeNode(client, {
         number,
-        yes: false,
+        acceptsOneCopy: false,
         countWorking: (rows) => countWorkingCoordinators(rows, cluster),
+        // This does not wait. The error becomes the reason for waiting, and the removal is then repeated.
         awaitDrain: async (describe) => {
           const left = describe(await readClusterMetadata(client))
           if (left !== null) throw new Error(left)

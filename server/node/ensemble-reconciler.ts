@@ -121,7 +121,7 @@ export class EnsembleReconciler {
     this.#timer = setTimeout(() => void this.#reconcile(), this.#needsAnotherRound ? 0 : RETRY_MS)
   }
 
-  /** Takes one step. Returns true if there was none to take. */
+  /** Takes one step. Returns true if there was none to take, or the reconciler has stopped. */
   async #round(): Promise<boolean> {
     const { client, directory, number } = this.#parts
     try {
@@ -129,7 +129,7 @@ export class EnsembleReconciler {
     } catch (error) {
       if (!(error instanceof OutdatedCopyError) || this.#isStopped) throw error
       this.stop()
-      this.#parts.onClone(error.message)
+      this.#parts.onClone(error.message) // the check of `#isStopped` below ends this round
     }
     const { config, roster } = await readEnsembleAndRoster(client)
     const [cluster, registered, drained] = await Promise.all([
@@ -145,7 +145,7 @@ export class EnsembleReconciler {
       return true
     }
     const view = { rows: config.rows, roster, options: cluster?.options ?? {}, registered, drained }
-    this.#storeView(view)
+    this.#updateDirectory(view)
     const hasLostCoordinator = this.#parts.child.loss !== null
     const step = chooseEnsembleStep(view, { ...directory.state, number, hasLostCoordinator })
     this.view = view
@@ -155,7 +155,7 @@ export class EnsembleReconciler {
   }
 
   /** Stores the format and the coordinators' addresses, and forgets moves that the ensemble knows. */
-  #storeView({
+  #updateDirectory({
     rows,
     options,
   }: {
@@ -173,6 +173,7 @@ export class EnsembleReconciler {
     })
   }
 
+  /** Does nothing if too few coordinators work for this step. A later round chooses it again. */
   async #takeStep(step: EnsembleStep, { rows }: EnsembleView, version: number): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {

@@ -70,12 +70,20 @@ export function chooseEnsembleStep(view: EnsembleView, node: LocalNodeInfo): Ens
     return { type: 'move', role: own.role }
   if (node.coordinator === 'none') return { type: 'start' }
   if (node.hasLostCoordinator) return { type: 'remove', number: node.number }
-  if (members.length > wanted && options.coordinators !== undefined) return removeSurplus(view, members)
-  // Two voters would stop if either of them failed, which is worse than one. So the second waits for the
-  // third, and the fourth for the fifth.
-  const learners = members.filter((row) => row.role === 'observer')
-  if (members.length % 2 === 0) learners.pop()
+  // The default size never shrinks an ensemble. Only a size that an operator has set does.
+  const exceedsSetSize = options.coordinators !== undefined && members.length > wanted
+  if (exceedsSetSize) return chooseSurplusRemoval(view, members)
+  const learners = learnersToPromote(members)
   return learners.includes(own) ? { type: 'promote', learners } : null
+}
+
+/**
+ * Returns the learners whose promotion gives an odd number of voters. Two voters would stop if either of them
+ * failed, which is worse than one. So the second waits for the third, and the fourth for the fifth.
+ */
+function learnersToPromote(members: readonly EnsembleRow[]): EnsembleRow[] {
+  const learners = members.filter((row) => row.role === 'observer')
+  return members.length % 2 === 0 ? learners.slice(0, -1) : learners
 }
 
 function mayAddCoordinator({ rows, drained }: EnsembleView, node: LocalNodeInfo): boolean {
@@ -85,7 +93,7 @@ function mayAddCoordinator({ rows, drained }: EnsembleView, node: LocalNodeInfo)
 }
 
 /** Learners leave first, then the coordinators of nodes that are down or drained, and then the newest. */
-function removeSurplus(
+function chooseSurplusRemoval(
   { roster, registered, drained }: EnsembleView,
   members: readonly EnsembleRow[],
 ): EnsembleStep | null {

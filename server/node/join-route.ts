@@ -30,7 +30,7 @@ import type { TokenRecord } from './token.ts'
 import { isTokenRecorded } from './token-list.ts'
 
 type TokenCheck =
-  | { readonly type: 'valid'; readonly cluster: Pick<ClusterOptions, 'protocolVersion'> }
+  | { readonly type: 'valid'; readonly clusterOptions: Pick<ClusterOptions, 'protocolVersion'> }
   | JoinRefusal
 
 /** The number of valid requests that are worked on at a time. */
@@ -77,7 +77,7 @@ export function joinRequestRoute(options: {
       running.delete(join.id)
       return refuse(check.reason)
     }
-    let problem: string | null = versionProblem(application, check.cluster)
+    let problem: string | null = versionProblem(application, check.clusterOptions)
     problem ??= await addressProblem(application, directory.state.host, tls)
     running.delete(join.id)
 
@@ -117,11 +117,11 @@ async function checkTokenAtCoordinators(
   if (answers === null) return { type: 'refused', reason: 'busy' }
   const [isTokenValid, clusterZnode] = answers
   if (!isTokenValid) return { type: 'refused', reason: 'revoked' }
-  return { type: 'valid', cluster: clusterZnode?.options ?? {} }
+  return { type: 'valid', clusterOptions: clusterZnode?.options ?? {} }
 }
 
-const versionProblem = (application: JoinApplication, cluster: Pick<ClusterOptions, 'protocolVersion'>) =>
-  protocolVersionOf(application) < protocolVersionOf(cluster)
+const versionProblem = (application: JoinApplication, options: Pick<ClusterOptions, 'protocolVersion'>) =>
+  protocolVersionOf(application) < protocolVersionOf(options)
     ? 'the cluster uses the formats of a later release than this node runs. Install that release here'
     : null
 

@@ -1,6 +1,7 @@
 /**
- * Prepares a node's directory: for the first node, for one that joins, or for a restart. Every check comes
- * before the first write, so an error leaves both the directory and the cluster as they were.
+ * Prepares a node's directory: for the first node, for one that joins, or for a restart. `node.json` is
+ * written only after all checks have passed. A node with `--peers` writes its secret before that, and may
+ * remove the node that had its address (empty-peer.ts).
  */
 
 import { randomBytes, randomUUID } from 'node:crypto'
@@ -236,25 +237,28 @@ async function awaitPeers(
   operatorTls: ProcessTlsCertificates | null,
 ): Promise<ProcessTlsCertificates> {
   const { host, logger, say } = options
-  const given = await checkNewNode(directory, options, operatorTls)
+  const listenersForJoin = await checkNewNode(directory, options, operatorTls)
   const secret = readSecretFile(options.peers.secretFile)
   if (await isUnfitForNewCluster(secret)) throw new Error(guessableSecretText(options.peers))
-  let tls = operatorTls ?? (await certificatesOfClusterCa(secret, host, logger))
-  const listeners = { ...given, tls }
+  const tls = operatorTls ?? (await certificatesOfClusterCa(secret, host, logger))
+  // A peer dials back with TLS only if the operator provides the certificates (join-route.ts). So only the
+  // listeners that are open during the wait use the cluster's own CA.
+  const listeners = { ...listenersForJoin, tls }
   await checkNodeReachesItself(listeners)
   // Commands on this machine, such as `node init`, read the secret and the CA from the directory.
   const secretText = readSecretTextIn(options.peers.secretFile) ?? ''
   directory.writeSecret(secretText, tls)
+  let tlsAfterJoin = tls
   await new EmptyPeer({
     peers: { addresses: options.peers.addresses, host, secret, tls },
     listeners,
     foundCluster: () => createFirstNode(directory, listeners, { secret: secretText, firstTokens: [] }),
     join: async (token) => {
-      tls = (await joinCluster(directory, token, given, logger)) ?? tls
+      tlsAfterJoin = (await joinCluster(directory, token, listenersForJoin, logger)) ?? tls
     },
     say,
   }).run()
-  return tls
+  return tlsAfterJoin
 }
 
 /** Returns null if the token's file does not exist yet. */

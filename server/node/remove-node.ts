@@ -16,10 +16,10 @@ import { markRemovedInRoster, readEnsembleAndRoster, serverIdForNode } from './r
 export interface NodeRemoval {
   readonly number: number
   /** Whether the operator accepts that the data has only one copy afterwards. */
-  readonly yes: boolean
+  readonly acceptsOneCopy: boolean
   /** Counts how many of these coordinators follow a leader of this ensemble. */
   readonly countWorking: (rows: readonly EnsembleRow[], config: EnsembleConfig) => Promise<number>
-  /** Is called once the node is drained. It waits until `describe` returns null, or throws. */
+  /** Is called after the order to drain. It must wait until `describe` returns null, or throw. */
   readonly awaitDrain: (describe: (metadata: ClusterMetadata) => string | null) => Promise<void>
 }
 
@@ -33,7 +33,7 @@ export async function removeNode(client: CoordinatorClient, removal: NodeRemoval
   const metadata = await readClusterMetadata(client)
   checkOtherCopies(metadata, name)
   await checkRemainingMajority(client, removal)
-  if (!removal.yes && leavesOneCopy(metadata, name))
+  if (!removal.acceptsOneCopy && leavesOneCopy(metadata, name))
     throw new Error(
       `without ${name}, the data would have only one copy. Add a node first, or repeat the command with --yes`,
     )

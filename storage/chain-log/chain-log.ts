@@ -238,7 +238,7 @@ export class ChainLog {
 
   /**
    * Replaces all records of a chain by a copy at the end of the log, if the chain is lagging. The
-   * copy causes no sync and no `durable` event. It counts only if it reaches the disk whole (see `collect`).
+   * copy causes no sync and no `durable` event. It counts only if it reaches the disk whole (see `recover`).
    *
    * @param restate - returns the records of the copy, or null if there can be none now.
    */
@@ -268,7 +268,7 @@ export class ChainLog {
    * replaces the chain's earlier records. A copy that a crash has cut off is ignored, and gets the mark
    * `abort`, so that later starts can tell it from the records that follow it.
    */
-  collect(records: Iterable<ChainWalRecord>): Map<ChainId, WriteAheadLogRecord[]> {
+  recover(records: Iterable<ChainWalRecord>): Map<ChainId, WriteAheadLogRecord[]> {
     const located = new Map<ChainId, (RecordLocation & { readonly record: WriteAheadLogRecord })[]>()
     /** The index at which a chain's open copy begins. If the mark `begin` was trimmed, that is 0. */
     const copyStarts = new Map<ChainId, number>()

@@ -73,9 +73,9 @@ export interface DataDirectory {
   /**
    * Runs a function that opens the data, and then records durably that this release used it last.
    *
-   * @throws any error of `read`. If another release used the data last, the message names that release.
+   * @throws any error of `open`. If another release used the data last, the message names that release.
    */
-  read<Result>(read: () => Result): Result
+  openAndRecordRelease<Result>(open: () => Result): Result
   /** Releases the lock. */
   close(): void
 }
@@ -190,11 +190,11 @@ class LockedDataDirectory implements DataDirectory {
     return { ...this.#identity, incarnation }
   }
 
-  read<Result>(read: () => Result): Result {
+  openAndRecordRelease<Result>(open: () => Result): Result {
     const { version } = this.#identity
     const ownVersion = this.#options.version
     try {
-      const result = read()
+      const result = open()
       if (version !== ownVersion) this.#update({ ...this.#identity, version: ownVersion })
       return result
     } catch (error) {

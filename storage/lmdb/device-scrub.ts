@@ -43,6 +43,7 @@ const stateSchema = v.object({
 })
 type State = v.InferOutput<typeof stateSchema>
 
+/** An ordered scrub is named by the operator's order, and a periodic one by the time of its start. */
 const scrubName = ({ order, beganAtWallMs }: ScrubProgress): string => order ?? String(beganAtWallMs)
 
 export class FileDeviceScrub implements DeviceScrub {
@@ -90,7 +91,8 @@ export class FileDeviceScrub implements DeviceScrub {
 
   #isDue({ order }: ScrubConditions): boolean {
     const { isRunning, scrub } = this.#state
-    return isRunning && !this.#isClosed && (order === scrub || performance.now() >= this.#dueAtMs)
+    const isOrdered = order === scrub // an ordered scrub paces itself by the pause after each step
+    return isRunning && !this.#isClosed && (isOrdered || performance.now() >= this.#dueAtMs)
   }
 
   async #takeSteps(conditions: ScrubConditions, onRewritten: (reason: string) => void): Promise<void> {
@@ -100,6 +102,7 @@ export class FileDeviceScrub implements DeviceScrub {
       const fileBytes = storeFileBytes(this.#path)
       this.#dueAtMs = Math.max(this.#dueAtMs, begunMs - CATCH_UP_MS) + stepIntervalMs(fileBytes, conditions)
 
+      // Without a file, or without direct reads on this machine, there is no step, and the pass ends at once.
       const step = fileBytes === 0 ? null : await runExclusively(() => scrubStep(this.#path, state.readBytes))
       if (step !== null && step.rewritten > 0)
         onRewritten(`the disk had other bytes than the page cache in ${step.rewritten} of the store's pages`)

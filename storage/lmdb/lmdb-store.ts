@@ -71,16 +71,15 @@ const NO_EXPIRY = asMillis(0)
 /** The version and expiry time of a stored item. */
 interface ItemHeader {
   readonly version: Seq
+  /** Null if damage has made the time unknown. */
   readonly expiresAtWallMs: Millis | null
+  /** True if no row was found, but damage may hide one. A write to this key then adds a row. */
+  readonly isHidden?: true
 }
 
 /** Stands in for a damaged row, which every write replaces. */
 const DAMAGED_ROW: ItemHeader = { version: NO_SEQ, expiresAtWallMs: null }
-/**
- * Stands in for a key that was not found, but may be hidden by damage. It differs from `DAMAGED_ROW` only by
- * its identity, and is not counted as a row.
- */
-const HIDDEN_ROW: ItemHeader = { version: NO_SEQ, expiresAtWallMs: null }
+const HIDDEN_ROW: ItemHeader = { ...DAMAGED_ROW, isHidden: true }
 
 export interface LmdbStoreOptions {
   /** A directory for this store alone, used by one process. It is created if absent. */
@@ -267,6 +266,11 @@ export class LmdbStore implements DurableStore {
 
   #onApplied(position: LogPosition): void {
     this.#applied = position
+    this.#onChanged()
+  }
+
+  /** Schedules a batch even if no key has changed, because the metadata or a session has. */
+  #onChanged(): void {
     this.#active.touch()
     this.#schedule()
   }
@@ -293,14 +297,14 @@ export class LmdbStore implements DurableStore {
     for (const session of this.#sessions.ids) this.#active.sessions.add(session)
     this.#sessions.clear()
     this.#damagedSessions.clear()
-    this.setMeta({})
+    this.#onChanged()
   }
 
   putSnapshotSession(record: ClientSessionRecord): void {
     this.#sessions.put(record)
     this.#damagedSessions.delete(record.session)
     this.#active.sessions.add(record.session)
-    this.setMeta({})
+    this.#onChanged()
   }
 
   repairItem(item: StoredItem): void {
@@ -343,8 +347,7 @@ export class LmdbStore implements DurableStore {
   setMeta(meta: Partial<StoreMeta>): void {
     this.#meta = { ...this.meta, ...meta }
     this.#applied = this.#meta.applied
-    this.#active.touch()
-    this.#schedule()
+    this.#onChanged()
   }
 
   get meta(): StoreMeta {
@@ -514,10 +517,10 @@ export class LmdbStore implements DurableStore {
     const { key } = write
     const isDeletion = write.bytes === null
     const activeItem = this.#active.items.get(key)
-    const stored = activeItem?.isDeleted ? null : (activeItem ?? this.#headerBelow(key))
+    const stored: ItemHeader | null = activeItem?.isDeleted ? null : (activeItem ?? this.#headerBelow(key))
     if (stored === null && isDeletion) return
     if (stored !== null && stored.version > version && source === 'entry') return
-    const hadRow = stored !== null && stored !== HIDDEN_ROW
+    const hadRow = stored !== null && stored.isHidden !== true
     if (hadRow && isDeletion) this.#count(key, -1)
     if (!hadRow && !isDeletion) this.#count(key, 1)
     if (activeItem === undefined) this.#readCache.forget(key)

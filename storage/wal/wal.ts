@@ -240,12 +240,15 @@ export class Wal {
   #openLastSegment(end: ReplayEnd): WritableSegment {
     const { environment, directory, owner, onDamage } = this.#options
     const last = end.segments.at(-1)
+    if (end.damage === null && last !== undefined) return reopenSegment(environment, last, end.lastBytes)
+
+    // The log is new, or it is damaged and goes on in a new segment after its readable records.
     let number = 1
     if (end.damage !== null) {
       if (onDamage === undefined) throw end.damage
       const aside = onDamage(end.damage)
       number = salvageLog(environment.files, { directory, aside }, end, this.#extentFile)
-    } else if (last !== undefined) return reopenSegment(environment, last, end.lastBytes)
+    }
     const firstPosition = end.lastPosition + 1
     const salt = randomChecksumSalt(environment)
     return createSegment(environment, directory, { owner, number, firstPosition, salt })
@@ -368,22 +371,22 @@ export class Wal {
       // Delete one at a time, oldest first, so that a power cut leaves no gap.
       for (const { file } of dropped) {
         this.#environment.files.remove(file)
-        await syncPathAsync(this.#environment.files, this.#existingDirectory())
+        this.#recreateDirectoryIfMissing()
+        await syncPathAsync(this.#environment.files, this.#directory)
       }
     })
   }
 
   /**
-   * Returns the directory, and creates it again if somebody has deleted it. Deleted segments are not a
+   * Creates the log's directory again if somebody has deleted it. Deleted segments are not a
    * failure of the disk: the log is whole again once it has dropped them. Until then, the extent file names
    * them, so a start finds the log damaged.
    *
    * @throws if the parent is gone, too. A data directory must not come back without its identity and its
    * lock.
    */
-  #existingDirectory(): string {
+  #recreateDirectoryIfMissing(): void {
     createSubdirectoryDurably(this.#environment.files, this.#directory)
-    return this.#directory
   }
 
   #mayDropOldest(position: number): boolean {
@@ -481,7 +484,7 @@ export class Wal {
    */
   #writeChunks(segment: WritableSegment): void {
     const buffers: Uint8Array[] = []
-    const position = segment.bytes
+    const fileOffset = segment.bytes
     let count = 0
     for (const chunk of this.#chunks) {
       if (count > 0 && segment.bytes >= this.#segmentBytesMax) break
@@ -496,10 +499,10 @@ export class Wal {
       count++
     }
     if (count === 0) return
-    segment.handle.write(buffers, position)
-    const written = this.#chunks.splice(0, count)
-    this.#written = written.at(-1)?.lastPosition ?? this.#written
-    this.#spareBuffer = written.find((chunk) => chunk.bytes.length === CHUNK_BYTES)?.bytes ?? null
+    segment.handle.write(buffers, fileOffset)
+    const writtenChunks = this.#chunks.splice(0, count)
+    this.#written = writtenChunks.at(-1)?.lastPosition ?? this.#written
+    this.#spareBuffer = writtenChunks.find((chunk) => chunk.bytes.length === CHUNK_BYTES)?.bytes ?? null
   }
 
   /**
@@ -552,8 +555,9 @@ export class Wal {
     await this.#sync(segment, { isClosing: true })
     const onEnded = this.#options.beginSync?.()
     try {
-      const directory = this.#existingDirectory()
-      const next = await createSegmentAsync(this.#environment, directory, this.#nextSegmentOptions(segment))
+      this.#recreateDirectoryIfMissing()
+      const options = this.#nextSegmentOptions(segment)
+      const next = await createSegmentAsync(this.#environment, this.#directory, options)
       return this.#switchSegment(segment, next)
     } finally {
       onEnded?.()

@@ -82,7 +82,7 @@ test('a restart remembers which records a store may lack', () => {
   const wal = new MemoryWal()
   wal.lastPosition = 7
   const log = new ChainLog(wal, wal)
-  log.collect([
+  log.recover([
     { chain: A, record: entry(1), walPosition: 5 },
     { chain: B, record: { type: 'member', epoch: asEpoch(2) }, walPosition: 6 },
     { chain: A, record: entry(2), walPosition: 7 },
@@ -152,7 +152,7 @@ test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy
     wal.records.push(...records)
     wal.lastPosition = records.at(-1)?.walPosition ?? 0
     const log = new ChainLog(wal, wal)
-    return { wal, log, found: log.collect(records).get(B) }
+    return { wal, log, found: log.recover(records).get(B) }
   }
   const { records } = logWithCopiedRecords().wal
   // A complete copy replaces the earlier records. An incomplete one is ignored.

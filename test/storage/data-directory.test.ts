@@ -54,7 +54,7 @@ describe('identity', () => {
 
   test('the error for a log of a newer format names the version that last used the directory', () => {
     const first = openAsN1()
-    expect(first.read(() => 'read')).toBe('read')
+    expect(first.openAndRecordRelease(() => 'read')).toBe('read')
     first.close()
     const { version } = identity()
     expect(version).toBe(packageVersion())
@@ -63,7 +63,7 @@ describe('identity', () => {
     const refuse = () => {
       throw new FormatError('log segment 00000001.wal', 99, 4)
     }
-    expect(() => later.read(refuse)).toThrow(
+    expect(() => later.openAndRecordRelease(refuse)).toThrow(
       new RegExp(`start that one.*last used by version 9.8.7; this is version ${version}`),
     )
     later.close()

@@ -65,7 +65,7 @@ async function peakPayloadsPerIteration({
         },
       },
       events: {
-        onHello: () => connection.accept('n1', UNRESTRICTED_PRINCIPAL),
+        onHello: () => connection.acceptAsListener('n1', UNRESTRICTED_PRINCIPAL),
         onProof: () => {},
         onProtocolError: (reason) => expect.unreachable(reason),
         onClosed: () => {},

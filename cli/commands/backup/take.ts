@@ -34,7 +34,7 @@ import { isStandardOutput } from '../../output/output-file.ts'
 import { exitWithSignalStatus, printToStderr, printToStdout, waitForInterrupt } from '../../output/print.ts'
 import { ProgressIndicator } from '../../records/progress.ts'
 import { surveyServerStatuses } from '../../recover/from-servers.ts'
-import { allowIncompleteOption, formatBackupChainTable, reportMissingParts } from './verify.ts'
+import { allowIncompleteOption, formatBackupChainTable, warnAndSetExitCodeIfNotWhole } from './verify.ts'
 
 /** Coordinators that have no leader get this long to elect one. */
 const ELECTION_MS = 5000
@@ -223,5 +223,5 @@ function printResult(args: Arguments, { head, ...backup }: BackupResult): void {
       `${isPiped ? 'standard output' : backup.path}: ${countBackupKeys(backup.chains)} keys, ${backup.znodes} znodes, ${backup.bytes} bytes, sha256 ${backup.end.sha256}`,
     )
   }
-  reportMissingParts(head, args['allow-incomplete'])
+  warnAndSetExitCodeIfNotWhole(head, args['allow-incomplete'])
 }

@@ -45,7 +45,7 @@ export const verifyBackupCommand = defineCommand({
         `${backup.name} is intact: started ${head.begunAt}, ${countBackupKeys(chains)} keys, ${bytes} bytes, sha256 ${end.sha256}`,
       )
     }
-    reportMissingParts(head, args['allow-incomplete'])
+    warnAndSetExitCodeIfNotWhole(head, args['allow-incomplete'])
   },
 })
 
@@ -53,7 +53,7 @@ export const verifyBackupCommand = defineCommand({
  * Says why a backup is not whole, if it is not, and sets the exit status.
  * @param allowIncomplete - accepts missing users and znodes, but never keys that may be wrong.
  */
-export function reportMissingParts(header: BackupHeader, allowIncomplete: boolean): void {
+export function warnAndSetExitCodeIfNotWhole(header: BackupHeader, allowIncomplete: boolean): void {
   const warnings = describeBackupWarnings(header)
   for (const warning of warnings) printToStderr(`catenary: the backup ${warning}`)
   if (warnings.length > 0) process.exitCode = EXIT_INCOMPLETE

@@ -86,7 +86,7 @@ async function remove(
   if (node === undefined) throw new Error(`there is no node ${name}: \`catenary node list\` shows the nodes`)
   await removeNode(client, {
     number: node.number,
-    yes: removal.yes,
+    acceptsOneCopy: removal.yes,
     countWorking: async (rows, config) => {
       const probes = await probeCoordinators(ensembleClientAddresses({ ...config, rows }), target.tls)
       // A coordinator that answers but has no leader does not count, because it cannot confirm a change.

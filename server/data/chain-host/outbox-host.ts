@@ -98,6 +98,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   #discardIfReplaced(): void {
     const { replica, server } = this
     if (this.#isDiscarding || !this.#isReplaced()) return
+    // Only single rows are damaged. Mark the whole store first, so that a later tick discards it.
     if (replica.damage === null) return this.reportDamage('a row is damaged, and only members repair rows')
     if (awaitsDifferingKeys(replica)) return
     this.#isDiscarding = true
@@ -224,6 +225,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   }
 
   /**
+   * Whether the replica must pause for its store. If so, it gets a flush when the store has written a batch.
    * One batch is being written and the next one is filled, so a second batch that waits shows a slow disk.
    */
   isStoreBehind(): boolean {

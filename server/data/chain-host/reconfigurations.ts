@@ -23,7 +23,7 @@ export class ReconfigurationLogger {
   #config: ChainConfig | null = null
   #commit: Seq = NO_SEQ
   /** When the last entry committed, or null if none has since the process started. */
-  #committedMs: number | null = null
+  #lastCommitAtMs: number | null = null
   /** Since when entries have been waiting without any commit, or null if no entry waits. */
   #waitingSinceMs: number | null = null
   /** The configuration change that has not been logged yet. */
@@ -50,9 +50,10 @@ export class ReconfigurationLogger {
     if (config !== null && config.epoch > (this.#config?.epoch ?? 0)) this.#onConfigAdopted(config, nowMs)
     const { seq } = log.commit
     if (seq !== this.#commit) {
+      // Log first: the stall is measured from the two times that the next lines overwrite.
       this.#logPendingChange(nowMs)
       this.#commit = seq
-      this.#committedMs = nowMs
+      this.#lastCommitAtMs = nowMs
       this.#waitingSinceMs = log.last > seq ? nowMs : null
     } else if (this.#waitingSinceMs === null && log.last > seq) this.#waitingSinceMs = nowMs
   }
@@ -72,16 +73,16 @@ export class ReconfigurationLogger {
 
   /**
    * Logs the pending change.
-   * @param committedMs - when the first write of the epoch committed, or null if none did.
+   * @param firstCommitAtMs - when the first write of the epoch committed, or null if none did.
    */
-  #logPendingChange(committedMs: number | null): void {
+  #logPendingChange(firstCommitAtMs: number | null): void {
     if (this.#pendingChange === null) return
     const { before, config } = this.#pendingChange
     this.#pendingChange = null
     const why = this.#lastReason?.epoch === config.epoch ? this.#lastReason.reason : null
     const msUntilCommit = (sinceMs: number | null) =>
-      committedMs === null || sinceMs === null ? null : Math.round(committedMs - sinceMs)
-    const stalledMs = msUntilCommit(this.#committedMs)
+      firstCommitAtMs === null || sinceMs === null ? null : Math.round(firstCommitAtMs - sinceMs)
+    const stalledMs = msUntilCommit(this.#lastCommitAtMs)
     const waitedMs = msUntilCommit(this.#waitingSinceMs)
     const { left, joined } = memberChanges(before, config)
     this.#logger.info(
@@ -105,7 +106,7 @@ export class ReconfigurationLogger {
         why,
         stalledMs,
         waitedMs,
-        committed: committedMs !== null,
+        committed: firstCommitAtMs !== null,
       }),
     )
   }

@@ -101,15 +101,16 @@ export class CacheDelegationRelay {
   }
 
   /**
-   * Returns why a client may not get a delegation of these keys or prefixes, or null if it may. A write must
-   * wait for such a client, so the right to read is not enough.
+   * Decides on a request for a delegation, and remembers the client as a possible holder. A write must wait for
+   * such a client, so the right to read is not enough.
+   * @returns why the client may not get the delegation, or null if it may.
    */
-  refusalOf(request: DelegationRequest): CacheRefusal | null {
+  admitOrRefuse(request: DelegationRequest): CacheRefusal | null {
     const { principal, wanted } = request
     if (principal.member && this.#server.options.pausesHoldersWithoutLogin === false) return null
     const prefixes = wanted.type === 'cache' ? wanted.keys : [wanted.prefix]
     if (!prefixes.every((prefix) => mayCachePrefix(principal, prefix))) return 'no-grant'
-    return this.#slowHolders.refusalOf(request)
+    return this.#slowHolders.admitOrRefuse(request)
   }
 
   /** Whether a message may return the delegations that were granted under this client's name. */

@@ -230,7 +230,7 @@ export class NativeProtocolListener {
       })
     const delegates =
       message.delegate === true &&
-      this.#mayDelegate(request, principal, { type: 'cache', keys: keysOfCommand(command) })
+      this.#admitHolder(request, principal, { type: 'cache', keys: keysOfCommand(command) })
     hosted.step(delegates ? { holder: { client, call }, ...event } : event)
   }
 
@@ -282,17 +282,20 @@ export class NativeProtocolListener {
     if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
       return hosted.step(event)
     const mayDelegate =
-      mirror.round !== 0 && this.#mayDelegate(request, principal, { type: 'mirror', prefix })
+      mirror.round !== 0 && this.#admitHolder(request, principal, { type: 'mirror', prefix })
     hosted.step({ sender: { client, mayDelegate }, ...event })
   }
 
-  /** Whether a request may get a delegation. If not, its reply tells the client why. */
-  #mayDelegate(request: RequestId, principal: Principal, wanted: WantedDelegation): boolean {
+  /**
+   * Submits a request's wish for a delegation. A refusal is stored with the request, so that its reply says why.
+   * @returns whether the replica may grant the delegation.
+   */
+  #admitHolder(request: RequestId, principal: Principal, wanted: WantedDelegation): boolean {
     const { delegations } = this.#server
     const pending = this.#pending.get(request)
     if (pending === null || !delegations.areOffered) return false
     const { client } = pending
-    const refusal = delegations.refusalOf({
+    const refusal = delegations.admitOrRefuse({
       client,
       principal,
       caller: this.activity.callerOf(client),

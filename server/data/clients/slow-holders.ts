@@ -114,8 +114,12 @@ export class SlowHolders {
     return [...this.#users.values()].flatMap(({ name, pausedUntilMs }) => (nowMs < pausedUntilMs ? name : []))
   }
 
-  /** Returns why a client may not get a delegation now. If it may, it is remembered as a possible holder. */
-  refusalOf(request: DelegationRequest): CacheRefusal | null {
+  /**
+   * Decides on a request for a delegation. It also records the request of a paused connection, so that reports
+   * keep naming that client.
+   * @returns why the client may not get the delegation now, or null if it may.
+   */
+  admitOrRefuse(request: DelegationRequest): CacheRefusal | null {
     const { principal, client } = request
     if (this.isOfOtherUser(principal, client)) return 'late-connection'
     const nowMs = this.#options.nowMs()

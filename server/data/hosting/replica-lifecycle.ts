@@ -45,7 +45,7 @@ export class ReplicaLifecycle {
    */
   restore(records: Iterable<ChainWalRecord>): void {
     const { log, environment, view } = this.#server
-    const byChain = log.collect(records)
+    const byChain = log.recover(records)
     for (const chain of new Set([...byChain.keys(), ...environment.storedChains()])) {
       if (view.isRemoved(chain)) {
         this.remove(chain)

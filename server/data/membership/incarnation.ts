@@ -30,8 +30,10 @@ export interface IncarnationState {
   refusal: string | null
   /** Whether the watches on the cluster, its servers and its chains are set. */
   isWatching: boolean
-  /** The paths that are watched or being read, so that none is requested twice. */
-  readonly watched: Set<string>
+  /** The chains whose configurations are watched, so that none gets a second watch. */
+  readonly watchedChains: Set<ChainId>
+  /** The servers whose registrations are being read now, so that no two reads of one overlap. */
+  readonly serversBeingRead: Set<string>
   /** The chains whose newest readable configuration names this server, as a member or as the joiner. */
   readonly ownChains: Set<ChainId>
   readonly reports: StatusReportPublisher

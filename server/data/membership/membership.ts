@@ -102,7 +102,8 @@ export class ClusterMembershipAgent {
       lease: null,
       refusal: null,
       isWatching: false,
-      watched: new Set(),
+      watchedChains: new Set(),
+      serversBeingRead: new Set(),
       ownChains: new Set(),
       reports: new StatusReportPublisher({
         client,
@@ -121,10 +122,10 @@ export class ClusterMembershipAgent {
       if (incarnation.registered)
         this.#server.setRegistrationState(state === 'connected' ? state : 'disconnected')
       if (state === 'connected') this.#onConnected(incarnation)
-      if (state === 'expired') this.#onExpired(incarnation, 'the session expired')
+      if (state === 'expired') this.#endAndReconnect(incarnation, 'the session expired')
     })
     if (client.state === 'connected') this.#onConnected(incarnation)
-    if (client.state === 'expired') this.#onExpired(incarnation, 'the session expired')
+    if (client.state === 'expired') this.#endAndReconnect(incarnation, 'the session expired')
   }
 
   #onConnected(incarnation: IncarnationState): void {
@@ -147,7 +148,7 @@ export class ClusterMembershipAgent {
    * expired. The lease is dropped first.
    */
   #giveUp(incarnation: IncarnationState, why: string): void {
-    this.#onExpired(incarnation, why)
+    this.#endAndReconnect(incarnation, why)
     this.#inBackground(incarnation.client.close())
   }
 
@@ -157,13 +158,13 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Handles the expiry of the coordinator session. The lease cannot be renewed any more, so it ends
-   * now, and strong reads must check with the whole chain (by a barrier).
+   * Ends an incarnation whose session has expired or is given up. The lease cannot be renewed any more, so it
+   * ends now, and strong reads must check with the whole chain (by a barrier).
    *
    * The server does not leave its chains yet. It may have reached the coordinators of another cluster, which
    * also report an unknown session as expired. It leaves only after it has found its own cluster again.
    */
-  #onExpired(incarnation: IncarnationState, why: string): void {
+  #endAndReconnect(incarnation: IncarnationState, why: string): void {
     this.#endIncarnation(incarnation)
     this.#formerIncarnations = [...this.#formerIncarnations, incarnation.number].slice(
       -FORMER_INCARNATIONS_MAX,
@@ -448,8 +449,8 @@ export class ClusterMembershipAgent {
    */
   async #readServerRegistration(incarnation: IncarnationState, id: string): Promise<void> {
     const path = serverRegistrationPath(id)
-    if (incarnation.watched.has(path)) return
-    incarnation.watched.add(path)
+    if (incarnation.serversBeingRead.has(id)) return
+    incarnation.serversBeingRead.add(id)
     let znode: Znode | null = null
     while (znode === null && this.#isCurrent(incarnation)) {
       try {
@@ -461,7 +462,7 @@ export class ClusterMembershipAgent {
         if (!isCoordinatorError(error, 'CONNECTION_LOSS', 'SESSION_MOVED')) break
       }
     }
-    incarnation.watched.delete(path)
+    incarnation.serversBeingRead.delete(id)
     if (znode === null || !this.#isCurrent(incarnation)) return
     const registration = serverRegistrationFromJson(decoder.decode(znode.data))
     // A registration under another server's name would direct messages to the wrong address.
@@ -471,8 +472,8 @@ export class ClusterMembershipAgent {
 
   #watchChain(incarnation: IncarnationState, chain: ChainId): void {
     const path = chainConfigPath(chain)
-    if (incarnation.watched.has(path)) return
-    incarnation.watched.add(path)
+    if (incarnation.watchedChains.has(chain)) return
+    incarnation.watchedChains.add(chain)
     incarnation.client.watchData(path, (znode) => {
       if (znode === null) return
       const passed = this.#passConfiguration(incarnation, chain, znode)

@@ -82,6 +82,7 @@ export class StatusReportPublisher {
     try {
       while (!own.isConfirmed && isCurrent()) {
         const { newest, dataVersion } = own
+        // If the write throws, it may still have changed the znode, so the next one must look it up first.
         own.dataVersion = null
         own.dataVersion = await this.#tryWrite(path, JSON.stringify(newest), dataVersion)
         own.isConfirmed = own.dataVersion !== null && own.newest === newest

@@ -56,6 +56,7 @@ export class PeerRouter {
     const { health, configs, replicas } = this.#server
     switch (message.type) {
       case 'pubsub':
+        // `tell` sends without a chain, to the Redis listener. `tellBroadcasts` names the chain that orders it.
         if (chain === NO_CHAIN_ID) return this.onPeerPayload(message.payload, from)
         return this.broadcast?.receive(from, message.payload)
       case 'probe':

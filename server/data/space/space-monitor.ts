@@ -79,7 +79,7 @@ export class SpaceMonitor {
     return reserveShares(this.#lastMeasurement?.disk.reserveBytes ?? RESERVE_BYTES_MAX).overlayBytes
   }
 
-  /** Whether the disk has no room for another chain. */
+  /** Whether the disk has no room for another chain. It measures anew, with the effects of `measureDisk`. */
   get isDiskFull(): boolean {
     const disk = this.measureDisk()
     return disk !== null && disk.freeBytes < disk.reserveBytes
@@ -131,7 +131,10 @@ export class SpaceMonitor {
     return bytes
   }
 
-  /** Returns the free space, or null if it is not known. No replica may be in the middle of a step. */
+  /**
+   * Returns the free space, or null if it is not known. If the data directory is gone, this fails the server's
+   * storage and so steps every replica. No replica may therefore be in the middle of a step.
+   */
   measureDisk(): DiskSpace | null {
     try {
       return this.#server.environment.disk?.() ?? null

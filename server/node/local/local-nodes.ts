@@ -16,6 +16,13 @@ import {
   POLL_MS,
 } from './local-store.ts'
 
+/** The passwords of the first users, and the CA in PEM. */
+interface Logins {
+  readonly admin: string
+  readonly app: string
+  readonly ca: string
+}
+
 export class CommandError extends Error {
   readonly output: string
 
@@ -28,7 +35,7 @@ export class CommandError extends Error {
 export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<Node, LocalStoreOptions> {
   readonly nodes: readonly Node[]
   /** A copy of the logins, because they are only in the first node's directory, which a test may delete. */
-  #logins: { readonly admin: string; readonly app: string; readonly ca: string } | null = null
+  #logins: Logins | null = null
 
   constructor({ nodes, ...options }: LocalStoreOptions & { readonly nodes: readonly Node[] }) {
     super(options, { processes: nodes, servers: nodes, coordinators: nodes })
@@ -47,10 +54,10 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
     const [first, ...others] = nodes
     if (first === undefined) throw new Error('a cluster needs a node')
     const token = tokenIn(await this.#runAt(first, ['node', 'init', ...first.addressArgs]))
-    this.#logins = null
+    this.#logins = null // those of an earlier cluster are no longer valid
     first.start()
     await this.untilSynced([first])
-    this.#logins = this.logins
+    this.#logins = this.#readLogins()
     for (const args of settings) await this.command(...args)
     for (const node of others) {
       node.start('--join', token)
@@ -62,9 +69,11 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
     await this.untilSynced(nodes)
   }
 
-  /** The passwords of the first users, and the CA in PEM. */
-  get logins(): { readonly admin: string; readonly app: string; readonly ca: string } {
-    if (this.#logins !== null) return this.#logins
+  get logins(): Logins {
+    return this.#logins ?? this.#readLogins()
+  }
+
+  #readLogins(): Logins {
     const { directory } = this.nodes[0] as Node
     const passwordOf = (user: 'admin' | 'app') => readTrimmedFile(directory.passwordFile(user)) ?? ''
     return { admin: passwordOf('admin'), app: passwordOf('app'), ca: readFileSync(directory.caFile, 'utf8') }

@@ -1,4 +1,4 @@
-/** Starts the parts of a data server in order, and stops them in reverse. */
+/** Starts the parts of a data server (`startParts`), and stops them (`stopAll`). */
 
 import type { Logger } from 'pino'
 import { connect } from '../../../client/connect.ts'
@@ -174,13 +174,14 @@ export async function startDataServerInThisProcess(
   let newest: RunningDataServer
   const { binding = BIND_AS_ADVERTISED, host, httpPort } = options
   const listen = () => openStartListener(boundAddress(binding, { host, port: httpPort }))
-  let startListener: StartListener | null = listen()
+  // One listener opens at once, and the first start takes it over. A restart opens its own.
+  let unusedListener: StartListener | null = listen()
   const restarts = new RestartWithRoom({
     path: options.dataPath,
     logger: options.logger,
     start: async (onFailure) => {
-      const listener = startListener ?? listen()
-      startListener = null
+      const listener = unusedListener ?? listen()
+      unusedListener = null
       newest = await startParts(options, onFailure, listener).finally(listener.close)
       return newest
     },
@@ -230,7 +231,7 @@ async function startParts(
   const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
 
   const wiring = new MembershipWiring()
-  let redis: NodeRedisListener | null = null
+  let redis: NodeRedisListener | null = null // it needs the server, whose status reads it once it is open
   const programs = new SharedProgramServices(nodeRedisListenerEnvironment, createFaultLogger(logger, 'redis'))
   const syncTimes = new LatencyHistogram()
   const context: StartContext = { ...resources, ...start, options, wiring, programs, syncTimes }
@@ -239,7 +240,7 @@ async function startParts(
   programs.settings = () => savedState.options ?? {}
   attachBroadcast(server) // a member passes published messages on, even if it has no Redis port
 
-  await startListener.close()
+  await startListener.close() // the real listener needs its port
   const keys = options.servesKeysOverHttp ? createKeyApi(options, server, tls) : undefined
   const http = await openHttp(context, server, keys)
   const takesPlain = () => options.isNode === true && !tls?.mutual && savedState.options?.plainRedis !== false

@@ -68,19 +68,20 @@ export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promis
   const deaths = fs.existsSync(file) ? Number(fs.readFileSync(file, 'utf8')) || 0 : 0
   const hasDiedTwice = deaths >= DEATHS_BEFORE_CHECK
   await checkStores(options, { hasDiedTwice })
-  const recordUnfinishedRuns = (count: number) => {
+  /** Records how many runs have died before this one. After too many, the stores note their keys. */
+  const beginRun = (earlierDeaths: number) => {
     try {
-      // This needs no sync, because it only has to outlast the process.
-      fs.writeFileSync(file, `${count}\n`)
+      // The count includes this run. It needs no sync, because it only has to outlast the process.
+      fs.writeFileSync(file, `${earlierDeaths + 1}\n`)
       for (const [, path] of storesIn(dataPath))
-        if (count > DEATHS_BEFORE_CHECK) beginNotingKeys(path)
+        if (earlierDeaths >= DEATHS_BEFORE_CHECK) beginNotingKeys(path)
         else takeLastKeys(path) // this ends the noting
     } catch (err) {
       logger.warn({ err }, `cannot write ${file}`) // a full disk must not prevent the start
     }
   }
-  recordUnfinishedRuns(deaths + 1)
-  const longRun = setTimeout(() => recordUnfinishedRuns(1), LONG_RUN_MS).unref()
+  beginRun(deaths)
+  const longRun = setTimeout(() => beginRun(0), LONG_RUN_MS).unref()
   return () => {
     clearTimeout(longRun)
     fs.rmSync(file, { force: true })
@@ -104,7 +105,7 @@ async function checkStores(
   let child: ChildProcess | null = null
   for (const [chain, path] of storesIn(dataPath)) {
     const length = checkFileLength(path)
-    const lastKeys = takeLastKeys(path)
+    const lastKeys = takeLastKeys(path) // this also deletes the notes of a store that is not checked
     if (!hasDiedTwice && length === 'whole') continue
     const near = length === 'cut-short' ? null : lastKeys
     const why = length === 'whole' ? 'this server has died twice in a row' : 'a file seems to be cut short'

@@ -196,9 +196,11 @@ export function permittedReadPrefixesUnder(principal: Principal | null, prefix: 
   const grantedPrefixes = principal.grants
     .map((grant) => grant.prefix)
     .filter((granted) => granted.startsWith(prefix))
-  return grantedPrefixes
     .sort()
-    .filter((granted, i) => !grantedPrefixes.slice(0, i).some((wider) => granted.startsWith(wider)))
+  // A prefix sorts before all the longer prefixes that it covers.
+  return grantedPrefixes.filter(
+    (granted, i) => !grantedPrefixes.slice(0, i).some((wider) => granted.startsWith(wider)),
+  )
 }
 
 /** Whether KEYS and SCAN show this key to a user. */

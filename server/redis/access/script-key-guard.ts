@@ -27,16 +27,17 @@ export interface UndeclaredKeyPolicy {
   readonly isOfProxy: boolean
 }
 
-/** Checks which keys one run of a Lua script may use, and records those that it reads. */
+/** Checks which keys one run of a Lua script may use, and tracks its KEYS for a caching client. */
 export class ScriptKeyGuard {
   readonly #declared: ReadonlySet<Key>
   readonly #policy: UndeclaredKeyPolicy | null
-  #trackedKeys: Set<Key> | null
+  readonly #trackedKeys: Set<Key> | null
+  #hasTrackedDeclaredKeys = false
   #slots: ReadonlySet<number> | null = null
 
   /**
    * @param program - contains the script. Its `undeclaredKeyPolicy` says which undeclared keys
-   * are allowed. Its `trackedKeys` collects the keys that were read, for client-side caching.
+   * are allowed. Its `trackedKeys` gets the declared keys at the first read, for client-side caching.
    */
   constructor(
     declared: readonly Key[],
@@ -57,9 +58,9 @@ export class ScriptKeyGuard {
   admit(key: Key, role: 'read' | 'write'): void {
     // As in Redis 7.0, all KEYS of a script are tracked for a caching client once the script has read any
     // key.
-    if (role === 'read' && this.#trackedKeys !== null) {
+    if (role === 'read' && this.#trackedKeys !== null && !this.#hasTrackedDeclaredKeys) {
       for (const declared of this.#declared) this.#trackedKeys.add(declared)
-      this.#trackedKeys = null
+      this.#hasTrackedDeclaredKeys = true
     }
     if (this.#declared.has(key)) return
     const policy = this.#policy

@@ -53,6 +53,7 @@ export class ListItemStorage {
   /** The number that follows the last item. */
   end: number
   readonly #keyspace: ProgramKeyspace
+  /** It is 0 while the list is packed. */
   #itemsPerChunk: number
   /** The encoded items of a packed list. Until `close`, they may be more than fits into a root. */
   #packedItems: Uint8Array
@@ -236,19 +237,22 @@ export class ListItemStorage {
   close(): void {
     const size = this.end - this.first
     if (size === 0) return this.#keyspace.delete(this.key)
-    if (
-      this.isPacked &&
-      (size > PACKED_COLLECTION_MEMBERS_MAX || this.#packedItems.length > PACKED_COLLECTION_BYTES_MAX)
-    ) {
-      const items = this.read(this.first, this.end)
-      this.#itemsPerChunk = chooseItemsPerChunk(items)
-      this.#packedItems = EMPTY_MEMBER_VALUE
-      this.end = this.first
-      this.write(this.first, items)
-    }
+    const exceedsRoot =
+      size > PACKED_COLLECTION_MEMBERS_MAX || this.#packedItems.length > PACKED_COLLECTION_BYTES_MAX
+    if (this.isPacked && exceedsRoot) this.#unpack()
     const { born, isPacked } = this
     const counts = [size, this.first, this.#itemsPerChunk]
     this.#keyspace.putRoot(this.key, { type: 'list', born, counts, body: this.#packedItems, isPacked })
+  }
+
+  /** Moves all items from the root into chunks. They keep their numbers. */
+  #unpack(): void {
+    const items = this.read(this.first, this.end)
+    // Become an empty list of chunks, so that `write` does not look for chunks that do not exist yet.
+    this.#itemsPerChunk = chooseItemsPerChunk(items)
+    this.#packedItems = EMPTY_MEMBER_VALUE
+    this.end = this.first
+    this.write(this.first, items)
   }
 
   /** Returns the range of the existing items in a chunk. It is empty or inverted if there are none. */

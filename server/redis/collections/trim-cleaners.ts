@@ -27,5 +27,5 @@ export function computeTrimCleanupMutations(
     const cleaner = root === null ? undefined : CLEANERS[root.type]
     if (root !== null && cleaner !== undefined) runTrimCleanupStep(keyspace, key, root, cleaner, budget)
   }
-  return keyspace.mutations
+  return keyspace.flushToMutations()
 }

@@ -47,8 +47,12 @@ interface Range {
   readonly last: number
 }
 
-/** Parses a range from the arguments at `index`: its start, its end, and its unit (BYTE or BIT). */
-function parseRange(args: RespRequestArguments, index: number, bytes: number): Range {
+/** The index of the argument at which the range of each command begins. */
+const RANGE_INDEX = { bitcount: 2, bitpos: 3 } as const
+
+/** Parses a range within a value of `bytes` bytes: its start, its end, and its unit (BYTE or BIT). */
+function parseRange(args: RespRequestArguments, command: keyof typeof RANGE_INDEX, bytes: number): Range {
+  const index = RANGE_INDEX[command]
   if (args.count <= index) return { first: 0, last: bytes * 8 - 1 }
   const start = parseIntegerArgument(args, index)
   const unit = args.count > index + 2 ? args.upper(index + 2) : 'BYTE'
@@ -59,7 +63,7 @@ function parseRange(args: RespRequestArguments, index: number, bytes: number): R
   const position = (at: number) => Math.max(0, at < 0 ? size + at : at)
   // BITCOUNT treats the range as empty if both ends are negative and start is after end. It checks this
   // before they are clamped to the length of the value; BITPOS does not.
-  if (args.lower(0) === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
+  if (command === 'bitcount' && start < 0 && end < 0 && start > end) return { first: 1, last: 0 }
   return {
     first: position(start) * bitsPerUnit,
     last: (Math.min(position(end), size - 1) + 1) * bitsPerUnit - 1,
@@ -80,7 +84,7 @@ const bitCount: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(0)
   if (args.count === 3 || args.count > 5) throwSyntaxError()
-  const { first, last } = parseRange(args, 2, value.length)
+  const { first, last } = parseRange(args, 'bitcount', value.length)
   let count = 0
   for (let at = first; at <= last; ) {
     if (at === first || at % (8 * METERED_BYTES) === 0)
@@ -100,7 +104,7 @@ const bitPosition: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const value = keyspace.get(readKeyArgument(args, 1))?.value ?? null
   if (value === null) return reply.integer(wanted === 1 ? -1 : 0)
   if (args.count > 6) throwSyntaxError()
-  const { first, last } = parseRange(args, 3, value.length)
+  const { first, last } = parseRange(args, 'bitpos', value.length)
   const byteWithoutMatch = wanted === 1 ? 0 : 0xff
   for (let at = first; at <= last; ) {
     if (at > first && at % (8 * METERED_BYTES) === 0) keyspace.spendOnEachByte(METERED_BYTES)

@@ -157,8 +157,8 @@ function errorStats({ listener }: RedisSession): Fields {
 type KeyCounts = ReadonlyMap<string, number> | null
 
 /**
- * How long INFO waits for the key counts of its Keyspace section, unless the client asked for that section by
- * name. The wait is short, because many clients send INFO when they connect. Monitors ask for `all`.
+ * How long INFO waits for the key counts of its Keyspace section, if it can answer without them. The wait is
+ * short, because many clients send INFO when they connect. Monitors ask for `all`.
  */
 const COUNT_WAIT_MS = { plain: 200, all: 3000 }
 
@@ -230,7 +230,9 @@ export function answerInfoAfterKeyCount(
   const isKnown = localKeyCount(session) !== null
   if (isKnown && !isNamed) return null
   const isAll = wanted.some((name) => /^(all|everything)$/i.test(name))
-  const counted = isNamed && !isKnown ? countKeysByDatabase(session) : countKeysWithTimeout(session, isAll)
+  // A client that has named the section needs a number. If there is no local one, wait without a time limit.
+  const needsCount = isNamed && !isKnown
+  const counted = needsCount ? countKeysByDatabase(session) : countKeysWithTimeout(session, isAll)
   return counted.then(
     (counts) => (reply) =>
       reply.verbatim(formatInfoReply(session, wanted, counts ?? localKeyCounts(session))),

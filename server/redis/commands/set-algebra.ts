@@ -104,14 +104,25 @@ function* intersection(
   const [smallest, ...others] = [...sources].sort((a, b) => sizeOf(a) - sizeOf(b))
   if (smallest === undefined) return
   for (const { name, score: own } of smallest.members?.inOrder(wanted) ?? []) {
-    let score = weightedScore(smallest, own)
-    const isCommon = others.every((other) => {
-      const otherScore = other.members?.score(name) ?? null
-      if (otherScore !== null) score = aggregate(score, weightedScore(other, otherScore))
-      return otherScore !== null
-    })
-    if (isCommon) yield [name, score]
+    const score = aggregateIfCommon(name, weightedScore(smallest, own), others, aggregate)
+    if (score !== null) yield [name, score]
   }
+}
+
+/** Aggregates `firstScore` with a member's scores in the other sets. Returns null if one of them lacks it. */
+function aggregateIfCommon(
+  name: string,
+  firstScore: number,
+  others: readonly Source[],
+  aggregate: Aggregate,
+): number | null {
+  let score = firstScore
+  for (const other of others) {
+    const otherScore = other.members?.score(name) ?? null
+    if (otherScore === null) return null
+    score = aggregate(score, weightedScore(other, otherScore))
+  }
+  return score
 }
 
 /** Counts the common members, and stops at `limit`. */

@@ -83,6 +83,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #asyncReply: AsyncReply | null = null
   /** The next request, while it waits for earlier requests to finish. */
   #waitingRequest: RespRequestArguments | null = null
+  /** Whether the other servers have been asked for the script of the waiting EVALSHA. */
   #hasAskedForScript = false
   /** Whether the sentinel counts this connection as one that uses keys or channels. */
   #usesData = false
@@ -153,7 +154,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
 
   /**
    * The user who logged in, or the user named in the TLS certificate. The certificate is checked on each
-   * call, because its user may be created after the connection opens.
+   * call, because its user may be created after the connection opens. The first call that finds that user
+   * logs the connection in: it takes a connection slot, or closes the connection if the user has none left.
    */
   get principal(): Principal | null {
     if (this.#principal !== null || this.#closed) return this.#principal
@@ -219,6 +221,8 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     if (mistake !== null) return this.giveUp(mistake)
     this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
+    // The scheduler may call `#work` at once, or later. `#work` clears `#awaitsScheduler`, so the flag is still
+    // set afterwards only if the input has to wait.
     this.#awaitsScheduler = true
     this.#isOnFastPath = true
     this.queue.run()
@@ -468,7 +472,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       admitted = command
       if (command.serve === undefined) this.noteUseOfData()
       if (command.expandScriptHash !== undefined && this.#waitsForScript(args)) return false
-      // While the connection is not idle, such a command waits, and comes here again.
+      // A command with `serve` is dispatched again until the connection is idle. Audit it only that last time.
       if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
       if (this.multi.isOpen && !MultiState.isNeverQueued(command))
         return this.#isIdle && this.#queueForExec(command, args, reply)
@@ -478,7 +482,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
           : this.#serve(command.name, command.serve, args, reply)
       if (!done) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
-      this.#countTakenRequest(command)
+      this.#onRequestTaken(command)
       return true
     } catch (error) {
       if (!(error instanceof ReplyError)) throw error
@@ -499,7 +503,9 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     reply: ReplyWriter,
   ): boolean {
     if (!this.#isIdle) {
-      if (!hasRespErrorCode(error, 'MOVED') || !this.pipeline.refuseNext(error)) return false
+      // Only MOVED is queued behind the pending writes. Any other request waits, and is then dispatched again.
+      const isQueued = hasRespErrorCode(error, 'MOVED') && this.pipeline.refuseNext(error)
+      if (!isQueued) return false
     } else if (isHttpRequest(args)) {
       this.listener.onProtocolError(
         this.remote,
@@ -511,7 +517,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       const isNeverQueued = admitted !== null && MultiState.isNeverQueued(admitted)
       this.listener.refuse(reply, isNeverQueued ? error : this.multi.refuse(args, error))
     }
-    this.#countTakenRequest(null)
+    this.#onRequestTaken(null)
     return true
   }
 
@@ -527,12 +533,12 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   }
 
   /**
-   * Counts a request in the statistics, and clears the choice made with CLIENT CACHING. That choice applies
-   * only to the next command other than CLIENT, or to the whole next transaction.
+   * Counts a request in the statistics, and clears the state that lasts for one request. The choice made with
+   * CLIENT CACHING applies only to the next command other than CLIENT, or to the whole next transaction.
    *
    * @param command - null if the request was refused.
    */
-  #countTakenRequest(command: RedisCommand | null): void {
+  #onRequestTaken(command: RedisCommand | null): void {
     this.listener.statistics.commands++
     this.#hasAskedForScript = false
     if (command?.name !== 'client' && !this.multi.isOpen) this.caching = null

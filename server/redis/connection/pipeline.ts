@@ -96,8 +96,9 @@ export class CommandPipeline {
   readonly #lane: WriteLane
   readonly #refusedWrites: RefusedWrites
   /**
-   * The batches that accept no more requests, oldest first. Either they are all writes or all messages,
-   * which have already been sent, or they are all reads, which are sent one batch at a time.
+   * The batches that accept no more requests, oldest first. They are all at the head (writes, and small reads
+   * between them), or all messages, or all reads. The first two kinds have already been sent. Batches of reads
+   * are sent one at a time.
    */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
@@ -182,20 +183,22 @@ export class CommandPipeline {
       return true
     }
     const { chain, isWriter } = this.#route(command, keys)
-    if (isWriteCommand(command)) {
+    const isWrite = isWriteCommand(command)
+    const followsWrite = this.#batches.at(-1)?.isAtHead === true
+    if (!isWrite && !followsWrite)
+      return (
+        this.#tryShortRead(command, args, keys, chain, reply) || this.#addRead(command, args, keys, chain)
+      )
+    if (isWrite) {
       if (!this.#mayGoToHead(chain)) return false
       this.#readsInRow = 0
-    } else if (this.#batches.at(-1)?.isAtHead) {
+    } else {
       // This read directly follows a write, so the client believes that this server is the head (the Redis
       // master) for the key. If it is not, redirect the client, which then updates its slot map.
       if (!isWriter && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
       if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
       this.#readsInRow++
-    } else {
-      return (
-        this.#tryShortRead(command, args, keys, chain, reply) || this.#addRead(command, args, keys, chain)
-      )
     }
     return this.#start(createBatch(this.#groupWith({ command, args, keys }), chain, 'head'))
   }
@@ -322,8 +325,9 @@ export class CommandPipeline {
   #mustSplit({ command, args, keys }: RedisRequestWithKeys): boolean {
     const { proxies, topology, programServices } = this.#listener
     if (!proxies || !topology.needSeveralRequests(keys)) return false
+    const isMset = command.joins === 'ok'
     const hasWholePairs = args.count % 2 === 1
-    return command.joins !== 'ok' || (programServices.settings().splitMset === true && hasWholePairs)
+    return !isMset || (programServices.settings().splitMset === true && hasWholePairs)
   }
 
   /** Queues the next part of a split request, or writes its reply. */
@@ -349,7 +353,7 @@ export class CommandPipeline {
     }
     const hasMoved =
       outcome.type === 'failure' && (outcome.code === 'WRONG_CHAIN' || outcome.code === 'CROSS_CHAIN')
-    if (hasMoved && split.mayRetry()) part.reservation?.release()
+    if (hasMoved && split.takeRetry()) part.reservation?.release()
     else {
       const replyStart = reply.length
       this.#writePartReply(part, outcome, reply)
@@ -357,8 +361,9 @@ export class CommandPipeline {
       reply.rewind(replyStart)
       this.#runSplitStep(split, reply, () => split.addPartReply(partReply))
     }
-    if (this.#split !== null) this.#continueSplit(split, reply)
-    if (this.#split !== null) return true
+    // A step that ends the request clears `#split`. The step above may do so, and so may the next one.
+    if (this.isSplitting) this.#continueSplit(split, reply)
+    if (this.isSplitting) return true
     for (const ended of split.endedParts) trackAfterReply(this.#session, ended.part, ended.outcome)
     recordEndedRequest(this.#session, {
       operation: split.command.name,

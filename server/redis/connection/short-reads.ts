@@ -10,7 +10,7 @@ import { isCollectionRoot } from '../../../protocol/collections.ts'
 import { asKey, type ChainId, type Key } from '../../../protocol/ids.ts'
 import { keysAreLeadingArguments, type RedisCommand } from '../command.ts'
 import { replyWithValue } from '../commands/strings.ts'
-import { callMarkingErrorsFatal, isFatalStoreError } from '../listener/fatal-errors.ts'
+import { callMarkingErrorsFatal, mustPassThroughCommand } from '../listener/fatal-errors.ts'
 import { REDIS_LISTENER_LIMITS } from '../listener/settings.ts'
 import { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { ERR_WRONG_TYPE } from '../resp/reply-error.ts'
@@ -106,8 +106,9 @@ function runCommand(
     command.run?.(keyspace, args, reply)
     return true
   } catch (error) {
-    if (isFatalStoreError(error)) throw error // this includes the exception with which the view aborts a run
-    return false
+    // The exception with which the view aborts a run passes through, too.
+    if (mustPassThroughCommand(error)) throw error
+    return false // the pipeline runs the command again, and reports its error
   } finally {
     args.leadingKeys = leadingKeys
   }

@@ -53,7 +53,7 @@ export class SplitRequest {
    * Counts a further attempt of a part that has had no effect.
    * @returns whether it is allowed.
    */
-  mayRetry(): boolean {
+  takeRetry(): boolean {
     return this.#retries++ < RETRIES_MAX
   }
 

@@ -20,7 +20,8 @@ export function callMarkingErrorsFatal<T>(call: () => T): T {
   }
 }
 
-export const isFatalStoreError = (error: unknown): boolean =>
+/** Whether an exception must pass through commands and scripts, and never become their error reply. */
+export const mustPassThroughCommand = (error: unknown): boolean =>
   error instanceof InvariantViolation ||
   error instanceof DamagedRowError ||
   (error instanceof Object && storeErrors.has(error))

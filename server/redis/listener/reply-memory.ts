@@ -1,9 +1,8 @@
 import type { Failure, ReadResult } from '../../../protocol/commands.ts'
 
 /**
- * Counts the memory of replies that cannot be sent yet, for all connections together: values that were read,
- * and replies of transactions that wait for their commit. Replies that were sent but not yet read by the
- * client are counted by `BufferMemoryLimit` instead.
+ * Counts the memory of the values that were read and whose replies are not written yet, for all connections
+ * together. Replies that were sent but not yet read by the client are counted by `BufferMemoryLimit` instead.
  */
 export class PendingReplyMemory {
   readonly #bytesMax: number
@@ -35,7 +34,7 @@ export class PendingReplyMemory {
   }
 }
 
-/** Tracks the memory of one request's reply until it is sent. */
+/** Tracks the memory of one batch of reads until its replies are written. */
 export class ReplyMemoryReservation {
   readonly #memory: PendingReplyMemory
   #bytes = 0

@@ -30,10 +30,7 @@ export const REDIS_LISTENER_LIMITS = {
    * with the most unread bytes is closed.
    */
   unreadBytesMax: 256 * 1024 * 1024,
-  /**
-   * The memory limit for values that were read and replies that wait for a commit, for all connections
-   * together.
-   */
+  /** The memory limit for values that were read and not yet written as replies, for all connections together. */
   pendingReplyBytesMax: 256 * 1024 * 1024,
   /** The memory limit for remembering which keys the caching clients have read. */
   trackedBytesMax: 256 * 1024 * 1024,

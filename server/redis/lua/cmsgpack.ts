@@ -136,14 +136,16 @@ class Packer {
     const thread = this.#thread
     let count = 0
     let greatest = 0
+    let hasOnlyIndexes = true
     api.lua_pushnil(thread)
     while (api.lua_next(thread, -2) !== 0) {
       api.lua_settop(thread, -2)
       const key = api.lua_type(thread, -1) === LUA_TYPE.number ? api.lua_tonumber(thread, -1) : 0
-      greatest = Number.isInteger(key) && key > 0 ? Math.max(greatest, key) : Number.POSITIVE_INFINITY
+      if (Number.isInteger(key) && key > 0) greatest = Math.max(greatest, key)
+      else hasOnlyIndexes = false
       count++
     }
-    return { count, isArray: greatest === count }
+    return { count, isArray: hasOnlyIndexes && greatest === count }
   }
 }
 
@@ -174,7 +176,10 @@ function packedInteger(number: number): string {
   return number >= -(2 ** 31) ? integer(TYPE.int32, 4, number) : integer(TYPE.int64, 8, number)
 }
 
-/** Reads up to `limit` values from an offset on. If both numbers are zero, it reads all values. */
+/**
+ * Returns the next offset to the script (-1 at the end), and then up to `limit` values from `offset` on. If
+ * both numbers are zero, it returns all values and no offset. Redis does that even for `unpack_limit`.
+ */
 function unpack(lua: LuaVm, thread: number, limit: number, offset: number): number {
   const { api } = lua
   const start = lua.argumentAddress(thread, 1)

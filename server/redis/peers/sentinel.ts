@@ -50,7 +50,7 @@ export class Sentinel {
   readonly #channels: PubSubChannels
   readonly #timers: Pick<Timers, 'nowMs'>
   readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
-  /** The last report of each other proxy. Null if it has said that it is not ready. */
+  /** The last report of each other proxy. Null if it has said that it is not ready; absent if none is known. */
   readonly #reports = new Map<ServerId, ProxyState | null>()
   /**
    * When the last known failure of each proxy ended, this one included. It counts as ready only since then.
@@ -58,7 +58,8 @@ export class Sentinel {
   readonly #failureEndedAtMs = new Map<ServerId, number>()
   /** The ready proxies at the last tick. */
   #readyAtLastTick: readonly ReadyNode[] = []
-  #tickedAtMs = Number.NEGATIVE_INFINITY
+  /** When this process was last seen running: at a tick, a report or a client's request. */
+  #lastActiveMs = Number.NEGATIVE_INFINITY
   #reportedAtMs = Number.NEGATIVE_INFINITY
   #isReportOutdated = false
   readonly #waiting: (() => void)[] = []
@@ -143,12 +144,12 @@ export class Sentinel {
   /** Treats the start of this process, and a long pause of it, as a failure that has just ended. */
   #noticePause(): void {
     const nowMs = this.#timers.nowMs()
-    if (nowMs - this.#tickedAtMs >= PAUSE_MS) {
+    if (nowMs - this.#lastActiveMs >= PAUSE_MS) {
       this.#failureEndedAtMs.set(this.#store.id, nowMs)
       this.#reports.clear()
       this.#isReportOutdated = true
     }
-    this.#tickedAtMs = nowMs
+    this.#lastActiveMs = nowMs
   }
 
   get #isInformed(): boolean {

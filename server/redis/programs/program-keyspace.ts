@@ -452,8 +452,8 @@ export class ProgramKeyspace {
     return [...this.#changes.keys].filter((key) => !isReservedKey(key))
   }
 
-  /** The writes that are needed, one for each key. */
-  get mutations(): Mutation[] {
+  /** Ends the batch: flushes the buffered parts, and returns the writes and hints of its entry. */
+  flushToMutations(): Mutation[] {
     for (const key of this.#buffers?.keys() ?? []) this.bufferAt(key)?.flush()
     return this.#changes.mutations((key) => this.#stored(key) !== null)
   }

@@ -1,7 +1,7 @@
 import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import type { Key } from '../../../protocol/ids.ts'
 import type { RedisListenerEnvironment } from '../listener/environment.ts'
-import { isFatalStoreError } from '../listener/fatal-errors.ts'
+import { mustPassThroughCommand } from '../listener/fatal-errors.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import { ScriptCache } from './script-cache.ts'
 
@@ -36,7 +36,7 @@ export class SharedProgramServices {
    */
   errorFor(thrown: unknown): ReplyError {
     if (thrown instanceof ReplyError) return thrown
-    if (isFatalStoreError(thrown)) throw thrown
+    if (mustPassThroughCommand(thrown)) throw thrown
     this.#onFault(thrown)
     return new ReplyError('ERR the request has failed because of a fault in this server; see its log')
   }

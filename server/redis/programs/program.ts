@@ -330,7 +330,7 @@ function outcomeOf(keyspace: ProgramKeyspace, answer: Uint8Array): ProgramOutcom
       ? answer
       : withAccessedKeys(answer, [...keyspace.trackedKeys], keyspace.changed)
   return {
-    writes: keyspace.mutations,
+    writes: keyspace.flushToMutations(),
     reply: withPublishedMessages(reported, keyspace.messages),
     events: keyspace.events,
   }

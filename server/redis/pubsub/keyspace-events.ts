@@ -89,7 +89,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
    */
   classes: string
   readonly #listener: EventsListener
-  /** The chains whose events this server was sending at the last tick. */
+  /** The chains whose events this server was sending at the last `#updateReportedChains`. */
   #previousChains: readonly ChainConfig[] = []
   /** The time when the subscribers were last disconnected, or when the first one subscribed. */
   #sinceMs = 0
@@ -125,7 +125,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
 
   onChanges(items: readonly ChangeFeedItem[]): void {
     if (!this.isListening) return
-    const reported = this.#listener.proxies ? null : this.#checkReported()
+    const reported = this.#listener.proxies ? null : this.#updateReportedChains()
     for (const { chain, change } of items) {
       const events =
         change.key === KEY_EVENTS_CHANGE_KEY
@@ -148,17 +148,19 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     return events
   }
 
-  /** Returns the events of a change that the recorded ones do not describe. */
+  /**
+   * Returns the events of a change that the recorded ones do not describe. Call it for every change in the
+   * feed's order, because it compares each one with the one before.
+   */
   #inferEvents(chain: ChainId, change: DecodedChange): readonly KeyEvent[] {
     const { key, seq, value } = change
     const last = this.#lastChanges.get(chain)
     const recorded = this.#recorded.get(chain)
     this.#lastChanges.set(chain, change)
-    if (
-      recorded?.seq === seq &&
-      (recorded.described.has(key) || (value === null && recorded.expired.has(key)))
-    )
-      return []
+    // An `expired` event describes only a deletion. The same entry may go on to write the key again.
+    const isDescribed =
+      recorded?.seq === seq && (recorded.described.has(key) || (value === null && recorded.expired.has(key)))
+    if (isDescribed) return []
     // A write produces only one event, even if it changes many fields.
     return last !== undefined && isSameEvent(last, change)
       ? []
@@ -182,7 +184,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
 
   onTick(): void {
     const { changes, environment } = this.#listener
-    const reported = this.#checkReported()
+    const reported = this.#updateReportedChains()
     if (environment.timers.nowMs() - this.#sinceMs < UNCONFIRMED_MS_MAX) return
     if (reported.length === 0) this.#disconnect('this server is in no chain')
     else if (changes.unconfirmedMs(reported) >= UNCONFIRMED_MS_MAX)
@@ -190,10 +192,10 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   }
 
   /**
-   * Returns the chains whose keyspace events this server sends now. If it no longer sends the events of some
-   * slots, it disconnects the subscribers, because they would miss these events.
+   * Records and returns the chains whose keyspace events this server sends now. If it no longer sends the
+   * events of some slots, it disconnects the subscribers, because they would miss these events.
    */
-  #checkReported(): readonly ChainConfig[] {
+  #updateReportedChains(): readonly ChainConfig[] {
     const reported = this.#reportedChains
     if (
       !this.#listener.proxies &&
@@ -236,8 +238,8 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
 }
 
 /**
- * True if both changes belong to one event: the same log entry changed fields of the same hash in the same
- * way.
+ * True if both changes belong to one event: the same log entry changed members of the same collection in
+ * the same way.
  */
 function isSameEvent(one: DecodedChange, other: DecodedChange): boolean {
   if (one.field === null || other.field === null || one.seq !== other.seq) return false

@@ -42,7 +42,7 @@ const UNCONFIRMED_MS_MAX = 3_000
  * stays in memory, until the keys that it read are changed or evicted.
  */
 interface Reader {
-  /** Null once the connection has closed. */
+  /** Null once the connection has closed, or has turned tracking off. */
   client: RedisClientState | null
   /**
    * The user whose quota is charged for the key prefixes that this connection tracks (CLIENT TRACKING with
@@ -252,8 +252,12 @@ export class ClientCacheTracking implements KeyChangeListener {
   endWrite(client: RedisClientState, named: readonly Key[], own: OwnChange | null): void {
     const reader = this.#clients.get(client)
     if (reader === undefined) return
-    const released = named.filter((key) => reader.writes?.end(key, own?.keys.has(key) ? own.seq : null))
-    this.invalidate(client, released)
+    const changedByOthers: Key[] = []
+    for (const key of named) {
+      const ownSeq = own?.keys.has(key) ? own.seq : null
+      if (reader.writes?.end(key, ownSeq)) changedByOthers.push(key)
+    }
+    this.invalidate(client, changedByOthers)
     // In the other modes, the invalidation that follows the reply removes the client from the key's readers.
     if (own === null || !(client.tracking?.noLoop || client.tracking?.broadcast)) return
     if (this.#writers.size >= REMEMBERED_WRITERS_MAX) {
@@ -280,19 +284,20 @@ export class ClientCacheTracking implements KeyChangeListener {
     for (const { change } of items) {
       const { key, seq } = change
       const writer = this.#writerOf(key, seq)
-      for (const [client, reader] of this.#broadcastClients)
-        if (
-          this.#matchesBroadcast(client, key) &&
-          reader !== writer &&
-          !reader.writes?.hold(key, seq, timers)
-        )
-          add(client, key)
+      for (const [client, reader] of this.#broadcastClients) {
+        if (!this.#matchesBroadcast(client, key) || reader === writer) continue
+        const isHeld = reader.writes?.hold(key, seq, timers)
+        if (!isHeld) add(client, key)
+      }
       const readers = this.#readers.get(key)
       if (readers === undefined) continue
       for (const [reader, at] of readers) {
         if (seq <= at) continue // the client has already read this change
         const { client } = reader
-        if (reader === writer || reader.writes?.hold(key, seq, timers)) continue
+        if (reader === writer) continue
+        // A change that may be the client's own is held until `endWrite` or `onTick` releases it.
+        const isHeld = reader.writes?.hold(key, seq, timers)
+        if (isHeld) continue
         this.#forget(key, readers, reader)
         if (client !== null) add(client, key)
       }

@@ -259,6 +259,7 @@ export class SortedSet {
     this.#spendOnDescent(name)
     if (old !== null) this.#tree.remove({ name, score: old })
     this.#tree.insert({ name, score: withoutNegativeZero(score) })
+    // After the first split, every member needs a score part. Watchers have seen these members already.
     if (wasPacked && !this.#isPacked)
       for (const each of this.inOrder())
         this.#keyspace.putItemSilently(this.#scorePartKey(each.name), encodeScore(each.score))
@@ -275,6 +276,7 @@ export class SortedSet {
     this.#tree.fill(
       members.map(({ name, score }) => ({ name, score: withoutNegativeZero(score) })).sort(compareByScore),
     )
+    // The tree comes first, because it decides whether the set is packed.
     for (const { name, score } of members) this.#recordScore(name, score, 'added')
     this.#tree.flush()
     this.#keyspace.putRoot(this.#key, this.#newRoot())
@@ -318,13 +320,13 @@ export class SortedSet {
 
   /** Takes a large range out of the tree, and leaves the subtrees within it to `cleanUp`. */
   #trim({ from, to }: RankRange): void {
-    const size = this.size - (to - from)
+    const sizeAfterTrim = this.size - (to - from)
     // At least one member is deleted at once. Otherwise watchers would be shown a change of the key itself.
     this.delete(this.at(from).name)
-    const { members, subtrees } = this.#tree.removeRanks(from, to - 1)
+    const { members, subtrees } = this.#tree.removeRanks(from, to - 1) // the rest has moved down a rank
     for (const { name } of members) this.#recordRemoval(name)
     scheduleTrimCleanup(this.#keyspace, this.#key, this.#root.born, encodeTreeNodeIds(subtrees))
-    this.size = size
+    this.size = sizeAfterTrim // `#recordRemoval` has not counted the members of the subtrees
     this.#hasStale = true
   }
 
@@ -383,7 +385,10 @@ export class SortedSet {
     }
   }
 
-  /** Records a member's score outside the tree: in its score part, or for watchers if the set is packed. */
+  /**
+   * Records a member's score outside the tree: in its score part, or for watchers if the set is packed. An
+   * added member also changes `size`, and may end the compact encoding.
+   */
   #recordScore(name: string, score: number, change: 'added' | 'changed'): void {
     const part = this.#scorePartKey(name)
     const existed = change === 'changed'
@@ -394,7 +399,7 @@ export class SortedSet {
     this.#isCompact &&= fitsCompactEncoding('zset', { size: this.size, name, value: EMPTY_MEMBER_VALUE })
   }
 
-  /** Records the removal of a member outside the tree, as `recordScore` records a score. */
+  /** Deletes a member's score part, or tells watchers if the set is packed. It also lowers `size`. */
   #recordRemoval(name: string): void {
     const part = this.#scorePartKey(name)
     if (this.#isPacked) this.#keyspace.note(part, null, true)
