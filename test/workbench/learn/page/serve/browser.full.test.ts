@@ -121,7 +121,7 @@ test('the page shows a live cluster, reports a death, and kills a process by its
 
   await lab.close()
   await page.getByRole('tab', { name: 'Cluster' }).click()
-  await page.getByText('The server of this page does not answer').waitFor()
+  await page.getByRole('alert').getByText('The server of this page does not answer').waitFor()
   // Ignore the browser's own network errors, which appear because the server has stopped.
   expect(errors.filter((text) => !text.includes('net::ERR_'))).toEqual([])
   await page.close()
