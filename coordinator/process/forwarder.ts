@@ -46,6 +46,13 @@ interface QueuedProposal {
   readonly from: RaftMemberId | null
   /** The connection that waits for the command, or `NO_CONNECTION`. */
   readonly connection: number
+  /** Called if Raft rejects a proposal of the ensemble itself. Those that are repeated anyway have none. */
+  readonly onRejected?: (() => void) | undefined
+}
+
+interface OwnProposalOptions extends Pick<QueuedProposal, 'onRejected'> {
+  readonly timeWallMs?: number
+  readonly session?: bigint
 }
 
 interface Leadership {
@@ -165,9 +172,9 @@ export class CommandForwarder {
     for (const path of paths) this.#proposeOwn({ type: 'reap', path }, { timeWallMs })
   }
 
-  /** Proposes to abort the running `reconfig`. */
-  abandonReconfig(): void {
-    this.#proposeOwn({ type: 'abandon-reconfig' })
+  /** Proposes to abort the running `reconfig`. Calls `onRejected` if Raft does not append that. */
+  abandonReconfig(onRejected: () => void): void {
+    this.#proposeOwn({ type: 'abandon-reconfig' }, { onRejected })
   }
 
   /** Proposes that the zxid goes on from at least `floor` (zxid-floor.ts). */
@@ -176,17 +183,24 @@ export class CommandForwarder {
   }
 
   /** Proposes a command of the ensemble itself, for which no client waits. */
-  #proposeOwn(op: ZnodeCommand['op'], { timeWallMs = 0, session = NO_SESSION } = {}): void {
+  #proposeOwn(
+    op: ZnodeCommand['op'],
+    { timeWallMs = 0, session = NO_SESSION, onRejected }: OwnProposalOptions = {},
+  ): void {
     const bytes = encodeZnodeCommand({ timeWallMs, session, owner: null, order: 0, identities: null, op })
-    this.#queuedProposals.push({ bytes, from: null, connection: NO_CONNECTION })
+    this.#queuedProposals.push({ bytes, from: null, connection: NO_CONNECTION, onRejected })
   }
 
-  /** Proposes the founding entry, which gives a new ensemble its id and secret. */
-  found(ensemble: EnsembleIdentity): void {
+  /**
+   * Proposes the founding entry, which gives a new ensemble its id and secret. Calls `onRejected` if Raft does
+   * not append it.
+   */
+  found(ensemble: EnsembleIdentity, onRejected: () => void): void {
     this.#queuedProposals.push({
       bytes: encodeFoundingEntry(ensemble),
       from: null,
       connection: NO_CONNECTION,
+      onRejected,
     })
   }
 
@@ -207,9 +221,9 @@ export class CommandForwarder {
   /** Handles a proposal of the last batch that Raft has not appended. */
   onRejected(id: ProposalId): void {
     const proposal = this.#proposing[id]
-    // If no client waits for the rejected command, this coordinator created it, and there is nobody to tell.
-    if (proposal === undefined || proposal.connection === NO_CONNECTION) return
-    if (proposal.from === null) this.onLost(proposal.connection)
+    if (proposal === undefined) return
+    if (proposal.connection === NO_CONNECTION) proposal.onRejected?.()
+    else if (proposal.from === null) this.onLost(proposal.connection)
     else this.#services.sendRejected(proposal.from, proposal.connection)
   }
 

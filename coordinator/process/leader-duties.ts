@@ -41,7 +41,7 @@ export class LeaderDuties {
   #expiryDue = false
   /**
    * The Raft term in which this coordinator last proposed the founding entry, which gives a new ensemble its
-   * id and secret.
+   * id and secret. It is null again if Raft has rejected that entry.
    */
   #foundedInTerm: number | null = null
   /** The ports of the only member of an ensemble, until they have been compared with those in the log. */
@@ -118,7 +118,9 @@ export class LeaderDuties {
     // and know that no earlier leader has already chosen the ensemble's id and secret.
     if (commit < role.noopIndex || this.#foundedInTerm === term) return
     this.#foundedInTerm = term
-    forwarder.found(environment.secrets.newEnsemble())
+    forwarder.found(environment.secrets.newEnsemble(), () => {
+      this.#foundedInTerm = null
+    })
   }
 
   /** Proposes at most one change of the members. Storing their addresses comes first, and a `reconfig` last. */
@@ -140,7 +142,7 @@ export class LeaderDuties {
     if (admitting !== null) return raftHost.changeMembership(admitting)
     const step = this.#reconfigurer.next(raftHost.raft, machine.tree.reconfig, nowMs)
     if (step?.type === 'change') raftHost.changeMembership(step.members)
-    else if (step?.type === 'abandon') forwarder.abandonReconfig()
+    else if (step?.type === 'abandon') forwarder.abandonReconfig(() => this.#reconfigurer.onAbandonRejected())
   }
 
   /** Returns the membership that admits further directories, if one is due. */

@@ -35,6 +35,8 @@ export class EnsembleReconfigurer {
   readonly #timeoutMs: number
   /** The members that the running `reconfig` requests, as rows of `/zookeeper/config`. */
   #goalText: string | null = null
+  /** The term in which this leader took up `#goalText`. Its proposals of earlier terms may be lost. */
+  #goalTerm = 0
   #sinceMs = 0
   #abandoned = false
   /**
@@ -70,8 +72,9 @@ export class EnsembleReconfigurer {
         ? this.#correctElectionPorts(current)
         : null
     }
-    if (this.#goalText !== goalText) {
+    if (this.#goalText !== goalText || this.#goalTerm !== raft.term) {
       this.#goalText = goalText
+      this.#goalTerm = raft.term
       this.#sinceMs = nowMs
       this.#abandoned = false
     }
@@ -81,6 +84,11 @@ export class EnsembleReconfigurer {
     const step = this.#step(raft, role, { goal, present: current.members }, nowMs)
     this.#abandoned = step?.type === 'abandon'
     return step
+  }
+
+  /** Handles that Raft has rejected the step `abandon`, so that `next` decides again. */
+  onAbandonRejected(): void {
+    this.#abandoned = false
   }
 
   /**

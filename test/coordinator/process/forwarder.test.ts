@@ -1,16 +1,21 @@
 import { expect, test } from 'vitest'
+import { decodeFoundingEntry } from '../../../coordinator/process/ensemble.ts'
 import { CommandForwarder } from '../../../coordinator/process/forwarder.ts'
+import { LeaderDuties } from '../../../coordinator/process/leader-duties.ts'
+import { rowToRaftMember } from '../../../coordinator/process/member-addresses.ts'
 import { asProposalId, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
 import {
   decodeZnodeCommand,
   encodeZnodeCommand,
   type ZnodeCommand,
 } from '../../../coordinator/znodes/command.ts'
+import { parseEnsembleRows } from '../../../coordinator/znodes/ensemble-rows.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 
 /** The time with which the leader stamps commands. */
 const WALL_MS = 1234
 const SELF = asRaftMemberId('coordinator-1')
+const ENSEMBLE = { id: 'ensemble', secret: new Uint8Array(32) }
 const OTHER = asRaftMemberId('coordinator-2')
 
 /**
@@ -165,4 +170,56 @@ test('a malformed command is a FrameError', () => {
   const { forwarder } = newForwarder()
   forwarder.onRole(OTHER, asTerm(3))
   expect(() => forwarder.onForwarded(OTHER, Uint8Array.of(1, 2, 3))).toThrow(FrameError)
+})
+
+/**
+ * Creates a leader whose ensemble has no id yet, and whose `reconfig` times out after 10 ms, because the new
+ * member never answers. `proposalsAt` ends an event loop iteration, and returns the types of its proposals.
+ */
+function newLeader() {
+  const { forwarder } = newForwarder()
+  const reconfig = [1, 2].map((n) => `server.${n}=h${n}:2881:3881:participant;h${n}:2181`).join('\n')
+  const members = (parseEnsembleRows(reconfig) ?? []).map((row) => ({
+    ...rowToRaftMember(row, []),
+    voter: row.number === 1,
+  }))
+  const role = { type: 'leader', noopIndex: 1, transfer: null, progress: new Map() }
+  const raft = { role, term: 1, commit: 1, memberships: [{ index: 1, members }] }
+  const duties = new LeaderDuties({
+    settings: { reconfigTimeoutMs: 10 },
+    environment: { secrets: { newEnsemble: () => ENSEMBLE } },
+    machine: { ensemble: null, tree: { reconfig } },
+    raftHost: { raft },
+    forwarder,
+  } as unknown as ConstructorParameters<typeof LeaderDuties>[0])
+  const proposalsAt = (nowMs: number) => {
+    duties.onIterationEnd(nowMs)
+    return forwarder
+      .takeProposals()
+      .map(({ command: bytes }) =>
+        decodeFoundingEntry(bytes) ? 'founding' : decodeZnodeCommand(bytes).op.type,
+      )
+  }
+  return { forwarder, raft, proposalsAt }
+}
+
+test('the leader proposes the founding entry again only if Raft has rejected it', () => {
+  const { forwarder, proposalsAt } = newLeader()
+  expect(proposalsAt(0)).toEqual(['founding'])
+  forwarder.onRejected(asProposalId(0))
+  expect(proposalsAt(1)).toEqual(['founding'])
+  expect(proposalsAt(2)).toEqual([])
+})
+
+test('the leader abandons a reconfig again if Raft has rejected that, or in a later term', () => {
+  const { forwarder, raft, proposalsAt } = newLeader()
+  proposalsAt(0)
+  expect(proposalsAt(20)).toEqual(['abandon-reconfig'])
+  forwarder.onRejected(asProposalId(0))
+  expect(proposalsAt(21)).toEqual(['abandon-reconfig'])
+  expect(proposalsAt(22)).toEqual([])
+  // The entry is lost with the leadership. After its next election, the leader waits for the timeout again.
+  raft.term = 3
+  expect(proposalsAt(30)).toEqual(['founding'])
+  expect(proposalsAt(50)).toEqual(['abandon-reconfig'])
 })
