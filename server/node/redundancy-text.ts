@@ -17,9 +17,9 @@ export function redundancyText(
   registered: readonly string[],
   idleCoordinators: readonly number[] = [],
 ): string {
-  const copiesByChain = configurations.map(
-    (chain) => servingMembers(chain).filter(({ server }) => registered.includes(server)).length,
-  )
+  const copiesByChain = configurations
+    .filter(({ removed }) => !removed)
+    .map((chain) => servingMembers(chain).filter(({ server }) => registered.includes(server)).length)
   const copies = copiesByChain.length === 0 ? 0 : Math.min(...copiesByChain)
   const wantedCopies = cluster?.replicationFactor ?? copies
   const voters = rows.filter(({ role }) => role === 'participant')

@@ -32,6 +32,17 @@ test('a node that is not redundant asks for three running nodes only if fewer ru
   expect(text('n1', 'n2', 'n3')).toContain('see `catenary health`')
 })
 
+test('a node does not count the copies of a removed chain', () => {
+  const servers = ['n1', 'n2', 'n3']
+  const members = servers.map((server) => ({ server, incarnation: 1, serving: true }))
+  const configurations = [
+    { chain: 'c0', epoch: 1, members, joining: null, slots: [] },
+    { chain: 'c1', epoch: 2, members: [], joining: null, slots: [], removed: true as const },
+  ]
+  const status = statusOfServer('n1', { cluster: CLUSTER, configurations })
+  expect(redundancyText(status, { rows: [], roster: [] }, servers)).toContain('3 of 3 copies')
+})
+
 test('a node says so if the cluster is set to keep one copy', () => {
   const single = statusOfServer('n1', { cluster: { ...CLUSTER, replicationFactor: 1 } })
   expect(redundancyText(single, { rows: [], roster: [] }, ['n1'])).toContain('is set to keep one copy')
