@@ -14,7 +14,11 @@ import { formatSecretFileText, parseSecretFileText, readSecretFile } from '../..
 import type { ProcessTlsCertificates } from '../../runtime/security/tls.ts'
 import { checkDirectoryFormat, READABLE_DIRECTORY_FORMATS } from '../../storage/directory/directory-format.ts'
 import { KEEP_DIRECTORY_ADVICE } from '../../storage/directory/directory-identity.ts'
-import { type DirectoryLock, lockDirectory } from '../../storage/directory/directory-lock.ts'
+import {
+  DirectoryInUseError,
+  type DirectoryLock,
+  lockDirectory,
+} from '../../storage/directory/directory-lock.ts'
 import { writeFileAtomically } from '../../storage/files/atomic-file.ts'
 import { hasWrongChecksum, withChecksum } from '../../storage/files/checked-json.ts'
 import { syncPath } from '../../storage/files/directories.ts'
@@ -172,8 +176,9 @@ export class NodeDirectory {
   addFirstToken(record: TokenRecord): boolean {
     try {
       this.lock()
-    } catch {
-      return false // the running node holds the lock
+    } catch (error) {
+      if (error instanceof DirectoryInUseError) return false // the running node holds the lock
+      throw error
     }
     const { coordinator, firstTokens } = this.state
     if (coordinator === 'founding') this.update({ firstTokens: [...firstTokens, record] })

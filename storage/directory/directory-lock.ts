@@ -16,6 +16,9 @@ export interface DirectoryLock {
   release(): void
 }
 
+/** Another process holds the lock of a directory. */
+export class DirectoryInUseError extends Error {}
+
 /** This file only names the holder, for operators and for the error message. */
 export const LOCK_HOLDER_FILE = 'lock'
 const holderSchema = v.object({ pid: v.number(), host: v.string() })
@@ -26,13 +29,13 @@ const OPEN_WITH_LOCK = 0x20
 /**
  * Locks a directory for this process, against all others of this machine.
  *
- * @throws {Error} naming the process that holds it.
+ * @throws {DirectoryInUseError} naming the process that holds it.
  */
 export function lockDirectory(directory: string): DirectoryLock {
   const file = join(directory, LOCK_HOLDER_FILE)
   let fd = tryLock(directory)
   if (fd === null)
-    throw new Error(
+    throw new DirectoryInUseError(
       `data directory ${directory} is in use by ${describeHolder(file)}. ` +
         'Stop that process, or give this one a directory of its own.',
     )

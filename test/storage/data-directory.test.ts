@@ -8,6 +8,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import { packageVersion } from '../../runtime/package-version.ts'
 import { startDevStore } from '../../server/node/local/dev-store.ts'
 import { NodeDirectory } from '../../server/node/node-directory.ts'
+import { newTokenRecord } from '../../server/node/token.ts'
 import { openDataDirectory } from '../../storage/directory/data-directory.ts'
 import { READABLE_DIRECTORY_FORMATS } from '../../storage/directory/directory-format.ts'
 import { FormatError } from '../../storage/files/format-error.ts'
@@ -177,6 +178,14 @@ describe('lock', () => {
     first.close()
     openAsN1().close()
     expect(fs.readdirSync(path)).toEqual(['identity.json'])
+  })
+
+  test('a first token takes only a held lock for a running node, and reports any other failure', () => {
+    const addToken = (to: string) => new NodeDirectory(to).addFirstToken(newTokenRecord())
+    const holder = openAsN1()
+    expect(addToken(path)).toBe(false)
+    holder.close()
+    expect(() => addToken(join(path, 'missing'))).toThrow('cannot be used: ENOENT')
   })
 
   test('a frozen holder keeps it, even without the file that names it; its death frees it', async () => {
