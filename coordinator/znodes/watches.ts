@@ -115,25 +115,25 @@ export class ConnectionWatchRegistry {
    * has too many watches.
    */
   add(kind: WatchKind, path: string, connection: number): boolean {
-    return this.#add(kind, path, connection, standard)
+    return this.#add([kind], path, connection, standard)
   }
 
   /** Registers a persistent watch. Returns false if the connection has too many watches. */
   addPersistent(mode: PersistentMode, path: string, connection: number): boolean {
-    if (!this.#add('data', path, connection, WATCH_MODES[mode])) return false
-    return mode === 'recursive' || this.#add('child', path, connection, persistent)
+    return this.#add(mode === 'recursive' ? ['data'] : ['data', 'child'], path, connection, WATCH_MODES[mode])
   }
 
-  #add(kind: WatchKind, path: string, connection: number, mode: WatchMode): boolean {
-    const table = this.#tables[kind]
-    if (!table.has(path, connection)) {
+  /** Adds a watch to all of these tables, or to none if that would exceed a limit. */
+  #add(kinds: readonly WatchKind[], path: string, connection: number, mode: WatchMode): boolean {
+    const addedCount = kinds.filter((kind) => !this.#tables[kind].has(path, connection)).length
+    if (addedCount > 0) {
       const { data, child } = this.#tables
-      const bytes = data.bytesOf(connection) + child.bytesOf(connection) + path.length
+      const count = this.countOf(connection) + addedCount
+      const bytes = data.bytesOf(connection) + child.bytesOf(connection) + addedCount * path.length
       const { watchesPerConnectionMax, watchBytesPerConnectionMax } = this.#limits
-      if (this.countOf(connection) >= watchesPerConnectionMax || bytes > watchBytesPerConnectionMax)
-        return false
+      if (count > watchesPerConnectionMax || bytes > watchBytesPerConnectionMax) return false
     }
-    table.add(path, connection, mode)
+    for (const kind of kinds) this.#tables[kind].add(path, connection, mode)
     return true
   }
 

@@ -97,9 +97,13 @@ describe('persistent watches', () => {
   test('count towards the limits on the number and the bytes of watches', () => {
     // A persistent watch counts as two watches, one for data and one for children. So it exceeds a limit of
     // one.
-    expect(
-      new ConnectionWatchRegistry({ watchesPerConnectionMax: 1 }).addPersistent('persistent', '/a', 1),
-    ).toBe(false)
+    const small = new ConnectionWatchRegistry({ watchesPerConnectionMax: 1 })
+    expect(small.addPersistent('persistent', '/a', 1)).toBe(false)
+    expect(small.count, 'a refused watch leaves nothing behind').toBe(0)
+    small.add('data', '/a', 1)
+    expect(small.addPersistent('persistent', '/a', 1)).toBe(false)
+    expect(small.has(WATCHER_TYPES.persistent, '/a', 1)).toBe(false)
+    expect(small.has(WATCHER_TYPES.data, '/a', 1), 'an earlier watch stays').toBe(true)
     // Each connection may have 100 watches, with 10 bytes of paths in all.
     const watches = new ConnectionWatchRegistry({
       watchesPerConnectionMax: 100,
