@@ -88,6 +88,8 @@ export interface ZnodeTree {
   readonly quotaPaths: Set<string>
   /** Bytes of all paths and data. */
   dataBytes: number
+  /** Memory that all access lists take. */
+  aclBytes: number
   /**
    * The list of coordinators that the running `reconfig` aims for, or null if no change
    * is running.
@@ -124,6 +126,7 @@ export const emptyTree = (zxid: number): ZnodeTree => ({
   expiringPaths: new Set(),
   quotaPaths: new Set(),
   dataBytes: 0,
+  aclBytes: 0,
   reconfig: null,
 })
 
@@ -191,6 +194,7 @@ export function znodeStat(node: Znode): Stat {
 export function addZnodeToPathIndex(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.set(path, node)
   tree.dataBytes += sizeOf(path, node)
+  tree.aclBytes += aclMemoryBytes(node.acl)
 }
 
 export function replaceZnodeData(tree: ZnodeTree, node: Znode, data: Uint8Array | null): void {
@@ -198,12 +202,26 @@ export function replaceZnodeData(tree: ZnodeTree, node: Znode, data: Uint8Array 
   node.data = data
 }
 
-/** Memory that a znode takes besides its path and data, measured with 200,000 znodes. */
+export function replaceZnodeAcl(tree: ZnodeTree, node: Znode, acl: readonly Acl[]): void {
+  tree.aclBytes += aclMemoryBytes(acl) - aclMemoryBytes(node.acl)
+  node.acl = acl
+}
+
+/** Memory that an entry of an access list takes besides its scheme and id, measured with 200,000 entries. */
+const ACL_ENTRY_BYTES = 125
+
+/** The open access list takes no memory, because all znodes share one object for it. */
+const aclMemoryBytes = (acl: readonly Acl[]): number =>
+  acl === OPEN_ACL
+    ? 0
+    : acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + id.scheme.length + id.id.length, 0)
+
+/** Memory that a znode takes besides its path, data and access list, measured with 200,000 znodes. */
 const ZNODE_BYTES = 600
 
 /** Memory that all znodes take. */
-export const treeMemoryBytes = ({ dataBytes, nodes }: ZnodeTree): number =>
-  dataBytes + nodes.size * ZNODE_BYTES
+export const treeMemoryBytes = ({ dataBytes, aclBytes, nodes }: ZnodeTree): number =>
+  dataBytes + aclBytes + nodes.size * ZNODE_BYTES
 
 const sizeOf = (path: string, { data }: Znode): number => path.length + (data?.length ?? 0)
 
@@ -236,6 +254,7 @@ export function insertZnodeIntoTree(tree: ZnodeTree, path: string, node: Znode):
 export function deleteZnodeFromTree(tree: ZnodeTree, path: string, node: Znode): void {
   tree.nodes.delete(path)
   tree.dataBytes -= sizeOf(path, node)
+  tree.aclBytes -= aclMemoryBytes(node.acl)
   adjustDescendantCounts(node, -1)
   node.parent?.children.delete(lastPathSegment(path))
   node.parent = null

@@ -18,7 +18,7 @@ import {
   type ZnodeOpOutcome,
   type ZnodeTransaction,
 } from './transaction.ts'
-import { replaceZnodeData, znodeAt, znodeStat } from './tree.ts'
+import { replaceZnodeAcl, replaceZnodeData, znodeAt, znodeStat } from './tree.ts'
 
 /** In a request, this version matches every znode. */
 export const ANY_VERSION = -1
@@ -126,7 +126,7 @@ export function applySetAcl(
   if (node === undefined) return errorOutcome('NoNode')
   if (!isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.admin, txn.identities)) return errorOutcome('NoAuth')
   if (!versionMatches(version, node.aclVersion)) return errorOutcome('BadVersion')
-  node.acl = acl
+  replaceZnodeAcl(txn.tree, node, acl)
   node.aclVersion = nextZnodeVersion(node.aclVersion)
   return okOutcome({ type: 'setACL', stat: znodeStat(node) })
 }

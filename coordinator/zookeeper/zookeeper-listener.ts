@@ -401,15 +401,18 @@ export class ZookeeperListener {
 
   /**
    * Whether this request is allowed although the tree has reached its memory limit. A trusted connection may
-   * still store data anywhere, and any other only below `CLUSTER_ROOT_PATH`, because the chains depend on
-   * those few small znodes. Without a limit, too many znodes would crash all coordinators, and again at each
-   * restart.
+   * still store data and access lists anywhere, and any other only below `CLUSTER_ROOT_PATH`, because the
+   * chains depend on those few small znodes. Without a limit, too many znodes would crash all coordinators,
+   * and again at each restart.
    */
   #isAllowedWhenFull({ isTrusted }: ClientConnection, request: ZkRequest): boolean {
     const ops = request.type === 'multi' ? request.ops : [request]
     return (
       isTrusted ||
-      ops.every((op) => !('path' in op && 'data' in op) || op.path.startsWith(`${CLUSTER_ROOT_PATH}/`))
+      ops.every(
+        (op) =>
+          !('path' in op && ('data' in op || 'acl' in op)) || op.path.startsWith(`${CLUSTER_ROOT_PATH}/`),
+      )
     )
   }
 

@@ -5,6 +5,7 @@
 import { afterEach, expect, test } from 'vitest'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
+import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { Ensemble } from './ensemble.ts'
 import { Disconnected, RawClient } from './raw-client.ts'
@@ -54,6 +55,23 @@ test('a full tree accepts only the cluster’s own znodes, until something is de
 
   await unauthenticated.delete('/large')
   expect(await unauthenticated.create('/one-more', null)).toBe('/one-more')
+})
+
+test('access lists count towards the memory of the tree, and cannot grow in a full one', async () => {
+  const { clientOf } = await start({ treeBytesMax: 10_000 })
+  const [unauthenticated, clusterClient] = [clientOf(), clientOf(CLUSTER_LOGIN)]
+  const refused = { code: 'QUOTA_EXCEEDED' }
+  const large = [...OPEN_ACL, { perms: 1, id: { scheme: 'digest', id: `${'x'.repeat(10_000)}:hash` } }]
+  for (const path of ['/a', '/b']) await unauthenticated.create(path, null)
+  await unauthenticated.setAcl('/a', large)
+  await expect(unauthenticated.setAcl('/b', large)).rejects.toMatchObject(refused)
+
+  // A shorter list frees the memory, and so does a deletion.
+  await clusterClient.setAcl('/a', OPEN_ACL)
+  await unauthenticated.create('/c', null, { acl: large })
+  await expect(unauthenticated.create('/d', null)).rejects.toMatchObject(refused)
+  await unauthenticated.delete('/c')
+  expect(await unauthenticated.create('/d', null)).toBe('/d')
 })
 
 test('at the limit of sessions, a process of the cluster still gets one', async () => {
