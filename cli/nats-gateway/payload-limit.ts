@@ -10,7 +10,7 @@ export const payloadBytesMax = (connection: NatsConnection): number =>
 
 /** Leaves out the longest values until the others fit into `bytesMax`. */
 export function withoutLongestValues(changes: readonly GatewayReply[], bytesMax: number): GatewayReply[] {
-  const lengthOf = (change: GatewayReply) => JSON.stringify(change).length
+  const lengthOf = (change: GatewayReply) => Buffer.byteLength(JSON.stringify(change))
   const longestFirst = changes.map((change, index) => ({ index, length: lengthOf(change) }))
   longestFirst.sort((a, b) => b.length - a.length)
   let bytes = longestFirst.reduce((sum, { length }) => sum + length, 0)

@@ -171,6 +171,13 @@ test('a value that is too large for the broker is left out of changes, and get f
   expect(changes).toEqual([{ chain: 'c0', seq: expect.any(Number), key: 'long', valueOmitted: true }])
 })
 
+test('the length of a value is counted in bytes, and not in characters', async () => {
+  const { positions } = await callGateway('changes', { prefix: 'wide', waitMs: 20 })
+  await client.put('wide', '€'.repeat(400_000))
+  const { changes } = await callGateway('changes', { prefix: 'wide', from: positions, waitMs: 500 })
+  expect(changes).toEqual([{ chain: 'c0', seq: expect.any(Number), key: 'wide', valueOmitted: true }])
+})
+
 test('the gateway serves again after a restart of the broker', async () => {
   await broker.restart()
   await expect
