@@ -167,6 +167,8 @@ export class ChainLog {
   /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */
   forget(chain: ChainId): void {
     this.#tracks.delete(chain)
+    this.#commits.delete(chain)
+    this.#heldChains.delete(chain)
     this.#queued = this.#queued.filter((queued) => queued.chain !== chain)
   }
 

@@ -171,3 +171,16 @@ test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy
   const trimmed = wal.records.slice(lastBeforeAppend - 2)
   expect(restart(trimmed).found).toEqual(lost === 0 ? [entry(3), entry(4)] : [entry(4)])
 })
+
+test('a forgotten chain leaves neither a commit point nor a hold behind', () => {
+  const { wal, log } = logWith()
+  log.append(A, { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } })
+  log.hold(A)
+  log.forget(A)
+  log.write()
+  expect(wal.records).toEqual([])
+
+  log.append(A, entry(1))
+  log.write()
+  expect(wal.records).toHaveLength(1)
+})
