@@ -11,7 +11,7 @@ import {
 } from '../connection/session.ts'
 import { countKeysByDatabase } from '../keys/key-counts.ts'
 import { localKeyCount } from '../keys/key-listing.ts'
-import { REDIS_LISTENER_LIMITS, REDIS_VERSION } from '../listener/settings.ts'
+import { REDIS_VERSION } from '../listener/settings.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
 type Fields = Readonly<Record<string, string | number>>
@@ -42,7 +42,7 @@ function clients({ listener }: RedisSession): Fields {
   return {
     connected_clients: listener.sessionCount,
     cluster_connections: 0,
-    maxclients: REDIS_LISTENER_LIMITS.connectionsMax,
+    maxclients: listener.connectionsMax,
     blocked_clients: 0,
     tracking_clients: 0,
   }

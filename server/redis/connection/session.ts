@@ -154,6 +154,7 @@ export interface RedisListenerServices {
   readonly port: number
   readonly sessions: Iterable<RedisSession>
   readonly sessionCount: number
+  readonly connectionsMax: number
   /**
    * Returns a user's SCAN cursors. They are kept per user, so that one user's scans cannot evict those of
    * another.

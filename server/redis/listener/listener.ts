@@ -122,6 +122,7 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly memoryLimit: BufferMemoryLimit
   readonly unauthenticated: UnauthenticatedClientLimiter
   readonly pendingReplyMemory: PendingReplyMemory
+  readonly connectionsMax: number
   readonly #connectionSlots: UserQuotas
   /** For each logged-in connection, the user whose quota it counts against. */
   readonly #owners = new Map<RedisClientConnection, string>()
@@ -142,10 +143,8 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.pendingReplyMemory = new PendingReplyMemory(
       options.pendingReplyBytesMax ?? REDIS_LISTENER_LIMITS.pendingReplyBytesMax,
     )
-    this.#connectionSlots = new UserQuotas(
-      options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax,
-      MAIN_CONNECTION_SHARE,
-    )
+    this.connectionsMax = options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax
+    this.#connectionSlots = new UserQuotas(this.connectionsMax, MAIN_CONNECTION_SHARE)
     const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = REDIS_LISTENER_LIMITS
     this.unauthenticated = new UnauthenticatedClientLimiter(
       options.unauthenticated ?? { countMax, timeoutMs },
@@ -224,8 +223,9 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   get settings(): RedisConfigValues {
-    const { port, proxies } = this
-    return buildRedisConfigValues({ host: this.#options.host, port, proxies, events: this.events.classes })
+    const { port, proxies, connectionsMax } = this
+    const events = this.events.classes
+    return buildRedisConfigValues({ host: this.#options.host, port, proxies, events, connectionsMax })
   }
 
   get sessions(): Iterable<RedisClientConnection> {

@@ -118,9 +118,8 @@ export class NodeRedisListener extends RedisListenerCore {
 
   #admits(socket: Socket): boolean {
     this.statistics.connectionsReceived++
-    const { connectionsMax = REDIS_LISTENER_LIMITS.connectionsMax } = this.#options
     if (
-      this.sessionCount < connectionsMax &&
+      this.sessionCount < this.connectionsMax &&
       this.#addressLimiter.admits(socket) &&
       takeClientDescriptor(socket)
     )

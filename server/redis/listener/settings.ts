@@ -87,6 +87,7 @@ export function buildRedisConfigValues(listener: {
   port: number
   proxies: boolean
   events: string
+  connectionsMax: number
 }): RedisConfigValues {
   return new Map<string, string>([
     ['appendonly', 'yes'],
@@ -100,7 +101,7 @@ export function buildRedisConfigValues(listener: {
     ['cluster-enabled', listener.proxies ? 'no' : 'yes'],
     ['databases', String(listener.proxies ? DATABASE_COUNT : 1)],
     ['lfu-log-factor', '10'],
-    ['maxclients', String(REDIS_LISTENER_LIMITS.connectionsMax)],
+    ['maxclients', String(listener.connectionsMax)],
     ['maxmemory', '0'],
     ['maxmemory-policy', 'noeviction'],
     ['notify-keyspace-events', listener.events],

@@ -225,3 +225,15 @@ test('a client may send a whole pipeline before it reads the first reply', async
   })
   expect(read).toBe(bytes)
 })
+
+test('CONFIG GET and INFO report the configured limit of connections', async () => {
+  const { socket, closed } = dial(await start({ bounds: { connectionsMax: 6 } }))
+  let replies = ''
+  socket.on('data', (chunk) => {
+    replies += chunk
+  })
+  socket.write('CONFIG GET maxclients\r\nINFO clients\r\nQUIT\r\n')
+  await closed
+  expect(replies).toContain('maxclients\r\n$1\r\n6\r\n')
+  expect(replies).toContain('maxclients:6\r\n')
+})
