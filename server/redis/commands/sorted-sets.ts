@@ -203,12 +203,8 @@ const SORTED_SET_ADAPTER: CollectionTypeAdapter = {
   formatForScan: (value) => encodeLatin1(formatDouble(parseStoredScore(value))),
 }
 
-/** The name, the key, five options, a score and a member. */
-const INCR_ARGUMENTS_MAX = 9
-
 /** Whether a ZADD has the option INCR. The options end at the first score. */
 function hasIncrOption(args: RespRequestArguments): boolean {
-  if (args.count > INCR_ARGUMENTS_MAX) return false
   for (let i = 2; i < args.count && isOption(args.upper(i)); i++) if (args.upper(i) === 'INCR') return true
   return false
 }

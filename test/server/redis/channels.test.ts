@@ -123,9 +123,10 @@ describe('keyspace events', () => {
   test('each command on a sorted set causes its own event', async () => {
     await writer.ask('ZADD', 'z', '1', 'a', '2', 'b')
     await writer.ask('ZINCRBY', 'z', '1', 'b')
+    await writer.ask('ZADD', 'z', 'XX', 'XX', 'XX', 'XX', 'XX', 'INCR', '1', 'b')
     await writer.ask('ZPOPMIN', 'z')
     await writer.ask('DEL', 'z')
-    await expectEvents('z', ['zadd', 'zincr', 'zpopmin', 'del'])
+    await expectEvents('z', ['zadd', 'zincr', 'zincr', 'zpopmin', 'del'])
   })
 
   test('with the setting Ex, only an expiry causes an event', async () => {
