@@ -79,13 +79,14 @@ export class LuaScriptInterpreter {
     sandbox.lua.begin(meter)
     try {
       const result = action(sandbox)
-      sandbox.lua.meter = null
       if (sandbox.lua.memoryBytes > KEPT_MEMORY_BYTES_MAX) this.#discardSandbox()
       return result
     } catch (thrown) {
       if (thrown instanceof ScriptRefusedError) throw thrown
       this.#discardSandbox()
       throw toScriptError(thrown)
+    } finally {
+      sandbox.lua.meter = null
     }
   }
 

@@ -108,8 +108,8 @@ export class LuaVm {
   /** Prepares the next script. */
   begin(meter: WorkMeter): void {
     this.scriptCount++
-    this.meter = meter
     meter.spend(0) // throws if earlier commands have already exceeded the limit
+    this.meter = meter
   }
 
   /**

@@ -1,6 +1,7 @@
 /** A script is stopped by the count of its work, in Lua's own code and in the libraries. */
-import { expect, test } from 'vitest'
+import { expect, onTestFinished, test, vi } from 'vitest'
 import { LuaScriptInterpreter } from '../../../../server/redis/lua/interpreter.ts'
+import { LuaVm } from '../../../../server/redis/lua/lua-vm.ts'
 import { tooMuchLua, WORK_UNITS_MAX, WorkMeter } from '../../../../server/redis/programs/work-meter.ts'
 import { ReplyWriter } from '../../../../server/redis/resp/reply-writer.ts'
 import { luaMeter } from '../../../support/program-host.ts'
@@ -70,4 +71,11 @@ test.each([
   "local s = ('x'):rep(4 * 2^20) return redis.call('del', s, s, s)",
 ])('a script is stopped if a library function would build too long a string: %s', (source) => {
   expect(() => run(source)).toThrow('needs a string of more than')
+})
+
+test('the sandbox does not keep the meter of a refused script', () => {
+  const begin = vi.spyOn(LuaVm.prototype, 'begin')
+  onTestFinished(() => begin.mockRestore())
+  expect(() => run('return (')).toThrow('Error compiling script')
+  expect(begin.mock.contexts[0]).toHaveProperty('meter', null)
 })
