@@ -197,15 +197,9 @@ class BlockSequenceChecker {
     }
   }
 
-  #endChain({ chain, items }: BackupChainTrailer): void {
-    const chainCounts = this.#chainCounts
-    if (
-      chain !== this.#currentChain?.chain ||
-      items !== chainCounts.items ||
-      this.#currentChain.keys !== chainCounts.keys
-    )
-      throw new BackupDamagedError(`${chain} has ${chainCounts.items} items; it should have ${items}`)
-    this.#itemCount += items
+  #endChain(trailer: BackupChainTrailer): void {
+    checkChainEnd(this.#currentChain, trailer, this.#chainCounts)
+    this.#itemCount += trailer.items
     this.#currentChain = null
   }
 
@@ -219,6 +213,22 @@ class BlockSequenceChecker {
       )
     return { head: this.#header, chains: this.#chains, end: this.#trailer }
   }
+}
+
+/**
+ * Checks a chain's trailer against its header, and both against the items and keys that were counted.
+ * @throws {BackupDamagedError} with a message that says what differs.
+ */
+export function checkChainEnd(
+  header: BackupChainHeader | null,
+  { chain, items }: BackupChainTrailer,
+  counted: { readonly items: number; readonly keys: number },
+): asserts header is BackupChainHeader {
+  if (header?.chain !== chain) throw new BackupDamagedError(`the end of ${chain} has no matching beginning`)
+  if (counted.items !== items)
+    throw new BackupDamagedError(`${chain} has ${counted.items} items; it should have ${items}`)
+  if (counted.keys !== header.keys)
+    throw new BackupDamagedError(`${chain} has ${counted.keys} keys; it should have ${header.keys}`)
 }
 
 /**

@@ -31,6 +31,7 @@ import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata
 import { httpFailureText, httpGet } from '../../transport/http-get.ts'
 import type { TlsOptions } from '../../transport/tls-options.ts'
 import { OutputError } from '../output/output-file.ts'
+import { checkChainEnd } from './backup-file.ts'
 import { BackupWriter } from './backup-writer.ts'
 import { assignSlots, type BackupSource, listStaleSources } from './stale-copies.ts'
 import type { ZnodeBackup } from './znode-backup.ts'
@@ -335,9 +336,7 @@ async function copyFromResponse(
     }
     writer.write(block.bytes)
     if (block.type !== 'chain-end') continue
-    const trailer = parseJsonBlock(backupChainTrailerSchema, block)
-    if (header === null || trailer.items !== items || header.keys !== keys)
-      throw new BackupDamagedError(`only ${items} of ${trailer.items} items arrived`)
+    checkChainEnd(header, parseJsonBlock(backupChainTrailerSchema, block), { items, keys })
     writer.addItems(items)
     return header
   }

@@ -1,11 +1,16 @@
-/** Writes backups onto file systems that fill up, or have no hard links. */
+/** Writes backups onto file systems that fill up, or have no hard links, and backups with wrong counts. */
 import fs, { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { createServer } from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
+import type { AddressInfo } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { afterEach, beforeEach, expect, test, vi } from 'vitest'
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest'
 import { openBackup, readAndVerifyBackup } from '../../cli/backup/backup-file.ts'
 import { BackupWriter } from '../../cli/backup/backup-writer.ts'
+import { takeBackup } from '../../cli/backup/take-backup.ts'
+import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
+import { type BackupChainTrailer, encodeJsonBlock } from '../../server/data/backup/format.ts'
 
 /** The simulated file system. A write beyond `bytes` fails. */
 const disk = { bytes: 0, hasLinks: true, mayRename: true }
@@ -90,4 +95,38 @@ test('a complete backup that cannot get its name is kept', async () => {
   const message = await backUp().then(String, (error: Error) => error.message)
   const keptPath = /the backup is in (.*)$/.exec(message)?.[1] ?? expect.fail(message)
   await verify(keptPath)
+})
+
+/** Encodes a chain without items, whose header claims this number of keys. */
+const encodeEmptyChain = (keys: number, trailer: BackupChainTrailer): Buffer =>
+  Buffer.concat([
+    encodeJsonBlock('chain', { chain: 'c0', clusterId: 'one', server: 'n1', epoch: 1, seq: 0, keys }),
+    encodeJsonBlock('chain-end', trailer),
+  ])
+
+test.each([
+  { keys: 0, chain: 'c0', items: 2, message: 'c0 has 0 items; it should have 2' },
+  { keys: 2, chain: 'c0', items: 0, message: 'c0 has 0 keys; it should have 2' },
+  { keys: 0, chain: 'c1', items: 0, message: 'the end of c1 has no matching beginning' },
+])('the check of a file names the wrong field: $message', async ({ keys, chain, items, message }) => {
+  const writer = new BackupWriter(file)
+  writer.begin({ format: 3, clusterId: 'one', begunAt: '2030-01-31T12:00:00Z', chains: ['c0'] })
+  writer.write(encodeEmptyChain(keys, { chain, items }))
+  await writer.finish()
+  writer.close()
+  await expect(verify(file)).rejects.toThrow(message)
+})
+
+test('a backup says so if a server sends the wrong number of keys', async () => {
+  const http = createServer((_, response) => response.end(encodeEmptyChain(2, { chain: 'c0', items: 0 })))
+  onTestFinished(() => void http.close())
+  await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve))
+  const chain = asChainId('c0')
+  const member = { server: asServerId('n1'), incarnation: asIncarnation(1), serving: true, leaving: false }
+  const cluster = {
+    options: { clusterId: 'one', protocolVersion: 11 },
+    chains: [{ chain, config: { chain, epoch: asEpoch(1), members: [member], joining: null, slots: [] } }],
+    servers: new Map([['n1', { host: '127.0.0.1', httpPort: (http.address() as AddressInfo).port }]]),
+  }
+  await expect(takeBackup(file, async () => cluster)).rejects.toThrow('c0 has 0 keys; it should have 2')
 })
