@@ -1,4 +1,6 @@
 import { readFileSync } from 'node:fs'
+import { dirname } from 'node:path'
+import { fileURLToPath } from 'node:url'
 
 let cachedVersion: string | null = null
 
@@ -7,18 +9,22 @@ let cachedVersion: string | null = null
  * and from dist.
  */
 export function packageVersion(): string {
-  cachedVersion ??= readVersion()
+  cachedVersion ??= findPackage()?.version ?? 'unknown'
   return cachedVersion
 }
 
-function readVersion(): string {
+/** Returns the directory that holds the package.json of the catenary package, or null if there is none. */
+export const packageDirectory = (): string | null => findPackage()?.directory ?? null
+
+function findPackage(): { readonly directory: string; readonly version: string } | null {
   for (const path of ['../package.json', '../../package.json']) {
     try {
-      const { name, version } = JSON.parse(readFileSync(new URL(path, import.meta.url), 'utf8'))
-      if (name === 'catenary') return version
+      const file = fileURLToPath(new URL(path, import.meta.url))
+      const { name, version } = JSON.parse(readFileSync(file, 'utf8'))
+      if (name === 'catenary') return { directory: dirname(file), version }
     } catch {
       // the file is not at this path, so try the other one
     }
   }
-  return 'unknown'
+  return null
 }

@@ -1,21 +1,23 @@
 import { execFileSync } from 'node:child_process'
-import { dirname } from 'node:path'
-import { fileURLToPath } from 'node:url'
-import { packageVersion } from '../../runtime/package-version.ts'
+import { packageDirectory, packageVersion } from '../../runtime/package-version.ts'
 
 /**
  * Returns the git commit of the running code, followed by "and changes" if there are uncommitted changes.
- * Without git, returns the package version.
+ * Without git, or if the package is not the root of a repository, returns the package version.
  */
-export function describeCodeRevision(): string {
+export function describeCodeRevision(directory = packageDirectory()): string {
+  const version = `version ${packageVersion()}`
+  if (directory === null) return version
   const git = (...words: string[]) =>
-    execFileSync('git', ['-C', dirname(fileURLToPath(import.meta.url)), ...words], {
+    execFileSync('git', ['-C', directory, ...words], {
       encoding: 'utf8',
       stdio: ['ignore', 'pipe', 'ignore'],
     }).trim()
   try {
+    // A repository that begins above the package belongs to the application that has installed it.
+    if (git('rev-parse', '--show-prefix') !== '') return version
     return git('rev-parse', '--short', 'HEAD') + (git('status', '--porcelain') === '' ? '' : ' and changes')
   } catch {
-    return `version ${packageVersion()}`
+    return version
   }
 }
