@@ -16,6 +16,7 @@ import {
   asSessionRequestNumber,
 } from '../../../protocol/ids.ts'
 import { ChainInvariantObserver } from '../../../workbench/sim/observer/chain-observer.ts'
+import { CommittedLog } from '../../../workbench/sim/observer/committed-log.ts'
 import type { InvariantObserverOptions } from '../../../workbench/sim/observer/view.ts'
 
 const CHAIN = asChainId('c0')
@@ -394,4 +395,13 @@ describe('leases', () => {
     world.publish(config(2, 'n1 n2'))
     expect(() => world.observer.versionAnswered(world.at('n3'))).toThrow(/ReadUnderLease.*n3.*version query/)
   })
+})
+
+test('a history has a loss only if a return to a position drops an entry', () => {
+  const log = new CommittedLog(CHAIN)
+  for (const seq of [1, 2]) log.push(entry(seq), 'n1')
+  expect(log.returnTo(entry(2))).toBe(true)
+  expect(log.hasLosses).toBe(false)
+  expect(log.returnTo(entry(1))).toBe(true)
+  expect([log.hasLosses, log.last]).toEqual([true, 1])
 })

@@ -101,7 +101,8 @@ export class CommittedLog {
    */
   returnTo(position: LogPosition): boolean {
     const history = [this.#entries, ...this.#historiesBeforeLoss].find((one) => hasPosition(one, position))
-    if (history !== undefined) this.#replaceBy(history.slice(0, position.seq))
+    if (history === this.#entries) this.forgetAbove(position.seq)
+    else if (history !== undefined) this.#replaceBy(history.slice(0, position.seq))
     return history !== undefined
   }
 
