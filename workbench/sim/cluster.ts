@@ -616,11 +616,12 @@ export class SimCluster extends SimWorld {
   protected override onBug(process: SimProcess, error: unknown): void {
     // The failure's text begins with the name of the process, so remove that name from the error's message.
     const what = error instanceof Error ? error.message.replace(`: ${process.name}: `, ': ') : String(error)
-    this.fail(
-      failureKindOf(error),
-      `${process.name}: ${what}`,
-      error instanceof Error ? stackWithoutMessage(error) : '',
-    )
+    this.failWithError(error, `${process.name}: ${what}`)
+  }
+
+  /** Fails the run because of an exception. Its class decides the kind, and its stack trace is kept. */
+  failWithError(error: unknown, what = error instanceof Error ? error.message : String(error)): void {
+    this.fail(failureKindOf(error), what, error instanceof Error ? stackWithoutMessage(error) : '')
   }
 
   /** Records a failure. Only the first one is kept. */

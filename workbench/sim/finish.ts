@@ -63,7 +63,7 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
     cluster.groupObserver?.checkWholeState()
     checkStoresForLeaks(cluster)
   } catch (error) {
-    cluster.fail('invariant', error instanceof Error ? error.message : String(error))
+    cluster.failWithError(error)
   }
 }
 

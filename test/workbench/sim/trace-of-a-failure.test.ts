@@ -1,5 +1,6 @@
 import { beforeAll, expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
+import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
 
@@ -10,7 +11,7 @@ const trace = new HashedEventTrace((atUs, who, what) => lines.push(`${atUs} ${wh
 let cluster: SimCluster
 let hashAtFailure: string
 
-// All tests look at one run, in which n1 throws an error, and n2 crashes afterwards.
+// Most tests look at one run, in which n1 throws an error, and n2 crashes afterwards.
 beforeAll(async () => {
   cluster = new SimCluster({ rng: new Rng(7), trace })
   cluster.boot()
@@ -39,4 +40,15 @@ test('the failure has its time and a stack trace', () => {
 
 test('events after the failure still change the hash of the trace', () => {
   expect(trace.hash).not.toBe(hashAtFailure)
+})
+
+test('an unexpected error in the final checks is a bug, and keeps its stack trace', async () => {
+  const ending = new SimCluster({ rng: new Rng(1) })
+  expect(await ending.begin()).toBe(true)
+  ending.observer.checkWholeState = () => {
+    throw new TypeError('out of luck')
+  }
+  await stopClientsAndRunFinalChecks(ending)
+  expect(ending.failure).toMatchObject({ kind: 'bug', what: 'out of luck' })
+  expect(ending.failure?.details).toMatch(/^ {4}at /)
 })
