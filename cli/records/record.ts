@@ -1,6 +1,6 @@
 /**
  * One record of `import` and `export`: `{"key": "a", "value": "b"}`. Bytes that are not UTF-8 are in
- * `keyBase64` and `valueBase64`. `expiresAt` is an ISO 8601 time.
+ * `keyBase64` and `valueBase64`. `expiresAt` is an ISO 8601 time with a time zone.
  *
  * A hash is `{"key": "a", "type": "hash", "fields": {"name": "value"}}`, and `MEMBER_FIELDS` shows the other
  * types. A large collection has several records: those with `"more": true` add members to it.
@@ -172,11 +172,31 @@ function describeJsonType(value: unknown): string {
   return Array.isArray(value) ? 'an array' : `a ${typeof value}`
 }
 
+/**
+ * Matches an ISO 8601 date and time with a time zone. A year after 9999 has a sign and six digits, as
+ * `toISOString` writes it.
+ */
+const ISO_TIME = /^(?:\d{4}|\+\d{6})-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/
+
 function parseExpiry(moment: unknown): Date | null {
   if (moment === undefined || moment === null) return null
-  const date = new Date(typeof moment === 'string' ? moment : Number.NaN)
-  if (date.getTime() > 0) return date
-  throw new InvalidRecordError('"expiresAt" must be a time such as "2030-01-31T12:00:00Z"')
+  const date = typeof moment === 'string' ? parseIsoTime(moment) : null
+  if (date !== null && date.getTime() > 0) return date
+  throw new InvalidRecordError(
+    '"expiresAt" must be a time since 1970 in ISO 8601 with a time zone, such as "2030-01-31T12:00:00Z"',
+  )
+}
+
+/**
+ * Returns null unless the text is a valid time of the form `ISO_TIME`. `new Date` alone accepts too much: it
+ * reads "10" as October 2001, a time without a zone as local time, and 30 February as a day in March.
+ */
+function parseIsoTime(text: string): Date | null {
+  if (!ISO_TIME.test(text)) return null
+  const day = text.slice(0, text.indexOf('T'))
+  const doesDayExist = new Date(`${day}T00:00:00Z`).getUTCDate() === Number(day.slice(-2))
+  const date = new Date(text)
+  return doesDayExist && !Number.isNaN(date.getTime()) ? date : null
 }
 
 /** Writes a record as a line of JSON. */

@@ -1,7 +1,7 @@
 import { describe, expect, onTestFinished, test, vi } from 'vitest'
 import { type ImportDestination, RecordImporter } from '../../cli/records/importer.ts'
 import { readNumberedLines } from '../../cli/records/numbered-lines.ts'
-import { type ImportExportRecord, parseImportRecord } from '../../cli/records/record.ts'
+import { type ImportExportRecord, parseImportRecord, recordToJsonLine } from '../../cli/records/record.ts'
 import type { WriteOutcome } from '../../client/index.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
@@ -73,6 +73,44 @@ describe('records', () => {
     [`{"key":"${'k'.repeat(4097)}","value":"b"}`, /4097 bytes; the limit is 4096/],
   ])('%s is refused', (text, expectedError) => {
     expect(() => parse(text)).toThrow(expectedError)
+  })
+
+  const parseExpiry = (expiresAt: unknown) =>
+    parse(JSON.stringify({ key: 'a', value: 'b', expiresAt })).expiresAt
+
+  test.each([
+    ['2030-01-31T12:00Z', Date.UTC(2030, 0, 31, 12)],
+    ['2030-01-31T12:00:00.123456Z', Date.UTC(2030, 0, 31, 12, 0, 0, 123)],
+    ['2030-03-01T00:30:00+01:00', Date.UTC(2030, 1, 28, 23, 30)],
+    ['2030-01-31T12:00:00-0530', Date.UTC(2030, 0, 31, 17, 30)],
+    ['2032-02-29T00:00:00Z', Date.UTC(2032, 1, 29)],
+  ])('may expire at %s', (text, expectedMs) => {
+    expect(parseExpiry(text)).toEqual(new Date(expectedMs))
+  })
+
+  // The last two times have years of six digits. The last one is the latest that a `Date` can hold.
+  test.each([1, Date.UTC(2030, 0, 31), Date.UTC(10_000, 1, 29), 8.64e15])(
+    'keep the expiry %d through an export and an import',
+    (expiresAt) => {
+      const line = recordToJsonLine({ key: Buffer.from('a'), value: Buffer.from('b'), expiresAt })
+      expect(parse(line).expiresAt).toEqual(new Date(expiresAt))
+    },
+  )
+
+  test.each([
+    '10',
+    1_900_000_000_000,
+    'Jan 31 2030 12:00 GMT',
+    '2030-01-31',
+    '2030-01-31T12:00:00',
+    '2030-02-30T12:00:00Z',
+    '2030-02-29T12:00:00Z',
+    '2030-13-01T12:00:00Z',
+    '2030-01-31T25:00:00Z',
+    '2030-01-31T12:00:00+25:00',
+    '1969-12-31T12:00:00Z',
+  ])('may not expire at %j', (expiresAt) => {
+    expect(() => parseExpiry(expiresAt)).toThrow(/ISO 8601 with a time zone/)
   })
 
   test('may hold the largest value in base64', () => {
