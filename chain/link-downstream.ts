@@ -6,7 +6,15 @@
 import type { ServerIncarnation } from '../protocol/chain-config.ts'
 import type { ChainMessage } from '../protocol/chain-messages.ts'
 import { type EntryBatch, NO_ENTRIES } from '../protocol/codec/entry-batch.ts'
-import { asMillis, asSeq, type LogPosition, NO_SEQ, type Seq, type ServerId } from '../protocol/ids.ts'
+import {
+  asMillis,
+  asSeq,
+  type Key,
+  type LogPosition,
+  NO_SEQ,
+  type Seq,
+  type ServerId,
+} from '../protocol/ids.ts'
 import { invariant } from '../protocol/invariants.ts'
 import { BATCH_PART_BYTES } from '../protocol/message-bytes.ts'
 import { creditCatchUp, trackCatchUp } from './catch-up.ts'
@@ -35,6 +43,15 @@ import {
 type LinkRequest = Extract<ChainMessage, { type: 'link-request' }>
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 type Ack = Extract<ChainMessage, { type: 'ack' }>
+
+/** Says how a successor gets the data that it lacks. In each case, it gets the entries after `from`. */
+type TransferPlan =
+  /** The entries alone bring the successor up to date. */
+  | { readonly type: 'replay'; readonly from: LogPosition }
+  /** The successor discards its log, and gets a snapshot from the first key on. */
+  | { readonly type: 'new-snapshot'; readonly from: LogPosition }
+  /** The successor keeps its log, and an interrupted snapshot goes on after `lastCopiedKey`. */
+  | { readonly type: 'continued-snapshot'; readonly from: LogPosition; readonly lastCopiedKey: Key }
 
 /** The weights of the old average and of a new sample in the moving average of the round trip. */
 const HOP_AVERAGE_WEIGHT = 0.8
@@ -97,6 +114,8 @@ function sendAppend(
 ): void {
   const { log, config } = replica
   const previous = log.positionAt(downstream.sent)
+  // This check only narrows the types. `sendEntriesDownstream` has made sure that there is a configuration,
+  // and that the log reaches `sent`.
   if (previous === null || config === null) return
   const upstreamDurable: Seq = durableSeqFromHeadToHere(replica)
   out.send(downstream.server, {
@@ -119,6 +138,7 @@ function sendAppend(
 /** Handles an ack: the entries up to its commit point become clean here. */
 export function onAck(replica: Replica, from: ServerId, message: Ack, out: ReplicaOutbox): void {
   const { downstream } = replica
+  // Drop a late ack of an earlier link. It says nothing about what has arrived over the current one.
   if (downstream === null || downstream.server !== from || downstream.attempt !== message.attempt) return
   updateLinkFromAck(replica, downstream, message)
   replica.hooks.onAck(replica, message)
@@ -178,8 +198,13 @@ export function onLinkRequest(
   out: ReplicaOutbox,
 ): void {
   const target = downstreamServer(replica)
+  // Only the incarnation that the configuration names as the successor or joiner may link. Another
+  // incarnation of that server must wait until the manager has added it.
   if (target === null || target.server !== from || target.incarnation !== message.incarnation) return
-  if (!mayLinkDownstream(replica) || replica.config === null) return // the successor will retry
+  // This replica cannot hand off yet. The successor will repeat its request.
+  if (!mayLinkDownstream(replica) || replica.config === null) return
+  // This replica has repeatedly failed to decode that server's messages, so a new link would break again.
+  // It refuses the link until the configuration changes.
   if (hasRepeatedDecodeFailure(replica, from)) return
   const old = replica.downstream
   if (old !== null && old.incarnation === message.incarnation && message.attempt <= old.attempt) {
@@ -190,18 +215,9 @@ export function onLinkRequest(
   }
 
   const { log } = replica
-  const isLongReplay =
-    message.last.seq === 0 &&
-    message.transfer === NO_SNAPSHOT &&
-    (log.commit.seq > REPLAYED_ENTRIES_MAX || log.base.seq > 0)
-  const common = isLongReplay ? null : commonPosition(replica, message)
-  const needsSnapshot = common === null || message.transfer !== NO_SNAPSHOT
-  // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later
-  // position.
-  const mayContinue = common !== null && message.commit.seq <= log.commit.seq
-  const rightUpTo = mayContinue ? (message.keptRows?.rightUpTo ?? null) : null
-  const beginsSnapshot = needsSnapshot && rightUpTo === null
-  const start = common === null || beginsSnapshot ? log.commit : common
+  const plan = planTransfer(replica, message)
+  const needsSnapshot = plan.type !== 'replay'
+  const lastCopiedKey = plan.type === 'continued-snapshot' ? plan.lastCopiedKey : null
   if (message.transfer === NEEDS_SNAPSHOT_AFTER_RECOUNT) beginRecount(replica, WHOLE_STORE)
 
   const accept: LinkAccept = {
@@ -209,19 +225,38 @@ export function onLinkRequest(
     epoch: replica.config.epoch,
     incarnation: replica.incarnation,
     attempt: message.attempt,
-    from: start,
+    from: plan.from,
     transfer: needsSnapshot ? ++replica.transfers : NO_SNAPSHOT,
     // Mutant: handoff-to-commit
     last: log.last,
     ...(lacksCommittedEntry(log, message.commit) && { lacksCommit: true }),
-    ...(needsSnapshot && message.keptRows && { keptRows: { rightUpTo } }),
+    ...(needsSnapshot && message.keptRows && { keptRows: { rightUpTo: lastCopiedKey } }),
     ...scrubFindingsForLink(replica),
   }
   replica.downstream = newDownstreamLink(replica, target, accept)
   out.send(from, accept)
   const successorLast = `${message.last.epoch}/${message.last.seq}`
-  const how = `${describeTransfer(accept)}${start.seq < log.base.seq ? ', with the log from its disk' : ''}`
+  const how = `${describeTransfer(accept)}${plan.from.seq < log.base.seq ? ', with the log from its disk' : ''}`
   out.note(`links ${from} (it holds ${successorLast}): ${how}, epoch ${replica.config.epoch}`)
+}
+
+/** Chooses between a replay of entries, a new snapshot and a continued snapshot. It changes nothing. */
+function planTransfer(replica: Replica, request: LinkRequest): TransferPlan {
+  const { log } = replica
+  const newSnapshot: TransferPlan = { type: 'new-snapshot', from: log.commit }
+  const asksForSnapshot = request.transfer !== NO_SNAPSHOT
+  const isLongLog = log.commit.seq > REPLAYED_ENTRIES_MAX || log.base.seq > 0
+  if (request.last.seq === 0 && !asksForSnapshot && isLongLog) return newSnapshot
+
+  const common = commonPosition(replica, request)
+  if (common === null) return newSnapshot
+  if (!asksForSnapshot) return { type: 'replay', from: common }
+
+  const lastCopiedKey = request.keptRows?.rightUpTo ?? null
+  // The receiver's store cannot go back, so an interrupted snapshot goes on only with pages of a later
+  // position.
+  if (lastCopiedKey === null || request.commit.seq > log.commit.seq) return newSnapshot
+  return { type: 'continued-snapshot', from: common, lastCopiedKey }
 }
 
 function newDownstreamLink(
