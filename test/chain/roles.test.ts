@@ -1,9 +1,10 @@
+import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import type { ReplicaEvent } from '../../chain/events.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { predecessorOf, successorOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
-import { NO_ENTRIES } from '../../protocol/codec/entry-batch.ts'
+import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
 import {
   asChainId,
   asEpoch,
@@ -25,7 +26,9 @@ import { announceConfig, deliverMessages, publishChange, settle } from './settle
  * does not serve yet. `only` is a chain's single member. A `retired` member has lost its coordinator session.
  */
 type Role = 'outsider' | 'joiner' | 'waiting' | 'head' | 'middle' | 'tail' | 'only' | 'retired'
-type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | ChainMessage['type']
+/** An event and a message both have the type `config`, so the tables call the message `config-message`. */
+type MessageType = Exclude<ChainMessage['type'], 'config'> | 'config-message'
+type EventType = Exclude<ReplicaEvent['type'], 'message' | 'flush'> | MessageType
 /**
  * The effects that a replica must produce for one event and the `flush` event after it, as text. `-` means no
  * effects.
@@ -91,6 +94,24 @@ function serverInRole(role: Role): ServerInWorld {
     world.tellSessionLost(server(1))
   }
   return { world, server: server(SERVER_INDEX[role]) }
+}
+
+/** Creates a server in the given role, and a typical event of the given type that it has not received yet. */
+function serverBeforeEvent(role: Role, type: EventType): ServerInWorld & { readonly event: ReplicaEvent } {
+  const subject = serverInRole(role)
+  // The ack commits entry 2, and a replica may learn of a commit only after the entry is on its own disk.
+  if (type === 'ack') {
+    subject.world.sync(subject.server)
+    subject.world.tellSynced(subject.server)
+  }
+  if (type === 'append') appendEntryUpstream(subject)
+  return { ...subject, event: eventOf(type, subject) }
+}
+
+/** Gives entry 3 to the members before the server, because no replica may be ahead of its predecessor. */
+function appendEntryUpstream({ world, server }: ServerInWorld): void {
+  for (const [index, member] of world.servers.slice(0, world.servers.indexOf(server)).entries())
+    member.iterate([eventOf(index === 0 ? 'write' : 'append', { world, server: member })])
 }
 
 const SLOT_MESSAGE_FIELDS = {
@@ -169,6 +190,8 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
       return { type, position: log.lastPosition, rewrites: replica.rewrites }
     case 'config':
       return { type, config: next }
+    case 'config-message':
+      return message(predecessor, { type: 'config', epoch: next.epoch, config: next })
     case 'lease':
       return { type, untilMs: asMillis(0) }
     case 'incarnation':
@@ -200,13 +223,18 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
       return message(predecessor, { type, epoch, incarnation: asIncarnation(1), ...link })
     }
     case 'append': {
+      // The append carries the head's next entry. If the head has none, it carries an invented one.
+      const headLog = world.servers[0]?.replica?.log ?? log
+      const entry = { epoch, seq: asSeq(log.last + 1), origin: null, writes: [], sessions: null }
+      const entries =
+        headLog.last > log.last ? headLog.batchAfter(log.last, entry.seq) : new EntryPacker().encode(entry)
       const news = { upstreamDurable: log.last, commit: log.commit.seq, sentAt: asMillis(0), aboveMs: 0 }
       return message(predecessor, {
         type,
         epoch,
         attempt: upstreamAttempt,
         previous: log.lastPosition,
-        entries: NO_ENTRIES,
+        entries,
         ...news,
       })
     }
@@ -215,8 +243,8 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
         type,
         epoch,
         attempt: downstreamAttempt,
-        commit: log.commit.seq,
-        received: asSeq(1),
+        commit: log.last,
+        received: log.last,
         echo: asMillis(0),
         belowMs: 0,
         readsPerSecond: 0,
@@ -368,6 +396,7 @@ const OUTSIDE: Record<EventType, Expected> = {
   'version-reply': '-',
   barrier: '-',
   'barrier-reply': '-',
+  'config-message': 'config-request:n1',
   'config-request': 'config:n1',
   'slots-request': '-',
   'slots-page': '-',
@@ -409,7 +438,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     space: '-',
     'link-request': '-',
     'link-accept': '-',
-    append: '-',
+    append: 'persist:entries',
     ack: '-',
     'snapshot-page': '-',
     'snapshot-range': '-',
@@ -418,6 +447,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'version-reply': '-',
     barrier: '-',
     'barrier-reply': '-',
+    'config-message': 'link-request:n3 config-request:n3 link-request:n3 report:member',
     'config-request': 'config:n3',
     'slots-request': '-',
     'slots-page': '-',
@@ -465,6 +495,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'version-reply': '-',
     barrier: '-',
     'barrier-reply': '-',
+    'config-message': 'link-request:n3 config-request:n3 link-request:n3 report:member',
     'config-request': 'config:n3',
     'slots-request': '-',
     'slots-page': '-',
@@ -504,7 +535,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'link-request': 'link-accept:n2 append:n2',
     'link-accept': '-',
     append: '-',
-    ack: '-',
+    ack: 'answer:written persist:commit',
     'snapshot-page': '-',
     'snapshot-range': '-',
     'snapshot-ack': '-',
@@ -512,6 +543,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'version-reply': '-',
     barrier: 'barrier:n2',
     'barrier-reply': '-',
+    'config-message': 'config-request:n1 report:member',
     'config-request': 'config:n1',
     'slots-request': '-',
     'slots-page': '-',
@@ -550,8 +582,8 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     space: '-',
     'link-request': 'link-accept:n3 append:n3',
     'link-accept': '-',
-    append: '-',
-    ack: '-',
+    append: 'persist:entries append:n3',
+    ack: 'persist:commit ack:n1',
     'snapshot-page': '-',
     'snapshot-range': '-',
     'snapshot-ack': '-',
@@ -559,6 +591,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'version-reply': '-',
     barrier: 'barrier:n3',
     'barrier-reply': '-',
+    'config-message': 'config-request:n1 ack:n1 report:member',
     'config-request': 'config:n1',
     'slots-request': '-',
     'slots-page': '-',
@@ -597,7 +630,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     space: '-',
     'link-request': '-',
     'link-accept': '-',
-    append: '-',
+    append: 'persist:entries',
     ack: '-',
     'snapshot-page': '-',
     'snapshot-range': '-',
@@ -606,6 +639,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'version-reply': '-',
     barrier: 'barrier-reply:n2',
     'barrier-reply': '-',
+    'config-message': 'config-request:n2 ack:n2 report:member',
     'config-request': 'config:n2',
     'slots-request': '-',
     'slots-page': '-',
@@ -653,6 +687,7 @@ const TABLE: Record<Role, Record<EventType, Expected>> = {
     'version-reply': '-',
     barrier: 'barrier-reply:n2',
     'barrier-reply': '-',
+    'config-message': 'config-request:n1 report:member',
     'config-request': 'config:n1',
     'slots-request': '-',
     'slots-page': '-',
@@ -675,15 +710,15 @@ describe('every role answers every event', () => {
     test(role, () => {
       const actual: Partial<Record<EventType, Expected>> = {}
       for (const type of Object.keys(row) as EventType[]) {
-        const subject = serverInRole(role)
-        actual[type] = effectsOf(eventOf(type, subject), subject)
+        const subject = serverBeforeEvent(role, type)
+        actual[type] = effectsOf(subject.event, subject)
       }
       expect(actual).toEqual(row)
     })
   }
 })
 
-const FENCED_MESSAGES: readonly ChainMessage['type'][] = [
+const FENCED_MESSAGES: readonly MessageType[] = [
   'link-request',
   'link-accept',
   'append',
@@ -709,8 +744,8 @@ const FENCED_MESSAGES: readonly ChainMessage['type'][] = [
 describe('EpochFence: a message of an older epoch changes nothing, and is answered with the newer configuration', () => {
   test.each(['head', 'middle', 'tail', 'joiner', 'waiting'] as const)('%s', (role) => {
     for (const type of FENCED_MESSAGES) {
-      const subject = serverInRole(role)
-      const event = eventOf(type, subject)
+      const subject = serverBeforeEvent(role, type)
+      const { event } = subject
       if (event.type !== 'message') throw new Error(`${type} is not a message`)
       const stale = { ...event, message: { ...event.message, epoch: asEpoch(0) } as ChainMessage }
       const before = stateOf(subject.server)
@@ -721,14 +756,13 @@ describe('EpochFence: a message of an older epoch changes nothing, and is answer
   })
 })
 
-/** Copies the parts of a replica's state that a message could change. */
-function stateOf({ replica }: ChainServer): unknown {
+/**
+ * Prints the whole state of a replica, including the values of accessors. It leaves out `hooks`, which holds
+ * only functions, the rows of the store, and private fields that no accessor shows.
+ */
+function stateOf({ replica }: ChainServer): string {
   if (replica === null) throw new Error('the server is down')
-  const { log, upstreamDurable, walDurable, serving, queries, barriers, reportState } = replica
-  const upstream = { ...replica.upstream }
-  return structuredClone({
-    log: [log.base, log.commit, log.last],
-    links: [upstream, replica.downstream?.sent, replica.downstream?.received],
-    rest: { upstreamDurable, walDurable, serving, queries, barriers, reportState },
-  })
+  const { hooks: _hooks, store, ...rest } = replica
+  const state = { ...rest, store: { meta: store.meta, rowCount: store.rowCount } }
+  return inspect(state, { depth: null, showHidden: true, getters: true })
 }
