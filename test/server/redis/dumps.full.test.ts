@@ -261,8 +261,8 @@ describe('payloads', () => {
   }
 
   test('a set in a listpack, as Redis 7.2 writes it, is restored', async () => {
-    // The header has the size (11 bytes) and the count (2). Then follow "a", the integer 5, and the end mark.
-    const listpack = [11, 0, 0, 0, 2, 0, 0x81, letter('a'), 2, 5, 1, 255]
+    // The header has the size (12 bytes) and the count (2). Then follow "a", the integer 5, and the end mark.
+    const listpack = [12, 0, 0, 0, 2, 0, 0x81, letter('a'), 2, 5, 1, 255]
     await catenary.restore(
       'new',
       0,
