@@ -98,7 +98,7 @@ export type HandshakeRefusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
 
 /**
  * Events of a transport. Of its own methods, only `refuse` may emit one before it returns, so a handler may use
- * the transport freely.
+ * all the others freely.
  */
 export interface TransportEvents {
   /**

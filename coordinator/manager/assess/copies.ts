@@ -82,7 +82,8 @@ export function trackOutrun(chain: ChainContext, who: ListedServer): boolean {
  * 1. n3 is copying. n2 returns, lacks less, and displaces n3.
  * 2. n2 crashes before it serves, and registers again at once. It still lacks less, so it is chosen again.
  *
- * This call also keeps the spare's timer running (`hasLasted`), so every plan must make it.
+ * This call also keeps the spare's timer running (`hasLasted`). A plan that does not assess the spares lets it
+ * begin again.
  */
 // Mutant: crashing-server-starves-joiner
 export function trackHoldBackMs(chain: ChainContext, who: ListedServer): number {
