@@ -8,6 +8,7 @@ import { join } from 'node:path'
 import { expect, onTestFinished, test } from 'vitest'
 import type { Client } from '../../client/index.ts'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
+import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { memberAt, ms, STORY_TIMEOUT_MS, until, untilDropped, withCluster } from '../support/cluster.ts'
 import { ClusterLoad } from '../support/cluster-load.ts'
 import { startNatsProxy } from '../support/nats-proxy.ts'
@@ -20,15 +21,17 @@ const SLOW = { timeout: STORY_TIMEOUT_MS }
  * busy. The measured stalls are printed.
  */
 const STALL_MAX_MS = 10_000
+/** The lossy proxy must lose at least this many messages, or its test shows nothing. */
+const LOST_MESSAGES_MIN = 5
 
 /**
  * Collects `seq key` for every change of the writers' own keys, in the order in which the watch delivers
  * them.
  */
-function watchWritersKeys(client: Client): Set<string> {
-  const seen = new Set<string>()
+function watchWritersKeys(client: Client): string[] {
+  const seen: string[] = []
   const pump = async () => {
-    for await (const { seq, key } of client.watch('own/', { fromSeq: 1 })) seen.add(`${seq} ${key}`)
+    for await (const { seq, key } of client.watch('own/', { fromSeq: 1 })) seen.push(`${seq} ${key}`)
   }
   pump().catch((error: { code?: string }) => {
     if (error.code !== 'CLOSED') throw error
@@ -99,10 +102,14 @@ test('nothing is lost when the first of three brokers dies under load and return
     await load.verify()
     expect(load.errors).toEqual([])
 
-    // The watch has delivered every acknowledged write, in order.
+    // The watch has delivered every acknowledged write, once and in order.
     const acknowledged = [...load.acknowledged].map(([key, { version }]) => `${version} ${key}`)
-    await until('the watcher has seen it all', () => acknowledged.every((change) => seen.has(change)))
-    const order = [...seen].map((change) => Number.parseInt(change, 10))
+    await until('the watcher has seen it all', () => {
+      const distinct = new Set(seen)
+      return acknowledged.every((change) => distinct.has(change))
+    })
+    expect(seen, 'no change is delivered twice').toEqual([...new Set(seen)])
+    const order = seen.map((change) => Number.parseInt(change, 10))
     expect(order).toEqual([...order].sort((a, b) => a - b))
 
     const isSecretLogged = cluster.processes.some(({ output }) => output.includes(PASSWORD))
@@ -112,7 +119,8 @@ test('nothing is lost when the first of three brokers dies under load and return
 
 test('no acknowledged write is lost when messages through the broker are lost or late', SLOW, async () => {
   const broker = await startNatsServer()
-  const proxy = await startNatsProxy(broker.url)
+  const rng = new Rng(7)
+  const proxy = await startNatsProxy(broker.url, () => rng.fraction())
   onTestFinished(async () => {
     await proxy.close()
     await broker.dispose()
@@ -126,6 +134,9 @@ test('no acknowledged write is lost when messages through the broker are lost or
     proxy.delayMs = 10
     proxy.loss = 0.01
     await load.progress()
+    // The number of messages depends on timing, so go on until some are lost.
+    for (let round = 0; round < 20 && proxy.lost < LOST_MESSAGES_MIN; round++) await load.progress()
+    expect(proxy.lost, 'some messages are lost').toBeGreaterThanOrEqual(LOST_MESSAGES_MIN)
     await load.progress()
     const { reads, writes } = load.cut(`one message in a hundred lost, each up to ${ms(proxy.delayMs)} late`)
     expect(Math.max(reads, writes)).toBeLessThan(STALL_MAX_MS)
