@@ -43,7 +43,7 @@ export interface DataServerForIteration extends ServerContext {
   readonly space: Pick<SpaceMonitor, 'measure' | 'measureIfDue'>
   readonly work: WorkSigns
   readonly health: Pick<HealthMonitor, 'onTick'>
-  readonly peers: Pick<PeerRouter, 'deliverOwn' | 'onTick' | 'broadcast'>
+  readonly peers: Pick<PeerRouter, 'deliverLocalMessages' | 'onTick' | 'broadcast'>
   readonly local: Pick<LocalCalls, 'times' | 'onTick'>
   readonly activity: Pick<ClientActivity, 'nowMs' | 'endIteration'>
   readonly native: Pick<NativeProtocolListener, 'activity' | 'times' | 'mapSubscribers' | 'endIteration'>
@@ -112,7 +112,7 @@ export class ServerIterationDriver {
     // Apply committed entries to the stores only now, after the ack has been sent to the predecessor.
     for (const { store } of touched) store.endIteration()
     for (const { chain, config } of touched) if (config?.removed) lifecycle.remove(chain)
-    peers.deliverOwn()
+    peers.deliverLocalMessages()
     if (this.#isResting && touched.some(({ isIdle }) => !isIdle)) this.#wake()
     if (touched.some(this.#needsShorterTicks)) this.#tickEvery(this.#usualTickMs)
   }

@@ -61,7 +61,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
     reportDamage: (reason) => damage.push(reason),
     send: (_to, { type }) => sent.push(type),
     reply: (_request, result) => replies.push(result),
-    tellChain: (_chain, _to, message) => toOtherChain.push(message),
+    sendToChain: (_chain, _to, message) => toOtherChain.push(message),
   }
   const iterate = (event: ReplicaEvent) => {
     step(replica, event, out)

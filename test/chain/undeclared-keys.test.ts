@@ -68,7 +68,7 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
     flushStore() {},
     note() {},
     send: (_to, message) => sent.push(message),
-    tellChain: (_chain, _to, message) => sent.push(message),
+    sendToChain: (_chain, _to, message) => sent.push(message),
     reply: (_request, result) => {
       if (result.type === 'failure') replies.push(result.code)
       else if (result.type !== 'changes')

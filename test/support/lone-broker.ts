@@ -6,7 +6,7 @@ import { handScheduler } from './scheduler.ts'
 
 export const NO_PEERS: RedisPeerLinks = {
   list: () => [],
-  tell: () => {},
+  sendToRedisListeners: () => {},
   broadcast: { subscribers: null, isCurrent: true, isBusy: false, publish: (_, done) => done(null) },
   onBusy: () => {},
   listen: () => {},

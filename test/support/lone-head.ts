@@ -81,7 +81,7 @@ export class LoneHead {
       this.replies.push(result)
       this.onReply?.(request, result)
     },
-    tellChain: (_chain, _to, message) => void this.told.push(message),
+    sendToChain: (_chain, _to, message) => void this.told.push(message),
     isWanted: (request) => !this.unwanted.has(request),
     send() {},
     report() {},

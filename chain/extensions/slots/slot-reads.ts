@@ -36,7 +36,7 @@ export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbo
 export function sendSlotsUnwrittenQuery({ config, slots, parkedReads }: Replica, out: ReplicaOutbox): void {
   if (config?.moving === undefined || !parkedReads.some(({ reason }) => reason.type === 'unconfirmed')) return
   const { to, number: move } = config.moving
-  out.tellChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.lastQuery })
+  out.sendToChain?.(to, 'members', { type: 'slots-query', epoch: config.epoch, move, query: slots.lastQuery })
 }
 
 /**
@@ -54,7 +54,7 @@ export function onSlotsUnwrittenQuery(
   // Mutant: unwritten-after-taking
   const move = replica.config?.moving
   if (move?.number !== message.move || move.to !== replica.chain || !isServingMemberWithLease(replica)) return
-  out.tellChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
+  out.sendToChain?.(move.from, { server: from }, { type: 'slots-unwritten', epoch, query })
 }
 
 /**

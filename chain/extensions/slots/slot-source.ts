@@ -70,7 +70,7 @@ export function onSlotsPageRequest(
   const { upTo, isChecked } = message
   // The target already has everything up to the handover, and only asks whether that is still all.
   if (handover !== null && isChecked && upTo !== null && isAtOrAfter(upTo, handover.at))
-    return out.tellChain?.(message.chain, { server: from }, lastPage(replica, message, upTo))
+    return out.sendToChain?.(message.chain, { server: from }, lastPage(replica, message, upTo))
   if (!replica.lacksRows) sendNextPageOrHold(replica, from, message, move, handover, out)
 }
 
@@ -105,7 +105,7 @@ function sendNextPageOrHold(
   if (isHeld) return
   const answer =
     isUpToDate && hasHandedOver ? { ...page, isLast: true, version: slotHandoverVersion(replica) } : page
-  out.tellChain?.(message.chain, { server: from }, answer)
+  out.sendToChain?.(message.chain, { server: from }, answer)
 }
 
 /**

@@ -75,7 +75,7 @@ interface SlotMoveState {
 declare module '../../events.ts' {
   interface ReplicaOutbox {
     /** Sends a message to replicas of another chain. Absent if there is only one chain. */
-    tellChain?(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void
+    sendToChain?(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void
     /**
      * Whether "durable" currently means synced to the disk, so that it survives a power cut of all machines.
      * Default: false.

@@ -66,7 +66,7 @@ export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   const id = isOpen ? last : last + 1
   slots.pageRequest = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
   const { upTo = null, after = null, hasAll = false, isChecked = false } = copy ?? {}
-  out.tellChain?.(move.from, 'head', {
+  out.sendToChain?.(move.from, 'head', {
     type: 'slots-request',
     epoch: config.epoch,
     chain: replica.chain,

@@ -190,8 +190,8 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     return buildCheckpointRecords(this.replica)
   }
 
-  tellChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
-    this.server.peers.tellChain(chain, to, message)
+  sendToChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
+    this.server.peers.sendToChain(chain, to, message)
   }
 
   setStoreAside(cause: SetAsideCause, entries?: readonly Entry[]): boolean {

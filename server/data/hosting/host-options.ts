@@ -60,7 +60,7 @@ export interface DataServerForHost extends ServerContext {
   readonly space: Pick<SpaceMonitor, 'spend' | 'mustPause'>
   readonly work: Pick<WorkSigns, 'nextStep'>
   readonly health: Pick<HealthMonitor, 'deliveredUntilMs' | 'refuses'>
-  readonly peers: Pick<PeerRouter, 'tellChain'>
+  readonly peers: Pick<PeerRouter, 'sendToChain'>
   readonly delegations: Pick<CacheDelegationRelay, 'recall' | 'onRecallsOpen' | 'onRecallEnded'>
   readonly local: Pick<LocalCalls, 'reply' | 'isWanted' | 'later' | 'failAll'>
   readonly native: Pick<NativeProtocolListener, 'reply' | 'isWanted' | 'later' | 'onHeld'>

@@ -105,7 +105,7 @@ export class ServerBroadcast implements BroadcastDriver {
    */
   publish(messages: readonly Uint8Array[], done: PublishRequest['done']): void {
     if (!this.#isOrdered) {
-      for (const message of messages) this.#server.peers.tell(message)
+      for (const message of messages) this.#server.peers.sendToRedisListeners(message)
       return done(null)
     }
     if (this.#waitingBytes > WAITING_BYTES_MAX) return done(tryAgainFailure('too many messages wait'))
@@ -207,7 +207,7 @@ export class ServerBroadcast implements BroadcastDriver {
       !members.some((member) => member.server === server) && health.presenceOf(server) !== 'gone'
     const servers = to === 'outside' ? [...view.redisListeners.keys()].filter(isOutside) : to
     if (servers.length > 0)
-      this.#server.peers.tellBroadcasts(encodeBroadcastMessage(message), servers, chainIdOfNumber(chain))
+      this.#server.peers.sendBroadcast(encodeBroadcastMessage(message), servers, chainIdOfNumber(chain))
   }
 }
 

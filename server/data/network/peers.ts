@@ -37,15 +37,19 @@ export class PeerRouter {
   broadcast: BroadcastDriver | null = null
   /** Called with each message from the Redis listener of another server. */
   onPeerPayload: (payload: Uint8Array, from: ServerId) => void = () => {}
-  /** Called at each tick of the server, with its interval, so that the Redis listener needs no timer. */
+
+  // The next two callbacks route no message, and this class never calls them. The Redis listener, which is
+  // optional, registers them here together with `onPeerPayload`, and other parts of the server call them.
+  /** The `IterationDriver` calls this at each tick, with its interval, so the Redis listener needs no timer. */
   onTick: (stepMs: number) => void = () => {}
-  /** Called when another server says that long work keeps it from answering. */
+  /** The `HealthMonitor` calls this when another server says that long work keeps it from answering. */
   onBusy: (server: ServerId) => void = () => {}
+
   readonly #server: DataServerForPeers
   /**
    * Messages from one chain to another, where both the sending and the receiving replica are on this server.
    */
-  readonly #ownMessages: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
+  readonly #localMessages: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
 
   constructor(server: DataServerForPeers) {
     this.#server = server
@@ -56,7 +60,7 @@ export class PeerRouter {
     const { health, configs, replicas } = this.#server
     switch (message.type) {
       case 'pubsub':
-        // `tell` sends without a chain, to the Redis listener. `tellBroadcasts` names the chain that orders it.
+        // `sendToRedisListeners` names no chain. `sendBroadcast` names the chain that orders the broadcast.
         if (chain === NO_CHAIN_ID) return this.onPeerPayload(message.payload, from)
         return this.broadcast?.receive(from, message.payload)
       case 'probe':
@@ -71,10 +75,10 @@ export class PeerRouter {
   }
 
   /** Sends a message to replicas of a chain whose members the sender does not know. */
-  tellChain(chain: ChainId, to: CrossChainRecipient, message: ReplicaMessage): void {
+  sendToChain(chain: ChainId, to: CrossChainRecipient, message: ReplicaMessage): void {
     const { id, view, outgoing } = this.#server
     for (const { server } of resolveCrossChainRecipients(to, view.config(chain)))
-      if (server === id) this.#ownMessages.push({ chain, message })
+      if (server === id) this.#localMessages.push({ chain, message })
       else outgoing.toServer(server, chain, message)
   }
 
@@ -82,14 +86,14 @@ export class PeerRouter {
    * Delivers the messages that one chain has sent to another chain's replica on this same server. Any replies
    * are sent in the next event loop iteration.
    */
-  deliverOwn(): void {
+  deliverLocalMessages(): void {
     const { id, replicas } = this.#server
-    for (const { chain, message } of this.#ownMessages.splice(0))
+    for (const { chain, message } of this.#localMessages.splice(0))
       replicas.atPresentTime(chain)?.receive(id, message)
   }
 
   /** Sends a payload to the Redis listeners of these servers. Default: of all other servers. */
-  tell(payload: Uint8Array, to?: readonly ServerId[]): void {
+  sendToRedisListeners(payload: Uint8Array, to?: readonly ServerId[]): void {
     this.#sendUnlessCongested(
       payload,
       to ?? (Object.keys(this.#server.view.map.addresses) as ServerId[]),
@@ -98,7 +102,7 @@ export class PeerRouter {
   }
 
   /** Sends a payload to the `BroadcastDriver` of each of these servers. `chain` orders the broadcast. */
-  tellBroadcasts(payload: Uint8Array, to: readonly ServerId[], chain: ChainId): void {
+  sendBroadcast(payload: Uint8Array, to: readonly ServerId[], chain: ChainId): void {
     this.#sendUnlessCongested(payload, to, chain)
   }
 

@@ -80,7 +80,7 @@ export class PeerRequests {
     if (this.#pendingBytes + payload.length > PENDING_BYTES_MAX)
       return Promise.reject(new ReplyError('TRYAGAIN too many requests wait for the other nodes'))
     this.#pendingBytes += payload.length
-    this.#store.peers.tell(payload, [...waitsFor])
+    this.#store.peers.sendToRedisListeners(payload, [...waitsFor])
     return new Promise((resolve, reject) =>
       this.#pending.set(id, { payload, waitsFor, outputs: [], awaited, waitedMs: 0, resolve, reject }),
     )
@@ -91,7 +91,7 @@ export class PeerRequests {
     const proxies = this.#store.peers.list().filter(({ isProxy }) => isProxy)
     if (proxies.length === 0) return
     const payload = encodeListenerMessage({ type: 'request', id: NO_ANSWER_WANTED, name, input })
-    this.#store.peers.tell(payload, toServerIds(proxies))
+    this.#store.peers.sendToRedisListeners(payload, toServerIds(proxies))
   }
 
   #peersToAwait(awaited: AwaitedPeers): Set<ServerId> {
@@ -108,7 +108,7 @@ export class PeerRequests {
         newer.get(key) ?? this.#olderAnswers.get(key) ?? this.#runAndEncodeAnswer(id, name, input)
       if (answer.length <= CACHED_ANSWER_BYTES_MAX && newer.size < CACHED_ANSWERS_MAX)
         newer.set(key, new Uint8Array(answer))
-      this.#store.peers.tell(answer, [from])
+      this.#store.peers.sendToRedisListeners(answer, [from])
     })
   }
 
@@ -149,7 +149,7 @@ export class PeerRequests {
       pending.waitedMs += stepMs
       for (const server of waitsFor)
         if (!peers[pending.awaited].has(server)) waitsFor.delete(server)
-        else if (isResendDue) this.#store.peers.tell(payload, [server])
+        else if (isResendDue) this.#store.peers.sendToRedisListeners(payload, [server])
       if (waitsFor.size === 0) this.#end(id, pending, null)
       else if (pending.waitedMs >= DEADLINE_MS || this.#store.cutOff !== null)
         this.#end(id, pending, new PeersSilentError(`no answer has come from ${[...waitsFor].join(', ')}`))

@@ -193,7 +193,7 @@ export class Sentinel {
       addresses: Array.from(this.#addresses, ([host, { sinceMs }]) => [host, nowMs - sinceMs]),
       wantsReport: !this.#isInformed,
     })
-    this.#store.peers.tell(report, toServerIds(others))
+    this.#store.peers.sendToRedisListeners(report, toServerIds(others))
   }
 
   /** Tells each subscriber of the failed and returned proxies, and of its new master if it needs one. */

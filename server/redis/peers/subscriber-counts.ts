@@ -91,7 +91,7 @@ export class SubscriberCountSender {
       ],
     )
     const payload = encodeListenerMessage({ type: 'counts', counts, sweep: this.#sweep, endsSweep })
-    this.#peers.tell(payload, toServerIds(proxies))
+    this.#peers.sendToRedisListeners(payload, toServerIds(proxies))
   }
 }
 

@@ -104,7 +104,7 @@ const peerLinksOf = (server: DataServer): RedisPeerLinks => ({
         ? []
         : [{ server: other, address: { host, port }, isProxy, isReady: presence === 'ready' }]
     }),
-  tell: (payload, to) => server.peers.tell(payload, to),
+  sendToRedisListeners: (payload, to) => server.peers.sendToRedisListeners(payload, to),
   broadcast: attachBroadcast(server),
   onBusy: (listener) => {
     server.peers.onBusy = listener

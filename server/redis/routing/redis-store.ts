@@ -46,7 +46,7 @@ export interface RedisPeer {
 export interface RedisPeerLinks {
   list(): RedisPeer[]
   /** Sends a message to these listeners. It arrives at most once. */
-  tell(payload: Uint8Array, to: readonly ServerId[]): void
+  sendToRedisListeners(payload: Uint8Array, to: readonly ServerId[]): void
   /** Carries the messages that clients publish to all servers. */
   readonly broadcast: Pick<ServerBroadcast, 'publish' | 'subscribers' | 'isCurrent' | 'isBusy'>
   /** Registers a function that is called when another server is in the middle of long work. */

@@ -375,7 +375,7 @@ export class ExploredServer extends StandaloneReplica<CrashableStore> {
     this.#effects.sends.push({ to: this.#options.ids.indexOf(to), packet: this.#packetOf(message) })
   }
 
-  tellChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
+  sendToChain(chain: ChainId, to: CrossChainRecipient, message: ChainMessage): void {
     if (typeof to === 'object') this.send(to.server, message)
     else this.#effects.others.push({ type: 'to-chain', chain, to, packet: this.#packetOf(message) })
   }

@@ -78,7 +78,7 @@ describe('subscribers', () => {
 
     // Isolate n3, and publish there in three ways.
     const { server } = cluster.node('n3')
-    const sent = vi.spyOn(server.peers, 'tellBroadcasts').mockImplementation(() => {})
+    const sent = vi.spyOn(server.peers, 'sendBroadcast').mockImplementation(() => {})
     const published = vi.spyOn(proxyOf('n3').channels, 'publish')
     for (const request of [['MULTI'], ['PUBLISH', 'news', 'queued']]) await transaction.ask(...request)
     const replies = [

@@ -43,7 +43,7 @@ test('a client that publishes faster than another server reads does not break th
   const { sender } = solo.server.outgoing
   const message = new Uint8Array(MESSAGE_BYTES)
 
-  for (let i = 0; i < MESSAGE_COUNT; i++) solo.server.peers.tell(message)
+  for (let i = 0; i < MESSAGE_COUNT; i++) solo.server.peers.sendToRedisListeners(message)
 
   // The first messages are queued, and the others were dropped.
   expect(sender.waitingBytes?.('n2')).toBeGreaterThan(MESSAGE_BYTES)
