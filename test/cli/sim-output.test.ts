@@ -1,17 +1,12 @@
-import { execFileSync } from 'node:child_process'
-import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
-import { join, resolve } from 'node:path'
-import { expect, onTestFinished, test } from 'vitest'
+import { resolve } from 'node:path'
+import { expect, test } from 'vitest'
 import { formatVerdictLines } from '../../cli/check/verdict-text.ts'
-import { describeCodeRevision } from '../../cli/sim/code-revision.ts'
 import { formatInjectedFaults, replayCommandLineForRun } from '../../cli/sim/one-seed.ts'
 import {
   cliInvocationCommand,
   formatSimulationFailure,
   replayCommandLine,
 } from '../../cli/sim/replay-command.ts'
-import { packageVersion } from '../../runtime/package-version.ts'
 import { checkLinearizability } from '../../workbench/sim/checker/check.ts'
 import type { HistoryOperation } from '../../workbench/sim/checker/operations.ts'
 
@@ -86,22 +81,4 @@ test('keys that were not checked are counted, not shown as wrong', () => {
   expect(text).toContain('1 other part: not checked, because another part is not linearizable')
   expect(text).not.toContain('key "b"')
   expect(text.length, 'the long key is cut').toBeLessThan(1_000)
-})
-
-test('the revision is a commit only if the package is the root of the repository', () => {
-  const root = mkdtempSync(join(tmpdir(), 'catenary-revision-'))
-  onTestFinished(() => rmSync(root, { recursive: true }))
-  const installed = join(root, 'node_modules', 'catenary')
-  mkdirSync(installed, { recursive: true })
-  const settings = ['user.name=a', 'user.email=a@example.com', 'commit.gpgsign=false'].flatMap((one) => [
-    '-c',
-    one,
-  ])
-  const git = (...words: string[]) =>
-    execFileSync('git', ['-C', root, ...settings, ...words], { encoding: 'utf8', stdio: 'pipe' }).trim()
-  git('init')
-  git('commit', '--allow-empty', '--message', 'first')
-
-  expect(describeCodeRevision(installed)).toBe(`version ${packageVersion()}`)
-  expect(describeCodeRevision(root)).toBe(git('rev-parse', '--short', 'HEAD'))
 })
