@@ -2,6 +2,7 @@ import { existsSync, writeFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'
 import type { Browser, Page } from 'playwright-core'
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest'
+import type { Client } from '../../../../../client/index.ts'
 import { startLabServer } from '../../../../../workbench/console/lab-server.ts'
 import { LabPageBackend } from '../../../../../workbench/learn/grade/lab-page-backend.ts'
 import { startBrowser } from '../../../../support/browser.ts'
@@ -52,6 +53,12 @@ async function serveFakeCluster() {
       rows: [['n1', 'has a lease']],
       problems: ['n2 does not answer: start it'],
     }),
+    // The cluster's tab uses no keys, but its table of clients is served beside them.
+    keys: { connect: async () => ({ close: async () => {} }) as Client, areOpen: true },
+    activity: async () => ({
+      unanswered: [],
+      tables: [{ title: 'Busiest clients', head: ['name'], rows: [['checkout-7']], isCut: false }],
+    }),
     controls: {
       busy: () => null,
       processes: () => [{ name: 'n2', runs: !controlCalls.includes('kill n2') }],
@@ -87,6 +94,7 @@ async function expectHealthyClusterIsShown(page: Page): Promise<void> {
   await page.getByRole('button', { name: 'Details' }).click()
   await page.getByRole('group', { name: 'coordinator-1, leader' }).waitFor()
   await page.getByRole('img', { name: /Requests answered: reads/ }).waitFor()
+  await page.getByRole('row', { name: 'checkout-7' }).waitFor()
 }
 
 async function expectLegendHidesLine(page: Page): Promise<void> {
