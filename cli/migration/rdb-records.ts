@@ -47,7 +47,7 @@ export class RdbRecordReader {
    * the file finds these reasons when it checks the members.
    */
   readonly #refusedCollections = new Map<number, string>()
-  /** For each Redis database, how many of its keys are to be stored, expired, refused or unwanted. */
+  /** The numbers of keys that are to be stored, expired, refused or unwanted, by Redis database. */
   readonly counts = new Map<number, Record<RdbKeyDecision, number>>()
 
   /**

@@ -34,7 +34,7 @@ export class FeedPublisher {
   async #run(): Promise<void> {
     const { client, logger } = this.#options
     /**
-     * For each chain, the log position up to which its changes have reached the broker. While this is null,
+     * The log position up to which each chain's changes have reached the broker. While this is null,
      * the feed starts with the next new change.
      */
     let sentPositions: Readonly<Record<string, number>> | null = null

@@ -283,7 +283,7 @@ class SessionClient implements CoordinatorClient {
     const { watches } = this.#session
     // Callbacks are kept in a set. Wrap the function, so that adding it twice creates two separate watches.
     const callback: WatchCallback = (event) => deliver(event)
-    // At the server, this watch would replace a recursive one of the same path. So ask for that one again.
+    // The server would replace a recursive watch of the same path by this one. So ask for that one again.
     const hasRecursiveWatch = () => watches.isCovered(serverPath, ['persistentRecursive'])
     const serverKind = hasRecursiveWatch() ? 'persistentRecursive' : kind
     const endAdding = watches.beginAdding(kind, serverPath)

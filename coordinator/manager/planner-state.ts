@@ -101,9 +101,9 @@ export interface PlannerState {
   readonly displacers: Map<string, { readonly joins: number; readonly epoch: Epoch; readonly atMs: number }>
   /** Until when each server counts as too slow to catch up. The key is `chain/server/incarnation`. */
   readonly outrunUntilMs: Map<string, number>
-  /** For each chain, the member that was asked to leave so that it joins again at the tail. */
+  /** The member that was asked to leave so that it joins again at the tail, by chain. */
   readonly rejoins: Map<ChainId, ServerId>
-  /** For each chain that is changing its head, when the old head was asked to stop accepting writes. */
+  /** The time at which the old head was asked to stop accepting writes, by chain that changes its head. */
   readonly yields: Map<ChainId, { readonly epoch: Epoch; readonly sinceMs: number }>
   /** The earliest time at which a chain may try again after an aborted rotation. */
   readonly rotationBackoffs: Map<ChainId, number>

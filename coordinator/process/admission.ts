@@ -94,7 +94,7 @@ export class AdmissionGuard {
     const admittedForUs = directories?.receiver ?? null
     // Mutant: emptied-member-answers
     const isOwnDirectoryRejected = admittedForUs !== null && admittedForUs !== raft.directory
-    // With an empty log, we skip the elections of an existing ensemble if the sender admits no
+    // A member with an empty log skips the elections of an existing ensemble if the sender admits no
     // directories. That sender cannot tell whether this is our first start, or we have lost our disk.
     // Mutant: empty-log-votes
     const skipsElections = admittedForUs === null && raft.log.last === 0 && !this.mayFound

@@ -160,7 +160,7 @@ const LOGIN_DELAYED_WARNING = 'a ZooKeeper login was delayed, because its addres
 const NOT_AN_ADMIN_WARNING =
   'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`'
 const OUTPUT_FULL_REASON = 'its output buffer is full, because it does not read its replies'
-/** At most this many bytes of a ticket or of an operator's announcement are read. */
+/** The most bytes that are read of a ticket or of an operator's announcement. */
 const TICKET_BYTES_MAX = 256
 const REQUEST_HEADER_BYTES = 8
 const NO_PASSWORD = new Uint8Array(16)

@@ -46,7 +46,7 @@ export function nextTrimCleanupWrites(
   if (found === null || decodeCollectionRoot(found.value)?.born !== born)
     return [{ key: record, value: null, expiresAtWallMs: NEVER_EXPIRES }]
   const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
-  // At the time 0, no key counts as expired.
+  // The time 0 makes sure that no key counts as expired.
   const { writes } = programRunner(call, { trimBudget: budget, wallMs: asMillis(0), ...view })
   invariant(
     'TrimUnseen',

@@ -27,7 +27,7 @@ import { newestShift } from './version-shift.ts'
 const SWEEP_STEP_KEYS_MAX = 512
 
 /**
- * At the head, sweeps the store after a move, a few keys in each step. It deletes the keys that now belong to
+ * Sweeps the head's store after a move, a few keys in each step. It deletes the keys that now belong to
  * another chain, or that an aborted move has copied. A chain that has received slots has nothing to delete.
  */
 export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {

@@ -35,7 +35,7 @@ const LOG_SHARE_MAX = 1 / 4
 const WINDOWS_SHARE_MIN = 1 / 16
 /** Pending changes of up to this size never pause the commits. */
 const HARMLESS_PENDING_SHARE = 1 / 64
-/** With less room than this, the level is `low`. */
+/** The share of room below which the level is `low`. */
 const ENOUGH_ROOM_SHARE = 1 / 4
 
 /** The stores divide this fraction of the space that is still unclaimed among their `windowBytes`. */
