@@ -1,6 +1,6 @@
 /** Shows which servers can win an election with the logs that the reader has entered. */
+import { listOf } from '../../../compare/report/captions.ts'
 import type { SlideshowFrame } from '../slideshow/frame.ts'
-import { joinWithAnd } from './narration/facts.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 
 const SERVERS_MIN = 2
@@ -41,13 +41,13 @@ export function simulateElectionPerCandidate(
     const support =
       voters.length === 0
         ? 'Every other log is more up to date, so nobody else votes for it.'
-        : `Its log is up to date enough for ${joinWithAnd(voters)}.`
+        : `Its log is up to date enough for ${listOf(voters)}.`
     const result = won ? 'With its own vote, it has a majority, and is elected.' : 'It is not elected.'
     cluster.draw(`Suppose that ${id} times out first. ${support} ${result}`, { tone: won ? 'good' : 'plain' })
     return cluster.frames
   })
   initialCluster.draw(
-    `With these logs, ${joinWithAnd(winners)} can be elected. The timers decide who tries first.`,
+    `With these logs, ${listOf(winners)} can be elected. The timers decide who tries first.`,
   )
   // The first and the last frame both show the logs as the reader has entered them.
   return initialCluster.frames.toSpliced(1, 0, ...electionFrames)

@@ -2,6 +2,7 @@
  * Tells the elections of a live run. The core's messages and state say what happened. This class only
  * remembers why each vote is missing, so that it can say in one sentence why a candidate has lost.
  */
+
 import type {
   PreVoteReply,
   PreVoteRequest,
@@ -10,10 +11,11 @@ import type {
   VoteRequest,
 } from '../../../../../coordinator/raft/messages.ts'
 import { quorumSize } from '../../../../../coordinator/raft/state.ts'
+import { listOf } from '../../../../compare/report/captions.ts'
 import type { RaftMessageInFlight } from '../labels.ts'
 import { copyRaftState, type HandledEvent, type LossCause } from '../observations.ts'
 import type { ScriptedRaftCluster } from '../scripted-raft-cluster.ts'
-import { decisive, type Fact, joinWithAnd, mergeStatements, news, routine } from './facts.ts'
+import { decisive, type Fact, mergeStatements, news, routine } from './facts.ts'
 import { explainRefusal, type Refusal } from './refusals.ts'
 
 /** A server's attempt to win a pre-vote or an election, until it has won or its defeat has been told. */
@@ -118,7 +120,7 @@ export class ElectionNarrator {
       (id) => cluster.raft(id).term === term && cluster.raft(id).votedFor === id,
     )
     if (rivals.length === 0 || ![...rivals, ...candidates].every(hasLost)) return []
-    const template = `The vote is split between ${joinWithAnd(candidates)}, and none of them wins term ${term}.`
+    const template = `The vote is split between ${listOf(candidates)}, and none of them wins term ${term}.`
     return [decisive(candidate, template, 'splitVote')]
   }
 
@@ -202,7 +204,7 @@ export class ElectionNarrator {
     const { before, after } = handled
     const { self: candidate, term } = after
     const votes = [...before.votes, voter].toSorted()
-    const majority = `${joinWithAnd(votes)}, which are ${votes.length} of ${after.voters.length}`
+    const majority = `${listOf(votes)}, which are ${votes.length} of ${after.voters.length}`
     if (before.role === 'candidate' && after.role.type === 'leader') {
       this.#candidacies.delete(candidate)
       const template = `{who} wins term ${term} with the votes of ${majority}. It begins its term with an empty entry.`

@@ -1,4 +1,5 @@
 /** Turns the facts of one step into sentences. Servers that did the same thing share a sentence. */
+import { listOf } from '../../../../compare/report/captions.ts'
 import { RAFT_RULES, type RaftRule, type RaftRuleName } from './rules.ts'
 
 /**
@@ -71,12 +72,9 @@ export function mergeStatements(statements: readonly Statement[]): string[] {
     .map((template) => {
       const names = new Set(statements.filter((each) => each.template === template).map(({ who }) => who))
       return template
-        .replaceAll('{who}', joinWithAnd([...names].sort()))
+        .replaceAll('{who}', listOf([...names].sort()))
         .replace(/\{([^|}]*)\|([^}]*)\}/g, names.size === 1 ? '$1' : '$2')
     })
 }
-
-export const joinWithAnd = (names: readonly string[]): string =>
-  names.join(', ').replace(/, (?=[^,]*$)/, ' and ')
 
 export const countEntries = (count: number): string => (count === 1 ? '1 entry' : `${count} entries`)

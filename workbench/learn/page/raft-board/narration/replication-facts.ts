@@ -3,8 +3,9 @@
 import { asLogIndex } from '../../../../../coordinator/raft/ids.ts'
 import type { AppendEntries, AppendReply } from '../../../../../coordinator/raft/messages.ts'
 import { quorumSize, type RaftNodeState } from '../../../../../coordinator/raft/state.ts'
+import { listOf } from '../../../../compare/report/captions.ts'
 import { copyRaftState, type HandledEvent } from '../observations.ts'
-import { decisive, type Fact, joinWithAnd, news, routine } from './facts.ts'
+import { decisive, type Fact, news, routine } from './facts.ts'
 
 export function replicationFacts(handled: HandledEvent): Fact[] {
   const { event, after, effects } = handled
@@ -93,7 +94,7 @@ function factOfReply({ before, after }: HandledEvent, who: string, reply: Append
     return news(who, template, 'backUp')
   }
   if (commit > before.commit) {
-    const template = `{who} commits ${entriesName(before.commit + 1, commit)}: ${joinWithAnd(holdersOf(after, commit))} have entry ${commit}, and are a majority.`
+    const template = `{who} commits ${entriesName(before.commit + 1, commit)}: ${listOf(holdersOf(after, commit))} have entry ${commit}, and are a majority.`
     return decisive(leader, template, 'commit')
   }
   if (now.match === known.match) return routine(who, `${leader} gets ${replies}.`, 'matchIndex')
