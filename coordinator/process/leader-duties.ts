@@ -6,6 +6,7 @@
 import { admitsDirectories, withKnownDirectories, withNextDirectory } from '../raft/directories.ts'
 import { NO_LOG_INDEX } from '../raft/ids.ts'
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
+import type { ZnodeCommandResult } from '../znodes/apply.ts'
 import { TREE_AND_CONNECTION_LIMITS } from '../znodes/limits.ts'
 import { expiredZnodePaths } from '../znodes/reaper.ts'
 import type { CommandForwarder } from './forwarder.ts'
@@ -58,6 +59,10 @@ export class LeaderDuties {
    */
   storePorts(ports: CoordinatorPorts): void {
     this.#ownPorts = ports
+  }
+
+  onApplied({ reconfig }: ZnodeCommandResult): void {
+    if (reconfig?.type === 'ended') this.#reconfigurer.onReconfigEnded()
   }
 
   onTick(nowMs: number): void {

@@ -456,6 +456,7 @@ export class CoordinatorMember {
     this.#updateIdentity()
     this.#sessionExpirer.onApplied(command, result, this.#nowMs)
     this.#forwarder.onApplied(command)
+    this.#duties.onApplied(result)
     this.#queue.step({ type: 'applied', command, result })
   }
 

@@ -65,9 +65,7 @@ export class EnsembleReconfigurer {
     const { role, memberships } = raft
     const current = newestMembership(memberships)
     if (goalText === null || role.type !== 'leader') {
-      this.#goalText = null
-      this.#pendingRemoval = null
-      this.#catchUpTests.clear()
+      this.#forgetGoal()
       return role.type === 'leader' && mayChangeMembers(raft, role)
         ? this.#correctElectionPorts(current)
         : null
@@ -84,6 +82,20 @@ export class EnsembleReconfigurer {
     const step = this.#step(raft, role, { goal, present: current.members }, nowMs)
     this.#abandoned = step?.type === 'abandon'
     return step
+  }
+
+  /**
+   * Handles the end of the running `reconfig`. An equal one may be applied before the next call of `next`,
+   * which could not tell the two apart by their members.
+   */
+  onReconfigEnded(): void {
+    this.#forgetGoal()
+  }
+
+  #forgetGoal(): void {
+    this.#goalText = null
+    this.#pendingRemoval = null
+    this.#catchUpTests.clear()
   }
 
   /** Handles that Raft has rejected the step `abandon`, so that `next` decides again. */

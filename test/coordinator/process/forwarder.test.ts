@@ -4,6 +4,7 @@ import { CommandForwarder } from '../../../coordinator/process/forwarder.ts'
 import { LeaderDuties } from '../../../coordinator/process/leader-duties.ts'
 import { rowToRaftMember } from '../../../coordinator/process/member-addresses.ts'
 import { asProposalId, asRaftMemberId, asTerm } from '../../../coordinator/raft/ids.ts'
+import type { ZnodeCommandResult } from '../../../coordinator/znodes/apply.ts'
 import {
   decodeZnodeCommand,
   encodeZnodeCommand,
@@ -200,7 +201,7 @@ function newLeader() {
         decodeFoundingEntry(bytes) ? 'founding' : decodeZnodeCommand(bytes).op.type,
       )
   }
-  return { forwarder, raft, proposalsAt }
+  return { forwarder, duties, raft, proposalsAt }
 }
 
 test('the leader proposes the founding entry again only if Raft has rejected it', () => {
@@ -222,4 +223,14 @@ test('the leader abandons a reconfig again if Raft has rejected that, or in a la
   raft.term = 3
   expect(proposalsAt(30)).toEqual(['founding'])
   expect(proposalsAt(50)).toEqual(['abandon-reconfig'])
+})
+
+test('a reconfig that is applied together with the end of an equal one gets its own timeout', () => {
+  const { duties, proposalsAt } = newLeader()
+  proposalsAt(0)
+  expect(proposalsAt(20)).toEqual(['abandon-reconfig'])
+  // Both entries are applied in one iteration, so the tree shows the same members before and after.
+  for (const type of ['ended', 'begun']) duties.onApplied({ reconfig: { type } } as ZnodeCommandResult)
+  expect(proposalsAt(21)).toEqual([])
+  expect(proposalsAt(40)).toEqual(['abandon-reconfig'])
 })
