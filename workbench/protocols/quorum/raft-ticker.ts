@@ -28,8 +28,9 @@ export class RaftTicker {
   #deadLeaderTerm = Number.NEGATIVE_INFINITY
   #isLeaderIdle = false
   #hasBulkTraffic = false
-  /** The transport's count of the bytes from the leader, as of the last tick. */
+  /** The transport's count of the bytes from `#countedLeader`, as of the last tick. */
   #receivedBytes = 0
+  #countedLeader: RaftNodeState['leader'] = null
 
   constructor(server: DataServerForHost, raftHost: RaftHost, nowMs: Millis) {
     this.#server = server
@@ -93,12 +94,15 @@ export class RaftTicker {
    * longer than the election timeout.
    */
   #detectBulkTraffic({ role, leader, log, commit }: RaftNodeState): boolean {
+    const isSameLeader = leader === this.#countedLeader
+    this.#countedLeader = leader
     if (role.type === 'leader')
       return log.bytesBetween(commit, log.last) >= QUORUM_TIMING.bulkUncommittedBytesMin
     const before = this.#receivedBytes
     this.#receivedBytes =
       leader === null ? 0 : (this.#server.outgoing.sender.receivedBytes?.(asServerId(leader)) ?? 0)
-    return this.#receivedBytes - before >= QUORUM_TIMING.bulkBytesPerTickMin
+    // The transport counts for each sender, so the counts of two leaders cannot be compared.
+    return isSameLeader && this.#receivedBytes - before >= QUORUM_TIMING.bulkBytesPerTickMin
   }
 
   /** Whether this member follows a leader that is idle, and whose heartbeats arrive. */
