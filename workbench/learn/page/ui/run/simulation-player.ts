@@ -95,6 +95,7 @@ export class SimulationPlayer {
   #advancing = false
   #lastYieldMs = 0
   #lastFrameMs = 0
+  #isFrameRequested = false
   #lastStatus: string | null = null
   #lastView: SimulatedClusterView | null = null
   readonly #listeners = new Set<() => void>()
@@ -173,7 +174,10 @@ export class SimulationPlayer {
     this.#guidedRunCache.set(runScript, run)
     for (const old of [...this.#guidedRunCache.keys()].slice(0, -CACHED_RUNS_MAX))
       this.#guidedRunCache.delete(old)
-    return run
+    return run.catch((error: unknown) => {
+      if (this.#guidedRunCache.get(runScript) === run) this.#guidedRunCache.delete(runScript)
+      throw error
+    })
   }
 
   /**
@@ -239,7 +243,7 @@ export class SimulationPlayer {
     this.playing = true
     this.isPausedByVisitor = false
     this.#lastFrameMs = performance.now()
-    requestAnimationFrame(this.#onFrame)
+    this.#requestFrame()
     this.#notify({ always: true })
   }
 
@@ -351,9 +355,16 @@ export class SimulationPlayer {
     this.#notify({ always: true })
   }
 
+  /** Requests a frame, unless one is still due from before a pause. That one continues the loop. */
+  #requestFrame(): void {
+    if (!this.#isFrameRequested) requestAnimationFrame(this.#onFrame)
+    this.#isFrameRequested = true
+  }
+
   readonly #onFrame = (now: number): void => {
+    this.#isFrameRequested = false
     if (!this.playing) return
-    requestAnimationFrame(this.#onFrame)
+    this.#requestFrame()
     const passedMs = Math.max(0, Math.min(FRAME_MAX_MS, now - this.#lastFrameMs))
     this.#lastFrameMs = now
     if (this.#advancing) return
