@@ -75,6 +75,7 @@ function createParser(given: readonly string[], commands: Command[]) {
     .group(['config', 'help'], 'Every command:')
     .wrap(Math.min(HELP_COLUMNS_MAX, process.stdout.columns ?? HELP_COLUMNS_MAX))
     .fail((message, error: Error | undefined) => {
-      throw error ?? new RefusedCommandLine(message)
+      // yargs passes a `YError` if it cannot parse the words, for example if an option lacks its value.
+      throw error && error.name !== 'YError' ? error : new RefusedCommandLine(message)
     })
 }
