@@ -1,5 +1,6 @@
 /** A helper for defining yargs commands, so that each command's file needs no boilerplate. */
 import type { Argv, CommandModule, InferredOptionTypes, Options } from 'yargs'
+import { listOf } from '../runtime/list-text.ts'
 import { refuseStoreOnWindows } from '../runtime/supported-systems.ts'
 import { COLLAPSED_HELP_GROUPS, HELP_ALL_FLAG } from './options/option-groups.ts'
 
@@ -75,8 +76,8 @@ function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): A
   else if (commands.length === 0) yargs.hide('version')
   for (const module of commands) yargs.command(module)
   const hasDefault = handler !== undefined || commands.some(({ aliases }) => aliases?.includes('$0'))
-  if (!hasDefault)
-    yargs.demandCommand(1, `Name a subcommand: ${joinWithOr(commands.map(({ names }) => names[0]))}`)
+  const mainNames = commands.map(({ names }) => names[0])
+  if (!hasDefault) yargs.demandCommand(1, `Name a subcommand: ${listOf(mainNames, 'or')}`)
   for (const [name, positional] of Object.entries(positionals)) yargs.positional(name, positional as never)
   // yargs prints groups in the order in which they are declared.
   const ungrouped = Object.keys(options).filter((name) => options[name]?.group === undefined)
@@ -102,7 +103,3 @@ function hideCollapsedGroups(yargs: Argv, options: OptionTable): void {
   }
   if (titles.size > 0) yargs.epilogue(`${HELP_ALL_FLAG} shows more options: ${[...titles].join(', ')}.`)
 }
-
-/** Joins words as in `a, b or c`. */
-export const joinWithOr = (words: readonly string[]): string =>
-  new Intl.ListFormat('en-GB', { type: 'disjunction' }).format(words)

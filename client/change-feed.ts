@@ -21,7 +21,7 @@ export interface ChangeFeedSource extends ChangeFeedReadFunctions {
   onUnknownChain?(from: ChainId, to: ChainId): void
 }
 
-const isPermanentError = (error: unknown): boolean =>
+const isNeverRetried = (error: unknown): boolean =>
   !(error instanceof StoreError) || ERRORS[error.code].retry === 'never'
 
 /** Whether the servers have refused the password. A feed reports that, but goes on if it is asked again. */
@@ -106,7 +106,7 @@ export class ChangeFeed {
         goals.set(feed, goal)
         return await feed.isCaughtUpTo(goal)
       } catch (error) {
-        if (isPermanentError(error) && !this.#closed) throw error
+        if (isNeverRetried(error) && !this.#closed) throw error
         return false
       }
     }
@@ -203,7 +203,7 @@ export class ChangeFeed {
       try {
         return await feed.fill()
       } catch (error) {
-        if (isPermanentError(error)) {
+        if (isNeverRetried(error)) {
           if (!this.#closed && this.#feeds.includes(feed)) this.#error ??= error
           return
         }

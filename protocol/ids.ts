@@ -74,3 +74,6 @@ export const isValidNodeId = (id: string): boolean => NODE_ID.test(id)
 
 /** Names a row of a store: an item by its key, or a client session by its id. */
 export type RowId = Key | SessionId
+
+/** Whether a row is a client session. Any other row is a key. */
+export const isSessionRow = (row: RowId): row is SessionId => typeof row === 'number'

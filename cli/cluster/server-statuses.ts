@@ -47,8 +47,8 @@ export async function withoutRemovedNodes(servers: readonly ServerStatus[], targ
   return servers.filter((one) => !(mayBeRemoved(one) && removed.includes(one.server)))
 }
 
-/** Whether a second try would fail in the same way. */
-export const isPermanentError = (error: Error): boolean =>
+/** Whether the command line or an argument is wrong, so that a second try would fail in the same way. */
+export const isWrongUsage = (error: Error): boolean =>
   error instanceof UsageError || (error instanceof StoreError && error.code === 'BAD_ARGUMENT')
 
 /** Completes a target that names only coordinators with the data servers that are registered there. */
@@ -73,7 +73,7 @@ const registeredAddresses = ({ servers }: ClusterMetadata, { transport }: Cluste
  * without coordinators. If no known server answers, the coordinators may know others, or the reason.
  */
 async function askServersDirectly(target: ClusterTarget, failure: Error): Promise<ServerStatus[]> {
-  if (isPermanentError(failure) || failure instanceof RefusedError) throw failure
+  if (isWrongUsage(failure) || failure instanceof RefusedError) throw failure
   const asked = await askServersForStatus(toConnectOptions(target))
   if (asked.some(({ status }) => status !== null)) return toServerStatuses(asked)
   const metadata = await fetchClusterMetadata(target).catch(() => null)

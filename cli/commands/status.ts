@@ -9,7 +9,7 @@ import {
   newestChainStatusNotes,
 } from '../cluster/cluster-status.ts'
 import { formatReplicaTable } from '../cluster/replica-table.ts'
-import { fetchServerStatuses, isPermanentError, withoutRemovedNodes } from '../cluster/server-statuses.ts'
+import { fetchServerStatuses, isWrongUsage, withoutRemovedNodes } from '../cluster/server-statuses.ts'
 import { clusterStatusToJson } from '../cluster/status-json.ts'
 import { defineCommand } from '../command.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
@@ -61,7 +61,7 @@ async function refreshForever(args: Arguments): Promise<never> {
       if (process.stdout.isTTY && !args.json) clearTerminal()
       printToStdout(args.json ? text : `${new Date().toISOString()}\n${text}`)
     } catch (error) {
-      if (!(error instanceof Error) || isPermanentError(error)) throw error
+      if (!(error instanceof Error) || isWrongUsage(error)) throw error
       printToStderr(`catenary: ${error.message}`)
     }
     await sleep(REFRESH_EVERY_MS)

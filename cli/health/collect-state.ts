@@ -25,7 +25,7 @@ import { dialSocket } from '../../transport/dial-socket.ts'
 import type { TlsSource } from '../../transport/tls-options.ts'
 import { readUnfinishedRestores } from '../backup/unfinished-restores.ts'
 import { collectReportedChains, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
-import { fetchServerStatuses, isPermanentError } from '../cluster/server-statuses.ts'
+import { fetchServerStatuses, isWrongUsage } from '../cluster/server-statuses.ts'
 import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import { type DiscoveredClusterTarget, discoverCluster } from '../connection/discover-cluster.ts'
 import { type ClusterTarget, isOtherCa, RefusedError, toConnectOptions } from '../connection/target.ts'
@@ -145,7 +145,7 @@ async function askServers(target: DiscoveredClusterTarget): Promise<ServerAnswer
   try {
     return { servers: await fetchServerStatuses(target), whyNoServerAnswered: null }
   } catch (error) {
-    if (!(error instanceof Error) || isPermanentError(error) || error instanceof RefusedError) throw error
+    if (!(error instanceof Error) || isWrongUsage(error) || error instanceof RefusedError) throw error
     return noServerAnswers(target, error)
   }
 }

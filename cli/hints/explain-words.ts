@@ -1,5 +1,6 @@
 /** Explains a command line that has unknown words: those of other tools, and typing errors. */
-import { type Command, joinWithOr } from '../command.ts'
+import { listOf } from '../../runtime/list-text.ts'
+import type { Command } from '../command.ts'
 import { wordsBeforeDashes } from '../options/dash-arguments.ts'
 import { FOREIGN_WORDS, hintForRedisCommand } from './foreign-words.ts'
 
@@ -38,7 +39,7 @@ export async function explainUnknownWords(
   if (isCommandUnknown) return [`${name} has no command ${JSON.stringify(first)}.`, ...hints].join('\n')
   // A word that no hint explains is not repeated, because it may be a password.
   const refused = [...unknownOptions, ...unknownWords.filter((word) => explained.has(word.toLowerCase()))]
-  return [`${name} does not take ${joinWithOr(refused)}.`, ...hints].join('\n')
+  return [`${name} does not take ${listOf(refused, 'or')}.`, ...hints].join('\n')
 }
 
 function parseWords(words: readonly string[], commands: readonly Command[]): ParsedWords {
@@ -109,8 +110,9 @@ async function guessCommand(
     if (REDIS_COMMANDS_BY_NAME.has(word)) return [hintForRedisCommand(word)]
   }
   const similar = choices.flatMap(({ names }) => names.filter((name) => isTypingError(word, name)))
-  if (similar.length > 0) return [`Did you mean ${joinWithOr(similar)}?`]
-  return parent === undefined ? [] : [`Use ${joinWithOr(choices.map(({ names }) => names[0]))}.`]
+  if (similar.length > 0) return [`Did you mean ${listOf(similar, 'or')}?`]
+  const mainNames = choices.map(({ names }) => names[0])
+  return parent === undefined ? [] : [`Use ${listOf(mainNames, 'or')}.`]
 }
 
 /**

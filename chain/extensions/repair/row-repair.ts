@@ -11,7 +11,7 @@
  */
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import { asMillis, type Millis, type RowId, type ServerId, type SessionId } from '../../../protocol/ids.ts'
+import { asMillis, isSessionRow, type Millis, type RowId, type ServerId } from '../../../protocol/ids.ts'
 import type { ReplicaOutbox } from '../../events.ts'
 import {
   isRowLost,
@@ -103,9 +103,6 @@ function timeOutRowRequest(replica: Replica, out: ReplicaOutbox): void {
 
 const canAskForRow = (replica: Replica, { pausedUntil }: DamagedRow): boolean =>
   replica.serving && replica.nowMs >= pausedUntil && otherServingMembers(replica).length > 0
-
-/** Whether a row is a client session. Any other row is a key. */
-const isSessionRow = (row: RowId): row is SessionId => typeof row === 'number'
 
 const readRow = (store: CleanStore, row: RowId): RowCopy => {
   if (isSessionRow(row)) return store.session(row)

@@ -20,7 +20,7 @@ import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/
 import { delegatedUntilMs } from '../delegated-reads.ts'
 import type { PendingRequest } from '../state.ts'
 import { isSameItem, type MirrorItem, MirrorItems, newMirrorItem } from './items.ts'
-import { beginOwnRead, cancelOwnRead, isPermanentError, type MirrorContext } from './own-reads.ts'
+import { beginOwnRead, cancelOwnRead, invalidatesMirror, type MirrorContext } from './own-reads.ts'
 
 /** The slots of a chain, and the number of the last move that has changed them. */
 export interface ChainLayout {
@@ -297,7 +297,7 @@ export class ChainCopy {
   }
 
   #onFailure(context: MirrorContext, error: StoreError): void {
-    if (isPermanentError(error)) context.mirror.error ??= error
+    if (invalidatesMirror(error)) context.mirror.error ??= error
     this.isLost ||= error.code === 'POSITION_LOST'
     this.#pausedUntilMs = context.state.nowMs + PAUSE_MS
   }

@@ -2,7 +2,7 @@ import { StoreError } from '../../../protocol/errors.ts'
 import { asMillis } from '../../../protocol/ids.ts'
 import type { PendingRequest } from '../state.ts'
 import type { ChainCopy } from './chain-copy.ts'
-import { beginOwnRead, cancelOwnRead, isPermanentError, type MirrorContext } from './own-reads.ts'
+import { beginOwnRead, cancelOwnRead, invalidatesMirror, type MirrorContext } from './own-reads.ts'
 
 /** The version that one chain's copy must reach before a listing may show it. */
 interface Goal {
@@ -75,7 +75,7 @@ export class MirrorListing {
 
   #startOver(context: MirrorContext, copy: ChainCopy): void {
     for (const read of this.#goals.get(copy)?.reads ?? []) {
-      if (isPermanentError(read.outcome) && read.outcome.code !== 'TOO_LARGE')
+      if (invalidatesMirror(read.outcome) && read.outcome.code !== 'TOO_LARGE')
         context.mirror.error ??= read.outcome
       copy.isLost ||= read.outcome instanceof StoreError && read.outcome.code === 'POSITION_LOST'
       cancelOwnRead(context, read)

@@ -55,7 +55,7 @@ export function cancelOwnRead({ state, out }: MirrorContext, request: PendingReq
  * mirror then drops its copy. It keeps the copy after `POSITION_LOST`, when it reads that chain's keys again,
  * and after `UNAUTHENTICATED`, when it catches up once the password is valid again.
  */
-export const isPermanentError = (outcome: PendingRequest['outcome']): outcome is StoreError =>
+export const invalidatesMirror = (outcome: PendingRequest['outcome']): outcome is StoreError =>
   outcome instanceof StoreError &&
   ERRORS[outcome.code].retry === 'never' &&
   outcome.code !== 'POSITION_LOST' &&

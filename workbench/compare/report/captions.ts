@@ -1,4 +1,5 @@
 /** The sentences that say what was measured, how, and how far the numbers can be trusted. */
+import { listOf } from '../../../runtime/list-text.ts'
 import { formatLatencyUs } from '../../../runtime/number-text.ts'
 import type { Contender } from '../description/contenders.ts'
 import { describeSimulatedHardwareCosts } from '../description/costs.ts'
@@ -30,10 +31,6 @@ export function contenderInSentence(contender: Contender): string {
   if (variant.length === 0) return contenderLabel(contender)
   return `${system} (${variant.join(', ')}${contender.isLinearizable ? '' : `; ${STALE_WARNING}`})`
 }
-
-/** Joins words as in `a, b and c`. */
-export const listOf = (words: readonly string[], conjunction: 'and' | 'or' = 'and'): string =>
-  words.length < 2 ? words.join('') : `${words.slice(0, -1).join(', ')} ${conjunction} ${words.at(-1)}`
 
 function routeText({ route, clients, replicas }: MeasurementPoint): string {
   if (route === 'spread') return ''

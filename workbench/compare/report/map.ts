@@ -2,8 +2,10 @@
  * Draws the map of docs/comparing/COMPARISON.md: writes a second against skew, coloured by how CRAQ's reads
  * compare with a rival's. The published workloads are dots on it.
  */
+
+import { listOf } from '../../../runtime/list-text.ts'
 import { PUBLISHED_WORKLOAD_NAMES } from '../description/published-workloads.ts'
-import { formatCount, listOf } from './captions.ts'
+import { formatCount } from './captions.ts'
 import {
   estimateMapCells,
   estimateMapDot,

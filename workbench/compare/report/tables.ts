@@ -2,6 +2,8 @@
  * The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. A table has a
  * column for each contender, and a row for each figure at each point.
  */
+
+import { listOf } from '../../../runtime/list-text.ts'
 import { formatLatencyUs, formatRatePerSecond } from '../../../runtime/number-text.ts'
 import type { Contender } from '../description/contenders.ts'
 import type { Experiment, ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
@@ -19,7 +21,6 @@ import {
   contenderLabel,
   describeSharedConditions,
   formatRatio,
-  listOf,
 } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 import { canHaveWinner, decideContest } from './verdicts.ts'

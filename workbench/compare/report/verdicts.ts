@@ -1,10 +1,12 @@
 /** The sentences that name a winner. Each factor in them is the quotient of two figures that they also give. */
+
+import { listOf } from '../../../runtime/list-text.ts'
 import type { Contender } from '../description/contenders.ts'
 import type { ExperimentCase, MeasurementPoint } from '../description/experiment.ts'
 import type { MetricName } from '../description/metrics.ts'
 import { writesWaitForFaultyReplica } from '../formulas/protocols.ts'
 import type { Lead, ResultsAnalysis } from './analysis.ts'
-import { axisOf, contenderInSentence, listOf } from './captions.ts'
+import { axisOf, contenderInSentence } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
 /** One figure of all contenders: a row of a table, or a chart of bars. */

@@ -13,6 +13,7 @@ import type { Entry } from '../../../protocol/entry.ts'
 import {
   asKey,
   asSessionId,
+  isSessionRow,
   type Key,
   type Millis,
   type RowId,
@@ -226,8 +227,6 @@ export class DamageableStore extends MemoryStore {
     return error
   }
 }
-
-const isSessionRow = (row: RowId): row is SessionId => typeof row === 'number'
 
 function checkNotFlipped(key: Key, value: Uint8Array | null): void {
   invariant(

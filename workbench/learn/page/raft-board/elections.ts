@@ -1,5 +1,5 @@
 /** Shows which servers can win an election with the logs that the reader has entered. */
-import { listOf } from '../../../compare/report/captions.ts'
+import { listOf } from '../../../../runtime/list-text.ts'
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
 

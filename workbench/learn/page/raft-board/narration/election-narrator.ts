@@ -11,7 +11,7 @@ import type {
   VoteRequest,
 } from '../../../../../coordinator/raft/messages.ts'
 import { quorumSize } from '../../../../../coordinator/raft/state.ts'
-import { listOf } from '../../../../compare/report/captions.ts'
+import { listOf } from '../../../../../runtime/list-text.ts'
 import type { RaftMessageInFlight } from '../labels.ts'
 import { copyRaftState, type HandledEvent, type LossCause } from '../observations.ts'
 import type { ScriptedRaftCluster } from '../scripted-raft-cluster.ts'

@@ -1,5 +1,5 @@
 /** Turns the facts of one step into sentences. Servers that did the same thing share a sentence. */
-import { listOf } from '../../../../compare/report/captions.ts'
+import { listOf } from '../../../../../runtime/list-text.ts'
 import { RAFT_RULES, type RaftRule, type RaftRuleName } from './rules.ts'
 
 /**

@@ -3,7 +3,7 @@
 import { asLogIndex } from '../../../../../coordinator/raft/ids.ts'
 import type { AppendEntries, AppendReply } from '../../../../../coordinator/raft/messages.ts'
 import { quorumSize, type RaftNodeState } from '../../../../../coordinator/raft/state.ts'
-import { listOf } from '../../../../compare/report/captions.ts'
+import { listOf } from '../../../../../runtime/list-text.ts'
 import { copyRaftState, type HandledEvent } from '../observations.ts'
 import { decisive, type Fact, news, routine } from './facts.ts'
 
