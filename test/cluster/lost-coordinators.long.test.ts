@@ -96,7 +96,9 @@ async function recoverAfterFullStop(testing: TestCluster): Promise<void> {
   for (const server of others) server.start()
   await until('n3 answers', async () => (await cluster.serverStatus('n3')) !== null)
   const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
-  expect(status.stdout).toMatch(/! n3 is not ready: the coordinators (have not admitted|serve another)/)
+  expect(status.stdout).toMatch(
+    /! n3 is not ready: (this server is not registered at the coordinators|the coordinators serve another)/,
+  )
   const withoutN1 = await recover(testing, '--timeout', '3s')
   expect(withoutN1.status).toBe(1)
   expect(withoutN1.stderr).toContain('n1, a member in epoch')

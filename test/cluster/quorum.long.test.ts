@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
-import { STORY_TIMEOUT_MS, type TestCluster, withCluster } from '../support/cluster.ts'
+import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../support/cluster.ts'
 
 const KEY_COUNT = 10
 const WRITES = 40
@@ -40,7 +40,7 @@ async function checkFailover({ cluster, connect }: TestCluster): Promise<void> {
     const found = await client.get(key)
     expect(found?.version).toBe(version)
   }
-  expect(await leaderOf(cluster)).not.toBe(leader)
+  await until('another server is the leader', async () => ![null, leader].includes(await leaderOf(cluster)))
 
   cluster.process(leader).start()
   await cluster.untilWhole({ members })
