@@ -51,25 +51,27 @@ describe('a disk with injected faults', () => {
     expect(existsSync(join(disk.path, 'never-synced'))).toBe(false)
   })
 
-  test('tears the end of a long file', async ({ skip }) => {
+  test('may keep a part of the unsynced end of a long file in a power cut', async ({ skip }) => {
     const { disk, file } = await mountDiskOrSkip(skip)
-    const [syncedBytes, endBytes] = [8 * 1024 ** 2, 1024 ** 2]
+    const [unchangedBytes, endBytes] = [8 * 1024 ** 2, 1024 ** 2]
     // A power cut may also keep all of the unsynced bytes or none, so try several seeds.
     let isTorn = false
     for (let seed = 1; seed <= 20 && !isTorn; seed++) {
       const fd = openSync(file, 'w')
-      writeSync(fd, Buffer.alloc(syncedBytes + endBytes))
+      writeSync(fd, Buffer.alloc(unchangedBytes + endBytes))
       fsyncSync(fd)
-      writeSync(fd, Buffer.alloc(endBytes, 1), 0, endBytes, syncedBytes)
+      writeSync(fd, Buffer.alloc(endBytes, 1), 0, endBytes, unchangedBytes)
       closeSync(fd)
       await disk.cutPower(new Rng(seed))
-      const end = readFileSync(file).subarray(syncedBytes)
+      const end = readFileSync(file).subarray(unchangedBytes)
       isTorn = end.includes(0) && end.includes(1)
     }
     expect(isTorn).toBe(true)
   })
 
-  test('is full until it is freed, also after a power cut', async ({ skip }) => {
+  test('refuses writes when it is filled, and keeps the freed space through a power cut', async ({
+    skip,
+  }) => {
     const { disk, file } = await mountDiskOrSkip(skip)
     await disk.fill()
     expect(() => writeFileSync(file, Buffer.alloc(1024 ** 2))).toThrow('ENOSPC')

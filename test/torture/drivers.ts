@@ -1,16 +1,16 @@
-/** Drives Redis libraries, HTTP and a mirror for the recording clients. */
+/** Drives Redis libraries, HTTP and mirrors for the recording clients. */
 import { Agent, request } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { connect } from '../../client/connect.ts'
+import type { KvInput } from '../../workbench/sim/checker/operations.ts'
 import type { Machines } from './machine.ts'
 import type { Driver, RecordedOperation } from './recording-client.ts'
 import type { RedisConnection } from './redis-connections.ts'
-import { drawRedisOperation, type RedisOperation } from './redis-operations.ts'
+import { drawRedisOperation, isCollectionKey, type RedisOperation } from './redis-operations.ts'
 
 const WAIT_TIMEOUT_MS = 3000
 /** The keys of all groups begin with a hash tag. */
 const GROUP_PREFIX = '{'
-export const MIRROR_CLIENT = 'mirror'
 
 export const redisDriver = (redis: RedisConnection): Driver<RedisOperation> => ({
   isReady: () => redis.isReady,
@@ -61,14 +61,21 @@ export function httpDriver({ nodes, logins }: Machines): Driver<HttpOperation> {
   }
 }
 
-/** Reads from one mirror of all groups. It is never opened again, so it must survive every fault. */
-export async function mirrorDriver(cluster: Machines): Promise<Driver<{ input: { f: 'get'; key: string } }>> {
+/** Opens a mirror of all groups. It is never opened again, so it must survive every fault. */
+async function openMirror(cluster: Machines) {
   const client = await cluster.repeat(() => connect(cluster.connectOptions))
   const codec = {
     encode: (value: string) => Buffer.from(value),
     decode: (bytes: Uint8Array) => new TextDecoder().decode(bytes),
   }
-  const mirror = await cluster.repeat(() => client.view(GROUP_PREFIX, { codec }).mirror())
+  return { client, mirror: await cluster.repeat(() => client.view(GROUP_PREFIX, { codec }).mirror()) }
+}
+
+type OperationOf<Name extends KvInput['f']> = { readonly input: Extract<KvInput, { f: Name }> }
+
+/** Reads single keys from a mirror. */
+async function mirrorDriver(cluster: Machines): Promise<Driver<OperationOf<'get'>>> {
+  const { client, mirror } = await openMirror(cluster)
   return {
     isReady: () => true,
     draw: (rng, { registers }) => ({ input: { f: 'get', key: rng.pick(registers) } }),
@@ -80,3 +87,30 @@ export async function mirrorDriver(cluster: Machines): Promise<Driver<{ input: {
     close: () => client.close(),
   }
 }
+
+/** Reads all registers of a group from an index that only a mirror's events feed, as client/README.md advises. */
+async function indexDriver(cluster: Machines): Promise<Driver<OperationOf<'multi-get'>>> {
+  const { client, mirror } = await openMirror(cluster)
+  const index = new Map<string, string | null>()
+  const rebuild = () => {
+    index.clear()
+    for (const key of mirror.keys()) if (!isCollectionKey(key)) index.set(key, mirror.peek(key))
+  }
+  rebuild()
+  mirror.on('reset', rebuild)
+  mirror.on('change', ({ key, value, deleted }) => (deleted ? index.delete(key) : index.set(key, value)))
+  return {
+    isReady: () => true,
+    draw: (_, { registers }) => ({ input: { f: 'multi-get', keys: [...registers] } }),
+    async perform({ input: { keys } }) {
+      await mirror.sync({ timeoutMs: WAIT_TIMEOUT_MS })
+      const values = keys.map((key) => index.get(key.slice(GROUP_PREFIX.length)) ?? null)
+      return { values: values.map((value) => (value === null ? null : { value })) }
+    },
+    isDefinite: () => true,
+    close: () => client.close(),
+  }
+}
+
+/** The clients that only read, by their names in the history. */
+export const READING_DRIVERS = { mirror: mirrorDriver, index: indexDriver } as const

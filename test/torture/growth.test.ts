@@ -4,20 +4,21 @@ import { afterWarmUp, growingQuantities, type UsageSample } from './growth.ts'
 /**
  * Samples 120 rounds, of which the first half is the warm-up. Returns the names of the quantities that grow.
  */
-function growthOf(descriptors: (round: number) => number) {
-  const sample = (round: number) => ({ atUs: round, 'server descriptors': descriptors(round) }) as UsageSample
+function findGrowth(descriptors: (round: number) => number) {
+  const sample = (round: number) =>
+    ({ atUs: round, 'server descriptors without clients': descriptors(round) }) as UsageSample
   return growingQuantities(afterWarmUp(Array.from({ length: 120 }, (_, round) => sample(round))))
 }
 
 test('a descriptor that leaks in every second round counts as growth', () => {
-  expect(growthOf((round) => 70 + round / 2)).toEqual(['server descriptors'])
+  expect(findGrowth((round) => 70 + round / 2)).toEqual(['server descriptors without clients'])
 })
 
-test('use that rises and falls does not count as growth', () => {
-  expect(growthOf((round) => (round % 7 === 0 ? 120 : 70 + (round % 5)))).toEqual([])
+test('a count of descriptors that rises and falls does not count as growth', () => {
+  expect(findGrowth((round) => (round % 7 === 0 ? 120 : 70 + (round % 5)))).toEqual([])
 })
 
 test('a rise during the warm-up does not count as growth, but a later one does', () => {
-  expect(growthOf((round) => (round < 50 ? 70 : 100))).toEqual([])
-  expect(growthOf((round) => (round < 90 ? 70 : 100))).toEqual(['server descriptors'])
+  expect(findGrowth((round) => (round < 50 ? 70 : 100))).toEqual([])
+  expect(findGrowth((round) => (round < 90 ? 70 : 100))).toEqual(['server descriptors without clients'])
 })

@@ -13,7 +13,7 @@ const MIB = 1024 ** 2
 const SLACK = {
   'server memory without recent writes, MiB': 32,
   'coordinator memory, MiB': 8,
-  'server descriptors': 8,
+  'server descriptors without clients': 8,
   'coordinator descriptors': 4,
   files: 6,
   'size of files, MiB': 64,
@@ -71,8 +71,8 @@ export async function sampleUsage(
     'server memory without recent writes, MiB': serverMiB - recentMiB,
     'recent writes at their peak, MiB': recentMiB,
     'coordinator memory, MiB': memoryMiB(pid),
-    'server descriptors': readdirSync(`/proc/${machine.pid}/fd`).length,
-    'coordinator descriptors': readdirSync(`/proc/${pid}/fd`).length,
+    'server descriptors without clients': descriptorCount(machine.pid) - connectionCountTo(machine),
+    'coordinator descriptors': descriptorCount(pid),
     files: files.length,
     'size of files, MiB': files.reduce((sum, file) => sum + bytesOf(file), 0) / MIB,
     'retained log, MiB': retained.reduce((sum, file) => sum + bytesOf(file), 0) / MIB,
@@ -83,6 +83,22 @@ export async function sampleUsage(
       ...servers.flatMap(({ replicas }) => replicas.map(({ sessions }) => sessions)),
     ),
   }
+}
+
+const descriptorCount = (pid: number | null) => readdirSync(`/proc/${pid}/fd`).length
+
+/**
+ * Counts the connections to a machine that are open on the clients' side. Their number depends on the node's
+ * role. A connection that only the server keeps open is not among them, so it still shows as a leak.
+ */
+function connectionCountTo({ options: { address = '127.0.0.1', ports } }: Machine): number {
+  // The kernel lists an address as its four bytes in reverse order, and the state "established" as 01.
+  const host = Buffer.from(address.split('.').map(Number).reverse()).toString('hex')
+  const connections = readFileSync('/proc/net/tcp', 'utf8').matchAll(
+    new RegExp(` ${host}:(\\w{4}) 01 `, 'gi'),
+  )
+  const clientPorts = [ports.port, ports['redis-port'], ports['http-port']]
+  return [...connections].filter(([, port = '']) => clientPorts.includes(Number.parseInt(port, 16))).length
 }
 
 const memoryMiB = (pid: number | null) =>

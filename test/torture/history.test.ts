@@ -90,7 +90,7 @@ describe('the verdict', () => {
 })
 
 describe('the impact of a fault', () => {
-  test('counts the operations that end during it, and the whole of each stall that overlaps it', () => {
+  test('counts the operations that end during the fault, and the whole of each stall that overlaps it', () => {
     const succeeded = (
       f: 'get' | 'put',
       { op, fromUs, toUs }: { op: number; fromUs: number; toUs: number },
@@ -104,7 +104,7 @@ describe('the impact of a fault', () => {
       },
       { type: 'ok', op, time: toUs, output: f === 'get' ? { found: null } : { version: op } },
     ]
-    const all: HistoryEvent[] = [
+    const events: HistoryEvent[] = [
       ...succeeded('get', { op: 1, fromUs: 0, toUs: 1000 }),
       ...succeeded('get', { op: 2, fromUs: 1000, toUs: 9000 }),
       ...succeeded('put', { op: 3, fromUs: 0, toUs: 5000 }),
@@ -114,7 +114,7 @@ describe('the impact of a fault', () => {
     // Times are in microseconds. Operations 3 and 4 end during the fault. No read ends from 1 ms to 9 ms,
     // and no write succeeds in the first 5 ms or in the last 5 ms.
     const fault = { kind: 'kill', what: '', fromUs: 4000, toUs: 6000 } as const
-    const [kill, whole] = computeFaultImpact(all, [fault], { fromUs: 0, toUs: 10_000 })
+    const [kill, wholeRun] = computeFaultImpact(events, [fault], { fromUs: 0, toUs: 10_000 })
     expect(kill).toEqual({
       kind: 'kill',
       count: 1,
@@ -124,6 +124,6 @@ describe('the impact of a fault', () => {
       readStallMs: 8,
       writeStallMs: 5,
     })
-    expect(whole).toMatchObject({ kind: 'all', count: 1, ok: 3, indefinite: 1 })
+    expect(wholeRun).toMatchObject({ kind: 'all', count: 1, ok: 3, indefinite: 1 })
   })
 })

@@ -40,10 +40,15 @@ export class Machine extends LocalNode {
 }
 
 /**
- * Waits until every node has caught up, and `catenary health` finds nothing wrong. Only a probation may go
- * on, which docs/operating/OUTAGES.md allows for up to 30 minutes if a spare has taken the member's place. If none
- * has, `health` also says that the chain lacks a member. During the upgrade, the versions may differ.
+ * The warnings of `catenary health` that do not keep a cluster from its full strength:
+ * - A probation may last 30 minutes if a spare has taken the member's place (docs/operating/OUTAGES.md). If
+ *   none has, `health` also says that the chain lacks a member.
+ * - The torture's clients share one event loop, so on a busy machine its mirrors really are late.
  */
+const TOLERATED = [/^! n\d+ was demoted from /, /^! a client of .* has kept writes waiting /]
+const MIXED_VERSIONS = /^! several versions are running/
+
+/** Waits until every node has caught up, and `catenary health` finds nothing wrong with the cluster. */
 export async function untilFullStrength(cluster: Machines): Promise<void> {
   await cluster.untilSynced()
   await cluster.repeat(async () => {
@@ -52,8 +57,9 @@ export async function untilFullStrength(cluster: Machines): Promise<void> {
       return error.output
     })
     const isUpgrading = new Set(cluster.nodes.map(({ entry }) => entry)).size > 1
-    const problems = (report.match(/^! (?!n\d+ was demoted from ).*/gm) ?? []).filter(
-      (problem) => !(isUpgrading && problem.startsWith('! several versions are running')),
+    const tolerated = isUpgrading ? [...TOLERATED, MIXED_VERSIONS] : TOLERATED
+    const problems = (report.match(/^! .*/gm) ?? []).filter(
+      (line) => !tolerated.some((one) => one.test(line)),
     )
     if (problems.length > 0) throw new Error(`catenary health says: ${problems.join(' ')}`)
   })

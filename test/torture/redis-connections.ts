@@ -15,6 +15,13 @@ export interface RedisConnection {
   close(): Promise<void>
 }
 
+export interface CachingRedisConnection extends RedisConnection {
+  /** Reads a key from the client's cache, or else from the server. */
+  get(key: string): Promise<unknown>
+  /** Returns the number of the reads that the cache has answered. */
+  hitCount(): number
+}
+
 export interface SentinelLogin {
   /** The Redis ports of all nodes. */
   readonly sentinels: readonly Address[]
@@ -88,22 +95,38 @@ function overIoredis(redis: Redis | Cluster): RedisConnection {
 
 /** Connects node-redis through the sentinels, as docs/using/REDIS.md shows it. */
 export async function connectNodeRedisSentinel(login: SentinelLogin): Promise<RedisConnection> {
-  const { sentinels, username, password, ca } = login
-  const socket = { tls: true, ca, connectTimeout: 1000, socketTimeout: 2000 } as const
-  const options = { username, password, socket, pingInterval: 1000 }
-  const redis = createSentinel({
-    sentinelRootNodes: [...sentinels],
-    name: 'mymaster',
-    nodeClientOptions: options,
-    sentinelClientOptions: options,
-    maxCommandRediscovers: 0,
-  })
+  const redis = createSentinel(nodeRedisOptions(login))
   await redis.on('error', () => {}).connect()
   return {
     // This client looks for a new master when it gets a command.
     isReady: true,
     call: (command, ...words) => inTime(redis.sendCommand(false, [command, ...words])),
     close: () => redis.destroy(),
+  }
+}
+
+/** Connects node-redis through the sentinels, with a client-side cache whose entries never expire. */
+export async function connectCachingNodeRedis(login: SentinelLogin): Promise<CachingRedisConnection> {
+  const redis = createSentinel({ ...nodeRedisOptions(login), RESP: 3, clientSideCache: { ttl: 0 } })
+  await redis.on('error', () => {}).connect()
+  return {
+    isReady: true,
+    call: (command, ...words) => inTime(redis.sendCommand(false, [command, ...words])),
+    get: (key) => inTime(redis.get(key)),
+    hitCount: () => redis.clientSideCache?.stats().hitCount ?? 0,
+    close: () => redis.destroy(),
+  }
+}
+
+function nodeRedisOptions({ sentinels, username, password, ca }: SentinelLogin) {
+  const socket = { tls: true, ca, connectTimeout: 1000, socketTimeout: 2000 } as const
+  const options = { username, password, socket, pingInterval: 1000 }
+  return {
+    sentinelRootNodes: [...sentinels],
+    name: 'mymaster',
+    nodeClientOptions: options,
+    sentinelClientOptions: options,
+    maxCommandRediscovers: 0,
   }
 }
 

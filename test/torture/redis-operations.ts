@@ -40,6 +40,8 @@ const collectionsOf = ({ counter }: WorkloadKeyGroup) => ({
   zset: `${counter}.zset`,
 })
 
+export const isCollectionKey = (key: string): boolean => /\.(hash|list|set|zset)$/.test(key)
+
 export const allKeysOfGroup = (group: WorkloadKeyGroup): string[] => [
   ...group.registers,
   group.counter,

@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { HistoryRecorder } from '../../workbench/sim/client/history-recorder.ts'
 import type { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { timeUs } from './clock.ts'
-import { MIRROR_CLIENT } from './drivers.ts'
+import { READING_DRIVERS } from './drivers.ts'
 import type { InjectedFault } from './fault-impact.ts'
 import { isRead } from './fault-impact.ts'
 import { type Machine, untilFullStrength } from './machine.ts'
@@ -17,6 +17,7 @@ import {
   type MachineFaultKind,
 } from './machine-faults.ts'
 import { type UndoFault, undoAll } from './network.ts'
+import type { QuietClients } from './quiet-clients.ts'
 import type { TortureTalk } from './run-torture.ts'
 
 /** Share of the rounds that have two faults. */
@@ -35,8 +36,9 @@ const COORDINATOR_ENDED = /^.*the coordinator exited.*$/m
 interface RoundsOptions {
   readonly targets: FaultTargets
   readonly history: HistoryRecorder
-  /** Returns how many clients must work after a round. */
+  /** Returns how many clients of the history must work after a round. */
   clientCount(): number
+  readonly quiet: QuietClients
   readonly rng: Rng
   readonly talk: TortureTalk
 }
@@ -143,14 +145,15 @@ export class Rounds {
   }
 
   async #untilRecovered(): Promise<void> {
-    const { targets, history, clientCount } = this.#options
+    const { targets, history, clientCount, quiet } = this.#options
     await untilFullStrength(targets.cluster)
     const from = history.events.length
+    await quiet.untilAllAnswered()
     await targets.cluster.repeat(async () => {
       const begun = new Map<number, string>()
       const working = new Set<string | undefined>()
       for (const event of history.events.slice(from)) {
-        if (event.type === 'invoke' && (!isRead(event) || event.process === MIRROR_CLIENT))
+        if (event.type === 'invoke' && (!isRead(event) || event.process in READING_DRIVERS))
           begun.set(event.op, event.process.replace(/\/.*/, ''))
         if (event.type === 'ok' && begun.has(event.op)) working.add(begun.get(event.op))
       }

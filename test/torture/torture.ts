@@ -18,9 +18,10 @@ import { Rng } from '../../workbench/sim/kernel/rng.ts'
 import { writeHistoryFile } from '../../workbench/sim/write-history.ts'
 import { buildOfCommit, LAST_RELEASE_COMMIT } from '../support/build-of-commit.ts'
 import { Backups } from './backups.ts'
+import { CachedCounter } from './cached-counter.ts'
 import { checkHistory } from './checker.ts'
 import { newHistory, timeUs } from './clock.ts'
-import { httpDriver, MIRROR_CLIENT, mirrorDriver } from './drivers.ts'
+import { httpDriver, READING_DRIVERS } from './drivers.ts'
 import { ExpiringKeys } from './expiring-keys.ts'
 import { computeFaultImpact } from './fault-impact.ts'
 import { afterWarmUp, formatUsage, growingQuantities, sampleUsage, type UsageSample } from './growth.ts'
@@ -30,7 +31,9 @@ import { type Machines, untilFullStrength } from './machine.ts'
 import { FAULT_KINDS, type FaultTargets, MACHINE_FAULTS, type MachineFaultKind } from './machine-faults.ts'
 import { PublishedMessages } from './messages.ts'
 import { drawLongRun, type LongRunRecord } from './picture.ts'
+import { QuietClients } from './quiet-clients.ts'
 import {
+  connectCachingNodeRedis,
   connectIoredisCluster,
   connectIoredisSentinel,
   connectNodeRedisSentinel,
@@ -176,6 +179,9 @@ async function suffer(
   const { app: password, ca } = cluster.logins
   const sentinels = cluster.nodes.map(({ options: { host, ports } }) => ({ host, port: ports['redis-port'] }))
   const login = { sentinels, username: 'app', password, ca }
+  const quiet = new QuietClients(cluster)
+  await quiet.open(login)
+  talk.say(`${quiet.count} quiet clients are connected`)
   const connectIoredis = mode === 'cluster' ? connectIoredisCluster : connectIoredisSentinel
   const redis = new Map([['ioredis', connectIoredis(login)]])
   if (mode === 'cluster') redis.set('ioredis-2', connectIoredis(login))
@@ -191,10 +197,16 @@ async function suffer(
   })
   const expiring = new ExpiringKeys(connectIoredis(login), rng.fork('expiring'))
   const clientCount = () => load.clientCount
-  const rounds = new Rounds({ targets, history, clientCount, rng: rng.fork('faults'), talk })
+  const rounds = new Rounds({ targets, history, clientCount, quiet, rng: rng.fork('faults'), talk })
   const messages = new PublishedMessages(connectIoredis(login), login)
   load.add('http', httpDriver(cluster))
-  load.add(MIRROR_CLIENT, await mirrorDriver(cluster))
+  for (const [name, open] of Object.entries(READING_DRIVERS)) load.add(name, await open(cluster))
+  const isUpgraded = () => cluster.nodes.every(({ entry }) => entry === targets.entry)
+  // The client with a cache follows no redirects, so it needs nodes that are proxies.
+  const counter =
+    mode === 'sentinel'
+      ? new CachedCounter(await connectCachingNodeRedis(login), connectIoredis(login), isUpgraded)
+      : null
   const [usage, problems]: [UsageSample[], string[]] = [[], []]
   const retiring = new AbortController()
   const retired = retireOldKeys(load, retiring.signal)
@@ -207,7 +219,7 @@ async function suffer(
     })
     const record = { events: history.events, faults: rounds.inflicted, usage, fromUs, toUs: timeUs() }
     retiring.abort()
-    await Promise.all([retired, load.stop(), expiring.stop(), messages.stop()])
+    await Promise.all([retired, load.stop(), expiring.stop(), messages.stop(), counter?.stop()])
     if (!(await load.readBack(talk.signal))) problems.push('not every key can be read at the end')
     await load.readBackAtServers(talk.signal)
     await checkLastingKeys(cluster.connectOptions).catch((error: Error) => problems.push(error.message))
@@ -224,6 +236,13 @@ async function suffer(
     const { acknowledged, checked, connections } = messages.counts
     talk.say(`messages: ${acknowledged} acknowledged, ${checked} checked at ${connections} connections`)
     problems.push(...messages.problems, ...(checked === 0 ? ['no message has arrived'] : []))
+    if (counter !== null) {
+      const { own, others } = counter.checked
+      talk.say(
+        `Redis cache: ${counter.hitCount} hits; it has seen ${own} own writes, and ${others} of others`,
+      )
+      problems.push(...counter.problems, ...(counter.hitCount === 0 ? ['the Redis cache had no hit'] : []))
+    }
     if (usage[0] !== undefined) {
       const warm = afterWarmUp(usage)
       talk.say(
@@ -235,7 +254,7 @@ async function suffer(
     return { record, problems: [...problems, ...rounds.problems, ...expiring.problems] }
   } finally {
     retiring.abort()
-    await Promise.all([load.close(), expiring.stop(), messages.stop()])
+    await Promise.all([load.close(), expiring.stop(), messages.stop(), counter?.stop(), quiet.close()])
   }
 }
 
