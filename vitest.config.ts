@@ -26,12 +26,12 @@ function projectsOf(tier: 'quick' | 'full' | 'long'): TestProjectInlineConfigura
   const env = tier === 'long' && extraCertificates ? { NODE_EXTRA_CA_CERTS: extraCertificates } : {}
   // The timeout only catches tests that hang. It is generous, because the machine may be busy.
   const timeoutMs = tier === 'long' ? 900_000 : 300_000
-  const project = (folder: string, inner: string[], options: TestProjectInlineConfiguration['test']) => ({
+  const project = (folder: string, skipped: string[], options: TestProjectInlineConfiguration['test']) => ({
     extends: true as const,
     test: {
       name: `${tier}:${folder.split('/').at(-1)}`,
       include: [`${folder}/${files}`],
-      exclude: [...otherTiers, ...inner.map((path) => `${path}/**`)],
+      exclude: [...otherTiers, ...skipped.map((path) => `${path}/**`)],
       env,
       testTimeout: timeoutMs,
       hookTimeout: timeoutMs,
@@ -71,7 +71,7 @@ const builtModules: Plugin = {
   },
 }
 
-/** Runs the seeds test first. It takes longest, but its file is small, and Vitest begins with large files. */
+/** Runs seeds.full.test.ts first. It takes longest, but it is small, and Vitest begins with large files. */
 class SeedsFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification) => (moduleId.endsWith('/seeds.full.test.ts') ? 0 : 1)

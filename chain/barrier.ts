@@ -31,7 +31,7 @@ import {
  */
 export const needsReadBarrier = (replica: Replica): boolean => replica.barrierNext || !isLeaseValid(replica)
 
-/** Sends one barrier to the head for all waiting reads, if one may leave. */
+/** Sends one barrier to the head for all waiting reads, unless the next query must still wait. */
 export function sendReadBarrier(replica: Replica, out: ReplicaOutbox): void {
   const { config, counters } = replica
   const query = beginQueryForWaitingReads(replica, 'barrier', out)
@@ -51,9 +51,9 @@ function sendBarrierToHead(replica: Replica, { id }: ReadQueryInFlight, out: Rep
 }
 
 /**
- * Sends the newest version query or barrier again, because it may have been lost. Its reply also answers the
- * earlier ones. It keeps its number and its reads, so the reply to an earlier copy still counts, however far
- * away the tail is.
+ * Sends the newest query (a version query or a barrier) again, because it may have been lost. Its reply also
+ * answers the earlier queries. The query keeps its id and its reads, so the reply to an earlier copy still
+ * counts, however far away the tail is.
  */
 export function resendVersionQueryOrBarrier(replica: Replica, out: ReplicaOutbox): void {
   forgetQueriesIfNoReadWaits(replica)
@@ -80,21 +80,20 @@ export function onReadBarrier(
 }
 
 /**
- * Moves a barrier one step down the chain. A serving tail replies to the replica that sent it. Any other
- * member queues it for `forwardReadBarriers`.
+ * Moves a barrier one step down the chain. A serving tail replies to the barrier's origin. Any other member
+ * queues the barrier for `forwardReadBarriers`.
  */
-function moveBarrier(replica: Replica, query: number, origin: ServerId, out: ReplicaOutbox): void {
+function moveBarrier(replica: Replica, id: number, origin: ServerId, out: ReplicaOutbox): void {
   if (replica.config === null || ownMemberRecord(replica) === null) return
-  // Only a tail that already serves clients answers a barrier at once. Other members queue it and pass it on.
-  // A new tail queues it until it has caught up with its predecessor (see `answerQueuedReadBarriers`).
+  // A new tail queues the barrier until it has caught up (see `answerQueuedReadBarriers`).
   if (!isTail(replica) || !replica.serving) {
-    replica.barriers.set(origin, query)
+    replica.barriers.set(origin, id)
     return
   }
   commitAtTail(replica, out)
   const commit = replica.log.commit.seq
-  if (origin === replica.self) return onReadBarrierReply(replica, query, commit, out)
-  out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query, commit })
+  if (origin === replica.self) return onReadBarrierReply(replica, id, commit, out)
+  out.send(origin, { type: 'barrier-reply', epoch: replica.config.epoch, query: id, commit })
 }
 
 /**
@@ -103,8 +102,8 @@ function moveBarrier(replica: Replica, query: number, origin: ServerId, out: Rep
  */
 export function forwardReadBarriers(replica: Replica, out: ReplicaOutbox): void {
   if (replica.barriers.size === 0 || replica.config === null || replica.downstream === null) return
-  for (const [origin, query] of replica.barriers) {
-    out.send(replica.downstream.server, { type: 'barrier', epoch: replica.config.epoch, query, origin })
+  for (const [origin, id] of replica.barriers) {
+    out.send(replica.downstream.server, { type: 'barrier', epoch: replica.config.epoch, query: id, origin })
   }
   replica.barriers.clear()
 }
@@ -113,7 +112,7 @@ export function forwardReadBarriers(replica: Replica, out: ReplicaOutbox): void 
 export function answerQueuedReadBarriers(replica: Replica, out: ReplicaOutbox): void {
   const queued = [...replica.barriers]
   replica.barriers.clear()
-  for (const [origin, query] of queued) moveBarrier(replica, query, origin, out)
+  for (const [origin, id] of queued) moveBarrier(replica, id, origin, out)
 }
 
 export function onReadBarrierReply(replica: Replica, id: number, commit: Seq, out: ReplicaOutbox): void {

@@ -14,7 +14,7 @@ const WRITE_SHARE = 3 / 4
 /** No write waits for a joiner that has confirmed nothing for this many times `retryMs`. */
 const SILENT_AFTER_RETRIES = 4
 
-/** Notes whether the successor lags. It begins with a credit of `retainedBytesMax` bytes of writes. */
+/** Records whether the successor lags. When it begins to lag, `retainedBytesMax` more bytes may commit. */
 export function trackCatchUp(replica: Replica, downstream: DownstreamLink): void {
   const lags = downstream.sent < replica.log.commit.seq || joinPaceOf(replica, downstream)?.isBehind
   if (!lags) downstream.catchUp = null
@@ -46,8 +46,8 @@ const isSilent = ({ nowMs, limits }: Replica, { confirmedAt }: { readonly confir
   nowMs - confirmedAt >= SILENT_AFTER_RETRIES * limits.retryMs
 
 /**
- * Returns the highest seq, at most `durable`, that may commit now. A new tail is never held below what the old
- * one has committed, because a successor that lags has committed less than this replica.
+ * Returns the highest seq, at most `durable`, that may commit now. A new tail is never held below what the
+ * old tail has committed, because a successor that lags has committed less than this replica.
  */
 // Mutant: writes-outrun-joiner
 export function commitBoundForCatchUp(replica: Replica, durable: Seq): Seq {
@@ -62,7 +62,7 @@ export function commitBoundForCatchUp(replica: Replica, durable: Seq): Seq {
   return durable
 }
 
-/** Returns the present limit of `committedBytes`, or null if the joiner's confirmations set it. */
+/** Returns the current round's limit of `committedBytes`, or null if the joiner's confirmations set it. */
 function bytesAllowedByRound(replica: Replica, downstream: DownstreamLink): number | null {
   const round = joinPaceOf(replica, downstream)?.round
   if (round === undefined) return null
@@ -82,8 +82,8 @@ function bytesAllowedByRound(replica: Replica, downstream: DownstreamLink): numb
 }
 
 /**
- * Returns the commit point for an ack. A joiner learns of commits before its disk has the entries. It names
- * only durable ones, as a member does, so that its sender sees how far the disk lags.
+ * Returns the commit point for an ack. A joiner learns of commits before its disk has the entries. Like
+ * a member, it acks only durable entries, so that its sender sees how far the disk lags.
  */
 // Mutant: joiner-hides-its-disk
 export function commitToAck(replica: Replica): Seq {
@@ -92,8 +92,8 @@ export function commitToAck(replica: Replica): Seq {
 }
 
 /**
- * Whether a replica must confirm no further entries, until its disk has caught up. One that serves needs no
- * such limit, because the head limits the entries that have not committed.
+ * Whether a replica must confirm no further entries, until its disk has caught up. A serving replica needs
+ * no such limit, because the head limits the entries that have not committed.
  */
 export function isFarAheadOfDisk({ serving, log, walDurable, limits }: Replica): boolean {
   if (serving) return false

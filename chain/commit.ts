@@ -25,15 +25,15 @@ export function persistNewEntries(replica: Replica, entries: EntryBatch, out: Re
 }
 
 /**
- * Records how much of the log is durable. @returns false if the event is outdated, because the log has been
- * truncated or reset since.
+ * Records how much of the log is durable.
+ *
+ * @returns false if the event is outdated, because the log has been truncated or reset since the sync.
  */
 export function recordDurablePosition(
   replica: Replica,
   { position, rewrites }: Extract<ReplicaEvent, { type: 'durable' }>,
 ): boolean {
-  // Ignore a sync from before the last truncation or reset. A later `durable` event will cover the log as it
-  // is now.
+  // A later `durable` event will cover the log as it is now.
   if (rewrites < replica.rewrites) return false
   replica.walDurable = asSeq(Math.max(replica.walDurable, Math.min(position.seq, replica.log.last)))
   return true
@@ -95,8 +95,8 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
 }
 
 /**
- * Returns the next seq at which the store must be seen exactly, because a snapshot or an extension
- * compares it with another replica's there.
+ * Returns the next seq at which applying entries must pause, or infinity. An incoming snapshot page or an
+ * extension needs the store exactly as it is at that seq.
  */
 function nextStop(replica: Replica): number {
   const ifAhead = (seq: Seq | null) => (seq !== null && seq > replica.log.commit.seq ? seq : Infinity)
@@ -108,7 +108,7 @@ function nextStop(replica: Replica): number {
 
 /**
  * Drops old committed entries from memory. The newest ones are kept, because a successor may still lack them.
- * An extension, such as a slot move, can ask to keep more.
+ * An extension, such as a slot move, can ask to keep up to `uncopiedBytesMax` more.
  */
 function forgetEntries(replica: Replica): void {
   const { log, limits, hooks } = replica

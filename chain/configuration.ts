@@ -52,8 +52,8 @@ export function onConfig(replica: Replica, config: ChainConfig, out: ReplicaOutb
 function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: ReplicaOutbox): void {
   const member = ownMemberRecord(replica)
   const { serving: wasServing, standsBy } = replica
-  // A replica that stands by has all entries, so it counts as serving here. `serveOrStandBy` decides again at
-  // the end whether it must still stand by.
+  // A replica that stands by (waits for a second member) has all entries, so it counts as serving here.
+  // `serveOrStandBy` decides again at the end whether it must still stand by.
   replica.serving ||= standsBy
   replica.standsBy = false
   // A replica that has missed an epoch may have been replaced in it, and chosen again since.
@@ -84,9 +84,9 @@ function takeRole(replica: Replica, previous: PreviousConfigAndRole, out: Replic
 
 /**
  * Starts serving with the data on the replica's own disk, without first catching up with a predecessor. This
- * is safe only if no other replica can have committed an entry that this one lacks. That holds in three
- * cases: it is a member of the chain's first configuration, the manager has chosen it to restore the chain,
- * or an operator has.
+ * is safe only if no other replica can have committed an entry that this one lacks. That holds for a
+ * member of the chain's first configuration, and for a replica that the manager or an operator has chosen to
+ * restore the chain.
  */
 function beginServing(replica: Replica, out: ReplicaOutbox): void {
   const { config } = replica
@@ -163,8 +163,8 @@ function updateLinks(replica: Replica, out: ReplicaOutbox): void {
 
 /**
  * Marks a neighbour as suspect if nothing has arrived from it for `stallMs`. This finds a link of this chain
- * that is stuck although both servers answer probes (docs/internals/PROTOCOL.md, trap 15). The manager acts on it only
- * if no health report explains the stall.
+ * that is stuck although both servers answer probes (docs/internals/PROTOCOL.md, trap 15). The manager
+ * acts on the suspicion only if no health report explains the stall.
  */
 export function suspectSilentNeighbours(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, downstream, limits } = replica

@@ -88,7 +88,7 @@ export type ReplicaEvent =
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The server has found this replica's store or log damaged. */
   | { readonly type: 'damaged'; readonly reason: string }
-  /** The store has met a row whose key is sound, and whose value is damaged. */
+  /** The store has met a row whose key is intact, and whose value is damaged. */
   | { readonly type: 'damaged-row'; readonly row: RowId; readonly reason: string }
   /**
    * The iteration of the event loop ends. The replica now sends the messages that its events have caused, in
@@ -97,7 +97,7 @@ export type ReplicaEvent =
   | { readonly type: 'flush' }
   | ExtensionEventsByType[keyof ExtensionEventsByType]
 
-/** The answer to `readLog`. It has no entries if the disk has lost the first one. */
+/** The answer to `readLog`. It is empty if the disk no longer has the first entry of the range. */
 export interface LogReadEvent {
   readonly type: 'log-read'
   readonly batches: readonly EntryBatch[]
@@ -250,12 +250,12 @@ export interface ReplicaOutbox {
   maySend?(to: ServerId): boolean
   /**
    * Returns the time up to which the messages to and from a server have arrived, if later ones may be waiting
-   * behind data that is still moving. Default: null, nothing is known to move.
+   * behind a transfer that is still in progress. Default: null, which means that no such transfer is known.
    */
   deliveredUntilMs?(server: ServerId): number | null
   /**
-   * Asks for a `flush` event at `atMs` at the latest. It may be called only during a `flush`, and the next one
-   * cancels it. If this method is absent, the work waits for the next event.
+   * Asks for a `flush` event at `atMs` at the latest. It may be called only during a `flush`, and the next
+   * `flush` cancels the request. If this method is absent, the work waits for the next event.
    */
   flushAt?(atMs: Millis): void
   /** Answers a client: exactly once per request, unless the client no longer waits for it. */
@@ -275,20 +275,20 @@ export interface ReplicaOutbox {
   report(report: ReplicaReport): void
   /**
    * Whether the store's disk has not kept up with its changes, so that they collect in memory. After a true
-   * result, a `flush` event follows when the disk has written some. Default: false.
+   * result, a `flush` event follows when the disk has written some of them. Default: false.
    */
   isStoreBehind?(): boolean
   /** Starts to write the store to the disk. Each call later causes one `store-flushed` event, in order. */
   flushStore(): void
   /**
-   * Empties the store, and keeps its old content and `entries` aside for the operator. If the disk has no room
-   * for that, it returns false: a `damaged` store is then lost, and a `diverged` one is left as it is. An
-   * `unopenable` one is always kept.
+   * Empties the store, and keeps its old content and `entries` aside for the operator. Returns false if the
+   * disk has no room for that. The content of a `damaged` store is then discarded, and a `diverged` store is
+   * left as it is. The content of an `unopenable` store is always kept.
    */
   setStoreAside?(cause: 'damaged' | 'unopenable' | 'diverged', entries?: readonly Entry[]): boolean
   /** Marks this replica's data as damaged. The event `damaged` follows, unless it is marked already. */
   reportDamage?(reason: string): void
-  /** Whether the operator has marked this replica as damaged, and has thereby given up its rows. Default: no. */
+  /** Whether the operator has marked this replica as damaged, which gives up its rows. Default: false. */
   isMarkedByOperator?(): boolean
   /** Clears the damage mark, because a checked snapshot has durably replaced the data. */
   reportRepair?(): void

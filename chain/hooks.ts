@@ -64,8 +64,9 @@ export interface ReplicaExtensionHooks<Replica> {
     context: WriteEvaluationContext,
   ): ReturnType<EvaluationContext['call']>
   /**
-   * Decides whether an evaluated write is appended to the log. @returns the change to append, and the result
-   * for the client. Without extensions, they are those of the outcome.
+   * Decides whether an evaluated write is appended to the log.
+   *
+   * @returns the proposed entry, and the result for the client. Without extensions, both come from `outcome`.
    */
   admitOutcome(
     replica: Replica,
@@ -74,7 +75,7 @@ export interface ReplicaExtensionHooks<Replica> {
     context: WriteEvaluationContext,
     out: ReplicaOutbox,
   ): (ProposedEntry & Pick<CommandOutcome, 'result'>) | null
-  /** Returns the head's next entry: the change with its epoch and seq. */
+  /** Returns the head's next entry: the proposed entry with its epoch and seq. */
   entryOf(replica: Replica, epoch: Epoch, seq: Seq, proposedEntry: ProposedEntry): Entry
 
   // The log.
@@ -86,7 +87,7 @@ export interface ReplicaExtensionHooks<Replica> {
    * extensions, there is no bound.
    */
   durableBound(replica: Replica): Seq
-  /** Returns a seq at which `onCommit` must be called, even if later entries commit with it. Or null. */
+  /** Returns a seq at which `onCommit` must be called even if later entries commit with it, or else null. */
   commitStop(replica: Replica): Seq | null
   /** Called when entries have committed, before they are applied to the clean store. */
   beforeApply(replica: Replica, entries: EntryBatch): void

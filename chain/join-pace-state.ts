@@ -8,7 +8,7 @@ export type CommitRate =
   | { readonly type: 'free' }
   /** Commits are limited to a share of the rate that the last free round has measured. */
   | { readonly type: 'limited'; readonly bytesPerMs: number; readonly roundsLeft: number }
-  /** The sender itself limits the copy, so no other joiner would be quicker. `catch-up.ts` sets the pace. */
+  /** Commits stay below what the joiner confirms (`catch-up.ts`), because the sender is the bottleneck. */
   | { readonly type: 'below-confirmed' }
 
 /** A period with one commit rate, and the sender's measurements during it. */
@@ -55,9 +55,6 @@ export interface JoinPace {
    * 3. If n3 became the last member now, no write would commit until it had all that was written since.
    */
   isBehind: boolean
-  /**
-   * Whether the joiner has not got closer in the last trial, or needs entries that the log has
-   * dropped.
-   */
+  /** Whether the joiner has not got closer in the last trial, or needs entries that the log has dropped. */
   isOutrun: boolean
 }

@@ -23,13 +23,13 @@ const ROUND_RETRIES = 8
 const LIMITED_ROUNDS_MAX = 8
 /** A joiner's progress is measured over this many rounds, so that they include free and limited ones. */
 const TRIAL_ROUNDS = 10
-/** A joiner that lags for a whole trial must confirm this multiple of the writes. A constant lag fails. */
-const GAINING_SHARE = 1.02
+/** A joiner that lags for a whole trial must confirm this multiple of the writes, so that its lag shrinks. */
+const GAINING_FACTOR = 1.02
 /** A longer round trip is attributed to queueing and not to distance, even if none was ever shorter. */
 const DISTANCE_MS_MAX = 200
 /** A round trip of this multiple of the shortest one, or longer, also indicates queueing. */
 const QUEUEING_FACTOR = 1.5
-/** A joiner may lag by a round trip of this length at once, and by a longer one only if that is steady. */
+/** A joiner may always lag by a round trip of up to this length. A longer one counts only if it is steady. */
 const PLAUSIBLE_ROUND_TRIP_MS = 300
 /** A round trip is steady if it changes by less than this share during a round. */
 const STEADY_SHARE = 0.05
@@ -102,7 +102,10 @@ function allowedLagMs({ nowMs, limits }: Replica, pace: JoinPace, link: Downstre
   return distanceMs + Math.min(marginMs, limits.retryMs)
 }
 
-/** On a thin link even the shortest round trip may include a queue. But a queue grows or drains. */
+/**
+ * Whether the round trip has hardly changed during a round, and is near the shortest one. On a slow link even
+ * the shortest may include time in a queue, but a queue would have grown or drained.
+ */
 const isRoundTripSteady = ({ hopMs, leastHopMs }: DownstreamLink, round: Round): boolean =>
   Math.abs(hopMs - round.hopMs) < STEADY_SHARE * hopMs && hopMs < QUEUEING_FACTOR * (leastHopMs ?? 0)
 
@@ -156,8 +159,8 @@ function addRoundToTrial(pace: JoinPace, next: Round, lags: boolean): void {
   trial.confirmedBytes += round.confirmedBytes
   if (lags && next.rate.type !== 'below-confirmed') trial.laggingRounds++
   if (++trial.rounds < TRIAL_ROUNDS) return
-  // A joiner that falls out of the log begins again at its end, and so does not lag for a while.
-  const neededShare = trial.laggingRounds === trial.rounds ? GAINING_SHARE : WRITERS_SHARE
+  // Rounds without a lag prove little: a joiner that needs dropped entries starts again at the log's end.
+  const neededShare = trial.laggingRounds === trial.rounds ? GAINING_FACTOR : WRITERS_SHARE
   pace.isOutrun = trial.laggingRounds > 0 && trial.confirmedBytes < neededShare * trial.committedBytes
   pace.trial = newTrial()
 }

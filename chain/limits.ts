@@ -17,8 +17,8 @@ interface CoreLimits {
   /** Most bytes of all values in one multi-get. */
   readonly readBytesMax: number
   /**
-   * Limit on the total size of the keys in one command (see `totalKeyCostBytes`). The same limit applies to the
-   * keys that the command changes.
+   * Limit on the total size of the keys in one command (see `totalKeyCostBytes`). The same limit applies to
+   * the keys that the command changes.
    */
   readonly commandKeyBytesMax: number
   /** Most keys that one entry may change. */
@@ -31,8 +31,8 @@ interface CoreLimits {
   /** Most version queries and barriers that a replica has in flight (`query-pace.ts`). */
   readonly queriesInFlightMax: number
   /**
-   * Least time between a query in flight and the next one. Between near servers the reply comes sooner, so
-   * that one query is in flight and serves many reads.
+   * Least time between a query in flight and the next one. Between near servers the reply takes less time
+   * than this, so only one query is in flight, and it serves many reads.
    */
   readonly queryGapMsMin: number
   readonly scanLimitMax: number
@@ -55,7 +55,7 @@ interface CoreLimits {
   readonly inFlightBytesMax: number
   /**
    * Most unconfirmed bytes of entries in flight to a joiner. It is small, so that a joiner does not delay
-   * other traffic. A far joiner gets a multiple.
+   * other traffic. It grows with the joiner's distance (`joinerSendWindowFactor`).
    */
   readonly joinerBytesMax: number
   /**
@@ -65,12 +65,9 @@ interface CoreLimits {
    */
   readonly linkBytesMax: number
   readonly snapshotPageBytes: number
-  /** Most unconfirmed snapshot pages in flight to a near joiner. A far one gets a multiple. */
+  /** Most unconfirmed snapshot pages in flight to a near joiner. The limit grows with the distance. */
   readonly snapshotPagesInFlight: number
-  /**
-   * Sending a snapshot takes the time that the replica's clients leave, but at least this fraction (above 0,
-   * up to 1).
-   */
+  /** Least share of the time that a snapshot gets while clients keep its sender busy (above 0, up to 1). */
   readonly copyShare: number
   /**
    * A link request or query that was not answered is repeated after this long. The answer to the earlier copy

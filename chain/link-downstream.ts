@@ -295,13 +295,13 @@ function describeTransfer({ transfer, keptRows, from }: LinkAccept): string {
 }
 
 /**
- * Returns the position from which to send entries to a new successor: the newest one that both logs may share.
- * If the successor does not have it, it asks again with an earlier one. So it drops only entries from the first
- * that differs. Its commit point would not do, because that lags: it would drop acknowledged writes, and a
- * second outage could leave them on one disk.
+ * Returns the newest position that this log and a new successor's log may share. The entries are sent from
+ * there. A successor that lacks this position asks again with an earlier one, so it drops only entries that
+ * differ. Starting at the successor's commit point would be unsafe, because that point lags: the successor
+ * would drop acknowledged writes, and a second outage could leave them on one disk.
  *
- * Returns null if the successor needs a snapshot. It does if it is too far behind, or has committed an entry
- * that this replica lacks (docs/internals/PROTOCOL.md, trap 8).
+ * Returns null if the successor needs a snapshot, because it is too far behind or has committed an entry that
+ * this replica lacks (docs/internals/PROTOCOL.md, trap 8).
  */
 function commonPosition({ log }: Replica, { last, commit }: LinkRequest): LogPosition | null {
   if (log.has(last)) return last
@@ -313,7 +313,10 @@ function commonPosition({ log }: Replica, { last, commit }: LinkRequest): LogPos
 
 // Throttling the traffic to a joiner.
 
-/** The longest time for which entries are collected for a joiner that is receiving a snapshot. */
+/** A joiner's appends are so small that this many fit into `joinerBytesMax`. */
+const JOINER_APPENDS_IN_FLIGHT = 4
+
+/** The longest time for which entries are gathered for a joiner that is receiving a snapshot. */
 const GATHER_MS = 25
 
 /**
@@ -336,7 +339,7 @@ function appendLimits(
   const { joinerBytesMax, appendBytesMax, inFlightBytesMax } = replica.limits
   if (!isTail(replica)) return replica.limits
   return {
-    appendBytesMax: Math.min(appendBytesMax, joinerBytesMax / 4),
+    appendBytesMax: Math.min(appendBytesMax, joinerBytesMax / JOINER_APPENDS_IN_FLIGHT),
     inFlightBytesMax: Math.min(inFlightBytesMax, joinerBytesMax * joinerSendWindowFactor(downstream)),
   }
 }

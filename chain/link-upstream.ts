@@ -80,15 +80,15 @@ export function onAppend(replica: Replica, from: ServerId, message: Append, out:
   if (message.upstreamDurable > replica.upstreamDurable) {
     replica.upstreamDurable = asSeq(Math.min(message.upstreamDurable, log.last))
   }
-  // A joiner that is behind must also reach what has committed since the handshake.
+  // A joiner that is behind must also get the entries that have committed since the handshake.
   if ((upstream.isBehind || replica.incoming !== null) && isJoiner(replica)) {
     upstream.isBehind = message.commit > log.last
     if (upstream.isBehind) upstream.target = asSeq(Math.max(upstream.target ?? 0, message.commit))
   }
   // A replica that does not serve yet takes the commit point from the append, because it cannot commit
   // entries itself.
-  const mayLearn = isJoiner(replica) || (!replica.serving && ownMemberRecord(replica) !== null)
-  if (mayLearn && message.commit > log.commit.seq)
+  const takesCommitFromAppend = isJoiner(replica) || (!replica.serving && ownMemberRecord(replica) !== null)
+  if (takesCommitFromAppend && message.commit > log.commit.seq)
     advanceCommitPoint(replica, asSeq(Math.min(message.commit, log.last)), out)
   advanceCommitAndRecovery(replica, out)
 }
@@ -248,7 +248,7 @@ export function onLinkAccept(
     replica.standsBy = false
     if (message.scrub !== undefined) offerRightRows(replica, message.scrub, out)
     if (needsRebuild(replica) && mayHoldOnlyGoodCopy(replica, message.scrub, out)) {
-      // The handshake is repeated later. Under its old number, it would get the same list of keys again.
+      // The handshake is repeated later. Under its old number, it would get the old scrub findings again.
       upstream.attempt = ++replica.attempts
       return
     }
@@ -265,8 +265,8 @@ export function onLinkAccept(
 
 /**
  * Drops the dirty entries that the new predecessor does not have, because their seqs may be given to other
- * writes (docs/internals/PROTOCOL.md, traps 6, 7). It asserts that no clean entry is dropped, and that a serving
- * replica drops nothing.
+ * writes (docs/internals/PROTOCOL.md, traps 6, 7). It asserts that no clean entry is dropped, and that a
+ * serving replica drops nothing.
  */
 function dropAbove(replica: Replica, { from }: LinkAccept, out: ReplicaOutbox): void {
   const { log } = replica
@@ -298,8 +298,8 @@ export function onSnapshotPage(
     !upstream.linked
   )
     return
-  // A page is missing, so the link must have broken. A new handshake goes on after the last page that is
-  // stored.
+  // Either an earlier page was lost, or the store is already past the position at which this one was read.
+  // After a new handshake, the snapshot continues from the last stored page.
   if (message.page !== incoming.nextPage || message.upTo < replica.log.commit.seq)
     return reconnectUpstream(replica, out)
   incoming.nextPage++
@@ -323,7 +323,7 @@ function endSnapshotIfChecked(replica: Replica, out: ReplicaOutbox): void {
   out.reportDamage?.(`${problem}, although ${incoming.from} has recounted its own`)
 }
 
-/** Notes that this replica's data is damaged. Unless it serves, it asks for a snapshot. */
+/** Records that this replica's data is damaged. A replica that does not serve asks for a snapshot. */
 export function onDamaged(replica: Replica, reason: string, out: ReplicaOutbox): void {
   replica.damage = reason
   if (replica.incoming !== null) replica.incoming.isRebuild = false // the new store must be replaced, too
@@ -378,8 +378,8 @@ const SILENT_LINK_RETRIES = 4
 const STUCK_SNAPSHOT_RETRIES = 8
 
 /**
- * Repeats a handshake that was not answered, under the same number. Begins a new one if the link has gone
- * silent, which discards the appends and pages that are under way.
+ * Repeats a handshake that was not answered, under the same number. Begins a new handshake if the link is
+ * silent or a snapshot is stuck. That discards the appends and pages in flight.
  */
 export function retryUpstreamHandshake(replica: Replica, out: ReplicaOutbox): void {
   const { upstream, incoming, limits, nowMs } = replica

@@ -35,6 +35,7 @@ export interface LogOnDisk {
   readonly start: LogPosition | null
   /** Returns the epoch of an entry or of `start`, or null if the disk does not have that seq. */
   epochAt(seq: number): Epoch | null
+  /** Returns the offset between the seq and the version of an entry, or null if the disk lacks it. */
   shiftAt(seq: number): number | null
 }
 
@@ -66,7 +67,7 @@ export class InMemoryChainLog {
   #dirtyBytes = 0
   /** Size of all entries that were ever added. */
   addedBytes = 0
-  /** The last entry, if this replica has made it. The head needs it for the next one. */
+  /** The last entry, if this replica has made it. The head reads its header to make the next entry. */
   #newest: EntryHeader | null = null
   #decoded = { entries: new Map<Seq, Entry>(), bytes: 0, leastSeq: Infinity }
   /**
@@ -129,8 +130,8 @@ export class InMemoryChainLog {
   }
 
   /**
-   * Whether the entry after a seq, which the log reaches, must be read from the disk first. Asking about an entry
-   * on the disk counts as a use of the cached pieces, so that `onTick` keeps them.
+   * Whether the entry that follows `after` must be read from the disk first. The log must reach `after`.
+   * Asking about an entry on the disk counts as a use of the cached pieces, so that `onTick` keeps them.
    */
   mustRead(after: number): boolean {
     if (after >= this.#base.seq) return false
@@ -227,11 +228,11 @@ export class InMemoryChainLog {
   }
 
   /**
-   * Returns the newest position of this log that may also be in another log, which ends at `last`. Returns null
-   * if the log has none.
+   * Returns the newest position of this log that may also be in another log, which ends at `last`. Returns
+   * null if there is no such position.
    *
-   * The two ends of a link use this in turns to find the first entry that differs (Raft §5.3 backs up by terms
-   * in the same way). A few rounds are enough, because for each epoch a log holds a prefix of that epoch's entries.
+   * The two ends of a link use this in turns to find the first entry that differs (Raft §5.3 backs up by
+   * terms in the same way). A few rounds are enough, because a log holds a prefix of each epoch's entries.
    */
   newestPossiblyShared(last: LogPosition): LogPosition | null {
     let found: LogPosition | null = null
@@ -244,7 +245,7 @@ export class InMemoryChainLog {
     return found
   }
 
-  /** Appends an entry that this replica has made. @returns it encoded. */
+  /** Appends an entry that this replica has made. @returns the encoded entry. */
   push(entry: Entry, receivedAt: Millis): EntryBatch {
     const entries = this.#add(this.#packer.encode(entry), receivedAt)
     this.#newest = entry
@@ -296,13 +297,13 @@ export class InMemoryChainLog {
     this.#indexedUpTo = this.#last
   }
 
-  #indexWrite(version: DirtyVersion): void {
-    const { key } = version.write
+  #indexWrite(dirty: DirtyVersion): void {
+    const { key } = dirty.write
     const versions = this.#dirtyKeys.get(key)
-    if (versions === undefined) this.#dirtyKeys.set(key, version)
-    else if (Array.isArray(versions)) versions.push(version)
-    else this.#dirtyKeys.set(key, [versions, version])
-    this.#indexed.push(version)
+    if (versions === undefined) this.#dirtyKeys.set(key, dirty)
+    else if (Array.isArray(versions)) versions.push(dirty)
+    else this.#dirtyKeys.set(key, [versions, dirty])
+    this.#indexed.push(dirty)
   }
 
   /** Marks the next batch after `commit` clean, but no entry after `upTo`. @returns those entries. */
@@ -313,7 +314,7 @@ export class InMemoryChainLog {
     this.#dirtyBytes -= entries.size
     const { seq } = this.#commit
     takeWhile(this.#arrivals, (arrival) => arrival.upTo <= seq)
-    for (const { write } of takeWhile(this.#indexed, (version) => version.seq <= seq)) {
+    for (const { write } of takeWhile(this.#indexed, (dirty) => dirty.seq <= seq)) {
       const versions = this.#dirtyKeys.get(write.key)
       if (Array.isArray(versions) && versions.length > 1) versions.shift()
       else this.#dirtyKeys.delete(write.key)

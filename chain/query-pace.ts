@@ -2,15 +2,15 @@
  * Decides when the next version query or barrier may leave while earlier ones are in flight.
  *
  * A read may use only a query that left after it began. With one query in flight, a read would wait for up to
- * two round trips. With one query for each read, a burst would reach the limit at once, and the reads after it
- * would wait just as long. So the queries are spread over the round trip, and the reads between two of them
- * share the second one.
+ * two round trips. With one query for each read, a burst would reach the limit at once, and the reads after
+ * it would wait just as long. So the queries are spread over the round trip, and each one serves all reads
+ * that have arrived since the previous one.
  */
 import { asMillis, type Millis } from '../protocol/ids.ts'
 import type { ReplicaOutbox } from './events.ts'
 import type { ChainLimits } from './limits.ts'
 
-/** Under a steady load, about this many queries leave in a long round trip. A read waits for one gap at most. */
+/** Under a steady load, about this many queries leave during a long round trip. */
 const QUERIES_PER_ROUND_TRIP = 32
 
 /**

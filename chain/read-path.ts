@@ -60,10 +60,10 @@ export function mayAnswerLocally(replica: Replica, command: ReadCommand): boolea
   if (!isLeaseValid(replica)) return false
   // Mutant: backup-reads-as-tail
   const hasNewestCommit = isTail(replica) && !replica.hasPrimary
-  return hasNewestCommit || !touchesDirty(replica, command)
+  return hasNewestCommit || !readsDirtyKey(replica, command)
 }
 
-function touchesDirty(replica: Replica, command: ReadCommand): boolean {
+function readsDirtyKey(replica: Replica, command: ReadCommand): boolean {
   if (replica.log.dirtyKeyCount === 0) return false
   if (command.type !== 'scan') {
     // Mutant: dirty-reads
@@ -75,8 +75,9 @@ function touchesDirty(replica: Replica, command: ReadCommand): boolean {
 }
 
 /**
- * Takes a renewed lease. The first reads after an idle time wait for a barrier, and the lease may come first.
- * Those that it allows are answered now. The others keep their place.
+ * Records a renewed lease. Reads that arrived without a lease wait for a barrier, but the lease may arrive
+ * before the barrier's reply. The reads that may now be answered locally are answered. The others go on
+ * waiting.
  */
 export function onLeaseRenewed(replica: Replica, untilMs: Millis, out: ReplicaOutbox): void {
   const hadLease = isLeaseValid(replica)
@@ -142,7 +143,7 @@ function readAndReply(
   if (values === null) return out.reply(request, replyTooLargeFailure(replica))
   const answer = hooks.admitAnswer(replica, read, { type: 'values', values, committed: true, at }, holder)
   if (answer === null) return
-  // The client learns where it can read this key without a wait. A seq of 0 means that no key was dirty.
+  // `cleanAt` tells the client where it can read this key without a wait. A seq of 0 means no dirty key.
   const hasMetDirtyKey = (read.newestDirtySeq ?? 0) > 0
   const cleanAt = hasMetDirtyKey && command.keys.length === 1 ? committerOf(replica) : undefined
   out.reply(request, cleanAt === undefined ? answer : { cleanAt, ...answer })
@@ -195,8 +196,8 @@ function newestDirtySeqOfRead(replica: Replica, command: ReadCommand): Seq | und
 }
 
 /**
- * Answers the waiting reads for which every version that they met has committed. So a dirty read takes no
- * longer than the write that it met, even if it has to wait for the next query.
+ * Answers each waiting read once the versions that were dirty at its arrival have committed. So a dirty read
+ * waits no longer than those writes, even if its query has not left yet.
  *
  * Such a read arrived under a lease, so this replica then had every entry that was committed anywhere. The
  * store now has all those that write the read's keys, and only committed ones. So the keys had the store's
@@ -216,7 +217,7 @@ export function answerReadsOfCommittedVersions(replica: Replica, out: ReplicaOut
   for (const read of due) scheduleReadAnswer(replica, read, out)
 }
 
-/** Sends one version query to the tail for all waiting reads, if one may leave. Called when an iteration ends. */
+/** Sends one version query to the tail for all waiting reads, if one may leave. Called at each `flush`. */
 export function sendVersionQuery(replica: Replica, out: ReplicaOutbox): void {
   const { config, counters, log } = replica
   const query = beginQueryForWaitingReads(replica, 'version', out)
@@ -304,8 +305,8 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
   // Mutant: asker-does-not-look-again
   const hasLease = isLeaseValid(replica)
   if (commit === null || !hasLease) {
-    // Ask again with a barrier, which relies on epochs and needs no lease. The barriers in flight stay. They are
-    // slower than version queries, so none would ever be answered if each refusal cancelled them.
+    // Ask again with a barrier, which relies on epochs and needs no lease. The barriers in flight stay. They
+    // are slower than version queries, so none would ever be answered if each refusal cancelled them.
     replica.barrierNext = true
     return cancelQueries(replica, ({ kind }) => kind === 'version')
   }
@@ -313,9 +314,9 @@ export function onVersionReply(replica: Replica, id: number, commit: Seq | null,
 }
 
 /**
- * Answers the reads that waited for a query, or for an earlier one. `commit` is the commit point that the tail
- * reported after those reads began. The replica treats the reply like an ack, so its clean store is then at
- * `commit` or beyond. Reading a later state is safe too, because the tail has also committed that state.
+ * Answers the reads that waited for a query, or for an earlier one. `commit` is the commit point that the
+ * tail reported after those reads began. The replica treats the reply like an ack, so its clean store is then
+ * at `commit` or beyond. Reading a later state is safe too, because the tail has also committed that state.
  */
 export function answerReadsAwaitingQuery(
   replica: Replica,
@@ -373,7 +374,7 @@ export const isReadStillAnswerable = (replica: Replica, { epoch }: ClearedRead):
 
 // Lost queries, and refusals.
 
-/** Drops the waiting reads whose clients have given up. They would use up the limit of waiting reads. */
+/** Drops the waiting reads whose clients have given up, so that they do not count towards the limit. */
 export function forgetUnwantedReads(replica: Replica, out: ReplicaOutbox): void {
   const isWanted = ({ request }: WaitingRead) => out.isWanted?.(request) !== false
   for (const query of replica.queries) query.reads = query.reads.filter(isWanted)
@@ -394,7 +395,8 @@ function cancelQueries(replica: Replica, isCancelled: (query: ReadQueryInFlight)
 
 /**
  * Cancels the version queries and barriers of an older epoch. The chain may have another tail now, so their
- * replies are no longer valid (docs/internals/PROTOCOL.md, trap 4). Acks of the new epoch answer no waiting read.
+ * replies are no longer valid (docs/internals/PROTOCOL.md, trap 4). The waiting reads also forget their
+ * `newestDirtySeq`, so that an ack of the new epoch cannot answer them.
  */
 export function cancelQueriesOfOldEpoch(replica: Replica): void {
   cancelQueries(replica, () => true)

@@ -1,5 +1,5 @@
 /**
- * The manager changes a chain's configuration by what the replicas report: that a joiner has caught up, that
+ * The manager changes a chain's configuration based on replicas' reports: that a joiner has caught up, that
  * a new member serves, or that a neighbour is silent.
  */
 import type { ReplicaReport } from '../protocol/cluster.ts'

@@ -22,8 +22,8 @@ export const roundTripToTailMs = ({ downstream }: Replica): number =>
 const ROUND_TRIPS_WAITED = 4
 
 /**
- * Returns how long to wait before giving up, if `nearMs` is enough in a chain without distances. A round trip
- * above `stallMs` is a fault and not a distance, so it adds no more.
+ * Returns how long to wait before giving up. `nearMs` is the timeout for members that are close together.
+ * The round trip counts only up to `stallMs`, because a longer one indicates a fault and not a distance.
  */
 export const timeoutWithRoundTripMs = (replica: Replica, nearMs: number): number =>
   nearMs +

@@ -87,6 +87,7 @@ export interface DownstreamLink {
   readonly attempt: number
   /** The reply to the successor's `link-request`. It is sent again if the request is repeated. */
   readonly accept: LinkAccept
+  /** The last seq that was sent, and the last one that the successor has confirmed. */
   sent: Seq
   received: Seq
   /** Appends with entries that the successor has not confirmed, oldest first. */
@@ -94,10 +95,7 @@ export interface DownstreamLink {
   unconfirmedBytes: number
   /** The highest commit point that the successor has acked. */
   commit: Seq
-  /**
-   * The durable seq that was sent to the successor in the last append. `sentCommit` is the commit point that
-   * was sent in it.
-   */
+  /** The durable seq and the commit point that the last append has carried. */
   sentDurable: Seq
   sentCommit: Seq
   sentAt: Millis
@@ -178,7 +176,7 @@ export interface Replica extends ReplicaExtensionState {
    * replaced.
    */
   upstreamDurable: Seq
-  /** Whether the tail has not committed all that it could, so that a joiner can catch up. */
+  /** Whether the tail is holding commits back to let a joiner catch up. */
   isCommitHeld: boolean
   /** The measurements of a joiner that has linked to this replica, while two members serve. */
   joinPace: JoinPace | null
@@ -225,9 +223,7 @@ export interface Replica extends ReplicaExtensionState {
     readonly incarnation: Incarnation
     readonly member: Member | null
   }
-  /**
-   * Whether this replica is in service, so that it may answer clients. `beginServing` and `onCaughtUp` set it.
-   */
+  /** Whether this replica may answer clients. `beginServing` and `onCaughtUp` set it. */
   serving: boolean
   /**
    * Whether this replica would serve, but its chain was down and waits for a second member
@@ -239,7 +235,7 @@ export interface Replica extends ReplicaExtensionState {
    * next incarnation, when the server has a new session.
    */
   alive: boolean
-  /** The incarnation as which this process has served until its coordinator session expired, or null. */
+  /** The incarnation in which this process served until its coordinator session expired, or null. */
   servedAs: Incarnation | null
   storageFailed: boolean
   /**

@@ -189,6 +189,7 @@ function onTick(replica: Replica, out: ReplicaOutbox): void {
   const isLate = (query?: ReadQueryInFlight) =>
     query !== undefined && nowMs - query.requestedAt >= limits.retryMs
   if (isLate(queries[0])) forgetUnwantedReads(replica, out)
+  // Only the newest query is resent, because its reply also answers the earlier ones.
   if (isLate(queries.at(-1))) resendVersionQueryOrBarrier(replica, out)
   replica.log.onTick()
   expireDecodeFailure(replica)

@@ -33,7 +33,7 @@ export function onWrite(replica: Replica, write: ClientWrite, out: ReplicaOutbox
   try {
     evaluateAndAppend(replica, write, out)
   } catch (error) {
-    // All rows are read before the entry is appended. So a damaged one fails the whole write, definitely.
+    // All rows are read before the entry is appended. So a damaged row is a definite failure of the write.
     out.reply(write.request, failureForDamagedRow(replica, error))
   }
 }
@@ -92,7 +92,7 @@ class HeadContext implements WriteEvaluationContext {
   hiddenKeys: Key[] | null = null
   usedKeys: WriteEvaluationContext['usedKeys'] = null
   readonly #replica: Replica
-  /** Whether the command replaces its key whatever that holds. */
+  /** Whether the command replaces or deletes its key without looking at the old version. */
   readonly #overwrites: boolean
 
   constructor(replica: Replica, { command, identity }: ClientWrite) {

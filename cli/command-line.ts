@@ -13,8 +13,8 @@ import { exitWithError, exitWithUsageError } from './output/exit-with-error.ts'
 
 const HELP_COLUMNS_MAX = 110
 
-/** yargs has refused the command line, so no command has run. */
-class RefusedCommandLine extends Error {}
+/** This error means that yargs has refused the command line, so no command has run. */
+class RefusedCommandLineError extends Error {}
 
 /**
  * Runs the command that these words of a command line name, and ends the process if it fails.
@@ -26,7 +26,7 @@ export async function runCommandLine(words: readonly string[], commands: Command
   try {
     await createParser(words, commands).parseAsync()
   } catch (error) {
-    if (error instanceof RefusedCommandLine) await refuseCommandLine(words, commands, error.message)
+    if (error instanceof RefusedCommandLineError) await refuseCommandLine(words, commands, error.message)
     const usageMessage = usageErrorMessage(error)
     if (usageMessage === null) exitWithError(error as Error)
     exitWithUsageError(usageMessage)
@@ -76,6 +76,6 @@ function createParser(given: readonly string[], commands: Command[]) {
     .wrap(Math.min(HELP_COLUMNS_MAX, process.stdout.columns ?? HELP_COLUMNS_MAX))
     .fail((message, error: Error | undefined) => {
       // yargs passes a `YError` if it cannot parse the words, for example if an option lacks its value.
-      throw error && error.name !== 'YError' ? error : new RefusedCommandLine(message)
+      throw error && error.name !== 'YError' ? error : new RefusedCommandLineError(message)
     })
 }

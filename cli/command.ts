@@ -18,7 +18,7 @@ interface Definition<Positionals extends OptionTable, Flags extends OptionTable>
   readonly epilogue?: string
   /** Subcommands. The user must name one, unless there is a `handler` or one of them has the alias `$0`. */
   readonly commands?: readonly Command[]
-  /** Whether the command runs a part of the store, or changes its directory. Windows refuses such a command. */
+  /** Whether the command runs a part of the store, or changes its files. It is then refused on Windows. */
   readonly hostsStore?: boolean
   readonly handler?: (args: InferredOptionTypes<Positionals & Flags>) => void | Promise<void>
 }
@@ -49,8 +49,8 @@ export function defineCommand<
     handler = () => {},
   } = definition
   const builder = (yargs: Argv) => build(yargs, definition as unknown as Definition<OptionTable, OptionTable>)
-  // yargs reports the error of a rejected promise, but lets one that is thrown end the process with a stack
-  // trace.
+  // This function is async because yargs reports a rejected promise, whereas a synchronous error would end
+  // the process with a stack trace.
   const run: CommandModule['handler'] = async (args) => {
     if (definition.hostsStore) refuseStoreOnWindows()
     return handler(args as Parameters<typeof handler>[0])
@@ -74,7 +74,7 @@ function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): A
   const { positionals = {}, options = {}, examples = {}, epilogue, commands = [], handler } = definition
   if ('version' in options) yargs.version(false)
   else if (commands.length === 0) yargs.hide('version')
-  for (const module of commands) yargs.command(module)
+  for (const subcommand of commands) yargs.command(subcommand)
   const hasDefault = handler !== undefined || commands.some(({ aliases }) => aliases?.includes('$0'))
   const mainNames = commands.map(({ names }) => names[0])
   if (!hasDefault) yargs.demandCommand(1, `Name a subcommand: ${listOf(mainNames, 'or')}`)
@@ -87,7 +87,7 @@ function build(yargs: Argv, definition: Definition<OptionTable, OptionTable>): A
     for (const name of Object.keys(options)) yargs.option(name, { global: false })
   for (const [line, effect] of Object.entries(examples)) yargs.example(line, effect)
   if (epilogue !== undefined) yargs.epilogue(epilogue)
-  // The shell's completion would leave out hidden options, too.
+  // Hide nothing for the shell's completion either, because it does not offer hidden options.
   if (![HELP_ALL_FLAG, '--get-yargs-completions'].some((word) => process.argv.includes(word)))
     hideCollapsedGroups(yargs, options)
   return yargs

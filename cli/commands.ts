@@ -34,7 +34,7 @@ export function hasFalseHelpFlag(words: readonly string[]): boolean {
 const looksLikeValue = (word: string | undefined): boolean =>
   word !== undefined && !word.startsWith('-') && findCommandLoader(word, COMMANDS) === undefined
 
-/** `-help` does not count, because its user does want the help. */
+/** `-help` does not count, because whoever types it does want the help. */
 const isSingleDashWordWithH = (word: string): boolean => word !== '-help' && /^-(?!-)[\w-]*h/.test(word)
 
 /** Loads the command that the first word of a command line names. If it names none, loads all commands. */

@@ -1,6 +1,6 @@
 /** The first page of help: all commands, grouped by task. A command that is missing here does not compile. */
 
-/** Each row names one or a few related commands, and says what they are for. Rows end at 80 columns. */
+/** Each row names one or a few related commands, and says what they are for. A row must fit 80 columns. */
 const TASKS = [
   {
     task: 'Start a store',
@@ -51,12 +51,12 @@ const TASKS = [
 
 export type CommandName = (typeof TASKS)[number]['rows'][number][0][number]
 
-const NAMES_COLUMNS = 29
+const NAMES_WIDTH = 29
 
 /** Returns the text of `catenary --help`. */
 export function formatHelpOverview(): string {
   const groups = TASKS.map(({ task, rows }) =>
-    [task, ...rows.map(([names, text]) => `  ${names.join(', ').padEnd(NAMES_COLUMNS)} ${text}`)].join('\n'),
+    [task, ...rows.map(([names, text]) => `  ${names.join(', ').padEnd(NAMES_WIDTH)} ${text}`)].join('\n'),
   )
   return `Usage: catenary <command> [options]
 

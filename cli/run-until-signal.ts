@@ -10,8 +10,8 @@ interface Stoppable {
 }
 
 /**
- * Runs a server process until SIGTERM or SIGINT, and then stops it cleanly. A second signal ends it
- * immediately. A bug does too, because it is better to stop than to give wrong answers.
+ * Runs a server process until SIGTERM or SIGINT, and then stops it cleanly. A second signal ends the
+ * process immediately. So does an uncaught error, because it is better to stop than to give wrong answers.
  *
  * @param destination - gets the log as JSON lines. Default: standard output.
  */
@@ -30,7 +30,7 @@ export async function runServerUntilSignal(
   process.on('uncaughtException', exitOnBug)
   process.on('unhandledRejection', exitOnBug)
 
-  // This resolves with the name of a signal, or with a sentence. The log shows either in its field `signal`.
+  // This resolves with the reason to stop, such as a signal's name. The log shows it in the field `signal`.
   const stopRequest = new Promise<string>((resolve) => {
     for (const signal of ['SIGTERM', 'SIGINT'] as const) process.once(signal, () => resolve(signal))
     // If the demo or a test has started this process, stop when that parent process exits.

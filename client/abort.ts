@@ -10,7 +10,7 @@ interface Listening {
 const listening = new WeakMap<AbortSignal, Listening>()
 
 /**
- * Calls back when a signal aborts. The signal must not have aborted yet.
+ * Calls `callback` when a signal aborts. The signal must not have aborted yet.
  *
  * All callbacks of a signal share one event listener. An application may give one signal to thousands of
  * calls, and Node.js warns of a leak at the eleventh listener.

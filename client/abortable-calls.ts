@@ -84,7 +84,7 @@ export class AbortableCalls {
   }
 }
 
-/** Passes the outcome of an operation on, after it has taken the operation out of its signal's group. */
+/** Takes a finished operation out of its signal's group, and then passes the outcome to the callbacks. */
 class AbortableCall<Callbacks extends OperationResultCallbacks> {
   readonly id: RequestId
   readonly #callbacks: Callbacks

@@ -97,11 +97,11 @@ export function packRedisArguments(parts: readonly Bytes[]): RedisCommandArgumen
   const values = parts.map(parseValueArgument)
   const starts: number[] = []
   const ends: number[] = []
-  let at = 0
+  let offset = 0
   for (const { length } of values) {
-    starts.push(at)
-    at += length
-    ends.push(at)
+    starts.push(offset)
+    offset += length
+    ends.push(offset)
   }
   return { buffer: Buffer.concat(values), starts, ends, count: values.length, databasePrefix: '' }
 }
@@ -137,7 +137,8 @@ export function parseTimeoutOption(timeoutMs: number): number {
   throw badArgumentError(`timeoutMs ${timeoutMs}: use a number above 0 and up to ${TIMEOUT_MS_MAX}`)
 }
 
-const NEVER: Expiry = { type: 'set', atWallMs: asMillis(0) }
+const NO_EXPIRY_MS = asMillis(0)
+const NEVER: Expiry = { type: 'set', atWallMs: NO_EXPIRY_MS }
 const KEEP: Expiry = { type: 'keep' }
 
 export function parseExpiryOptions(options: ExpiryOptions): Expiry {
@@ -157,7 +158,7 @@ export function parseExpiryOptions(options: ExpiryOptions): Expiry {
 export function toExpireCommand(key: Key, when: ExpiryTime | null): WriteCommand {
   const expiry = parseExpiryTime(when)
   if (expiry.type === 'span') return { type: 'expire-in', key, ms: expiry.ms }
-  return { type: 'expire', key, atWallMs: expiry.type === 'set' ? expiry.atWallMs : asMillis(0) }
+  return { type: 'expire', key, atWallMs: expiry.type === 'set' ? expiry.atWallMs : NO_EXPIRY_MS }
 }
 
 function parseExpiryTime(when: ExpiryTime | null): Expiry {

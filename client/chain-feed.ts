@@ -152,7 +152,7 @@ export class ChainFeed {
    * yet. Null if it is not known yet.
    */
   position: number | null
-  /** Entries that this feed has read. Requests name them, so that a chain that was set back is noticed. */
+  /** Entries that this feed has read. Requests name them, so that a replica notices if its log lacks them. */
   readonly seen: SeenPositions
 
   constructor({ chain, fromSeq, seen, snapshot }: ChainFeedStartPosition, source: ChainFeedSource) {
@@ -218,7 +218,7 @@ export class ChainFeed {
     return this.isEmpty && !this.#isReadingSnapshot && this.#after !== null && this.#after.seq >= upTo
   }
 
-  /** Buffers the next page of the snapshot or of changes. It only pauses while another chain must go first. */
+  /** Buffers the next page of the snapshot or of changes. Pauses instead if it must wait for a move. */
   fill(): Promise<void> {
     const move = this.#awaitedMove
     if (move !== null && move.upTo !== null && !this.#source.hasDelivered(move.chain, move.upTo))
@@ -257,7 +257,7 @@ export class ChainFeed {
   async isCaughtUpTo(upTo: number): Promise<boolean> {
     if (!this.isEmpty || !this.isFollowing || this.#after === null) return false
     if (this.hasEnded || this.#after.seq >= upTo) return true
-    // The feed's pending request waits for a change. A second one, which does not wait, shows that none is left.
+    // The pending request returns only when there is a change. So ask again, without waiting, if any is left.
     const { changes, next, move } = await this.#askChanges(this.#after, NO_WAIT_MS)
     return changes.length === 0 && move === undefined && next.seq >= upTo
   }
@@ -315,12 +315,12 @@ export class ChainFeed {
     this.#snapshotCursor = last
     this.#lastPageSeq = page.at
     this.#hasSnapshotPages = page.more
-    const plain: ChangeFeedItem[] = []
+    const plainItems: ChangeFeedItem[] = []
     for (const [i, key] of page.keys.entries()) {
       const versioned = page.values[i]
       if (versioned === undefined) continue
       const { version: seq, value, expiresAtWallMs } = versioned
-      const item: DecodedChange = {
+      const change: DecodedChange = {
         field: null,
         type: typeOf(value),
         key,
@@ -329,10 +329,10 @@ export class ChainFeed {
         value,
         expiresAtWallMs,
       }
-      if (isCollection(item)) this.#collections.push(item)
-      else plain.push({ chain: this.chain, change: item, snapshot: true })
+      if (isCollection(change)) this.#collections.push(change)
+      else plainItems.push({ chain: this.chain, change, snapshot: true })
     }
-    this.#setBuffer(plain)
+    this.#setBuffer(plainItems)
   }
 
   /**

@@ -24,11 +24,12 @@ export interface ChangeFeedSource extends ChangeFeedReadFunctions {
 const isNeverRetried = (error: unknown): boolean =>
   !(error instanceof StoreError) || ERRORS[error.code].retry === 'never'
 
-/** Whether the servers have refused the password. A feed reports that, but goes on if it is asked again. */
+/** Whether the servers have refused the password. A feed throws this error, but stays open for a retry. */
 export const isRefusedLogin = (error: unknown): boolean =>
   error instanceof StoreError && error.code === 'UNAUTHENTICATED'
 
 export class ChangeFeed {
+  /** One `ChainFeed` for each chain that is read. */
   #feeds: ChainFeed[] = []
   readonly #source: ChainFeedSource
   readonly #snapshot: boolean
@@ -47,6 +48,7 @@ export class ChangeFeed {
         if (source.map.chains.includes(to)) this.addNew(to)
         else if (!this.has(to)) onUnknownChain(from, to)
       },
+      // A chain that is not read has no changes to wait for.
       hasDelivered: (chain, upTo) => this.#find(chain)?.hasDelivered(upTo) ?? true,
     }
     this.#snapshot = starts.some(({ snapshot }) => snapshot)
@@ -136,7 +138,7 @@ export class ChangeFeed {
   async next(): Promise<ChangeFeedItem | null> {
     this.#resumeAfterRefusedLogin()
     while (!this.#closed) {
-      // The positions also advance while no change matches, or a later watch would find them too old.
+      // Advance the positions even if no change matches the prefix. Otherwise they get too old for a resume.
       this.markHandled()
       const item = this.take()
       if (item !== null) return item
@@ -197,7 +199,7 @@ export class ChangeFeed {
     })
   }
 
-  /** Reads a feed's next page. While its chain is unavailable, this retries without a deadline. */
+  /** Reads the next page of one chain. While that chain is unavailable, this retries without a deadline. */
   async #fill(feed: ChainFeed): Promise<void> {
     while (!this.#closed && this.#feeds.includes(feed)) {
       try {
@@ -208,8 +210,8 @@ export class ChangeFeed {
           return
         }
         await this.#source.pause()
-        // Keys have moved between chains while the feed was starting, perhaps to a chain that it does not
-        // read yet. So add every chain of the current map.
+        // Keys have moved between chains while this chain's feed was starting, perhaps to a chain that is
+        // not read yet. So add every chain of the current map.
         if (error instanceof StoreError && error.code === 'WRONG_CHAIN' && !feed.isFollowing)
           for (const chain of this.#source.map.chains)
             this.add({ chain, fromSeq: null, snapshot: this.#snapshot })

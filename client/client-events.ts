@@ -30,17 +30,17 @@ export interface ReconfigureEvent {
 }
 
 /**
- * The events of a client, and the arguments of their listeners. They only inform: the client reconnects and
- * retries by itself. There is no `error` event, and no event comes after `close`.
+ * The events of a client, and the arguments of their listeners. An application need not react to them: the
+ * client reconnects and retries by itself. There is no `error` event, and no event comes after `close`.
  *
  * @example
  * client.on('disconnect', ({ server, reason }) => console.warn(`lost ${server}: ${reason}`))
  * client.on('reconfigure', ({ chain, members }) => console.log(chain, members.join(' -> ')))
  */
 export interface ClientEvents {
-  /** A server cannot be reached. It comes once for each outage of each server; other servers may answer. */
+  /** A server cannot be reached. The event comes once per server and outage. Other servers may answer. */
   disconnect: [event: DisconnectEvent]
-  /** That server answers again. */
+  /** A server answers again after a `disconnect`. */
   reconnect: [event: ReconnectEvent]
   /** A chain has a new configuration, for example after a failover. */
   reconfigure: [event: ReconfigureEvent]
@@ -56,7 +56,7 @@ export class ClientEventReporter implements ClientEngineObserver {
   readonly #engine: ClientEngine
   readonly #emitter: EventEmitter
   /** The servers whose last event was `disconnect`. */
-  readonly #lost = new Set<string>()
+  readonly #disconnected = new Set<string>()
   readonly #epochs: Map<string, number>
 
   constructor(engine: ClientEngine, emitter: EventEmitter) {
@@ -70,13 +70,13 @@ export class ClientEventReporter implements ClientEngineObserver {
   }
 
   onDown(server: string, reason: string): void {
-    if (this.#lost.has(server)) return
-    this.#lost.add(server)
+    if (this.#disconnected.has(server)) return
+    this.#disconnected.add(server)
     this.#emit('disconnect', { server, reason })
   }
 
   onAnswer(server: string): void {
-    if (this.#lost.delete(server)) this.#emit('reconnect', { server })
+    if (this.#disconnected.delete(server)) this.#emit('reconnect', { server })
   }
 
   onMap(configs: readonly ChainConfig[]): void {
@@ -88,7 +88,7 @@ export class ClientEventReporter implements ClientEngineObserver {
     }
   }
 
-  /** Calls the listeners later, so that one that throws or uses the client cannot interrupt the engine. */
+  /** Calls the listeners later, so that they cannot interrupt the engine by throwing or using the client. */
   #emit<Name extends keyof ClientEvents>(name: Name, ...args: ClientEvents[Name]): void {
     this.#engine.loop.nextIteration(() => {
       if (!this.#engine.isClosed) this.#emitter.emit(name, ...args)

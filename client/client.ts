@@ -126,8 +126,8 @@ export class Client extends EventEmitter<ClientEvents> {
   }
 
   /**
-   * Tells how many strong reads the option `cache` has answered, and why it caches nothing new, if that is
-   * so.
+   * Tells how many strong reads were answered from the cache (see the option `cache`). If nothing new is
+   * being cached, it also tells why.
    *
    * @example
    * const { hits, misses, refusal } = client.cacheStats
@@ -206,7 +206,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * if (!outcome.applied) console.log(`held by ${outcome.current?.text()}`)
    */
   put(key: Bytes, value: Bytes, options: PutOptions = NO_OPTIONS): Promise<WriteOutcome> {
-    const command = (): WriteCommand => ({
+    const buildCommand = (): WriteCommand => ({
       type: 'put',
       key: parseKeyArgument(key),
       value: parseValueArgument(value),
@@ -216,7 +216,7 @@ export class Client extends EventEmitter<ClientEvents> {
     return this.#submitter.write(
       { name: 'put', key, fields: PUT_OPTION_FIELDS },
       options,
-      command,
+      buildCommand,
       toWriteOutcome,
     )
   }
@@ -228,7 +228,7 @@ export class Client extends EventEmitter<ClientEvents> {
    * await client.delete('user:42')
    */
   delete(key: Bytes, options: DeleteOptions = NO_OPTIONS): Promise<WriteOutcome> {
-    const command = (): WriteCommand => ({
+    const buildCommand = (): WriteCommand => ({
       type: 'delete',
       key: parseKeyArgument(key),
       condition: parseConditionOptions(options),
@@ -236,7 +236,7 @@ export class Client extends EventEmitter<ClientEvents> {
     return this.#submitter.write(
       { name: 'delete', key, fields: DELETE_OPTION_FIELDS },
       options,
-      command,
+      buildCommand,
       toWriteOutcome,
     )
   }
@@ -246,8 +246,8 @@ export class Client extends EventEmitter<ClientEvents> {
    *
    * @param expected - a version (number), a value (string or bytes), or null for an absent key.
    * @param next - the new value; null deletes.
-   * @param options.keepExpiry - as for `put`, the key loses its expiry without this or a new one. To renew a
-   * lock, give `expiresInMs` again.
+   * @param options.keepExpiry - keeps the key's expiry. Without an expiry option, the key loses its expiry,
+   * as with `put`. To renew a lock, give `expiresInMs` again.
    *
    * @example
    * const { applied } = await client.compareAndSet('leader', null, 'n1')
@@ -258,7 +258,7 @@ export class Client extends EventEmitter<ClientEvents> {
     next: Bytes | null,
     options: CallOptions & ExpiryOptions = NO_OPTIONS,
   ): Promise<WriteOutcome> {
-    const command = (): WriteCommand => {
+    const buildCommand = (): WriteCommand => {
       const condition = buildCompareAndSetCondition(expected)
       if (next === null) return { type: 'delete', key: parseKeyArgument(key), condition }
       const expiry = parseExpiryOptions(options)
@@ -271,7 +271,7 @@ export class Client extends EventEmitter<ClientEvents> {
         fields: next === null ? COMMON_CALL_OPTION_FIELDS : CALL_AND_EXPIRY_OPTION_FIELDS,
       },
       options,
-      command,
+      buildCommand,
       toWriteOutcome,
     )
   }
@@ -287,12 +287,12 @@ export class Client extends EventEmitter<ClientEvents> {
    * @param updater - gets the value, or null if the key is absent. It returns the next value, null to delete
    * the key, or `undefined` to leave it as it is. It may be async. If it throws, `update` throws the same.
    * @param options.timeoutMs - limits the whole loop, including `updater`.
-   * @param options.expiresInMs - as for `put`, like `expiresAt`. Default: the key keeps its expiry.
+   * @param options.expiresInMs - this and `expiresAt` work as for `put`. Default: the key keeps its expiry.
    * @returns the key's value after the update, or null if it is then absent. After `expiresInMs`, the value's
    * `expiresAt` is an estimate by this machine's clock.
    * @throws {StoreError} with the outcome `indefinite` if the last write may have happened, and otherwise
-   * `definite`. `TIMEOUT`: also if other writers kept winning. `BAD_ARGUMENT`: also if the cluster's
-   * replication protocol has no conditional writes.
+   * `definite`. `TIMEOUT` may also mean that other writers kept changing the key. `BAD_ARGUMENT` may also
+   * mean that the cluster's replication protocol has no conditional writes.
    *
    * @example
    * await client.update('tags', (tags) => JSON.stringify([...(tags?.json<string[]>() ?? []), 'new']))
@@ -378,7 +378,7 @@ export class Client extends EventEmitter<ClientEvents> {
     value: Bytes | null,
     options: CallOptions & ExpiryOptions = NO_OPTIONS,
   ): Promise<StoredValue | null> {
-    const command = (): WriteCommand => ({
+    const buildCommand = (): WriteCommand => ({
       type: 'get-and-set',
       key: parseKeyArgument(key),
       value: value === null ? null : parseValueArgument(value),
@@ -391,7 +391,7 @@ export class Client extends EventEmitter<ClientEvents> {
         fields: value === null ? COMMON_CALL_OPTION_FIELDS : CALL_AND_EXPIRY_OPTION_FIELDS,
       },
       options,
-      command,
+      buildCommand,
       (result) => toTransactionReads(result)[0] ?? null,
     )
   }
@@ -405,11 +405,11 @@ export class Client extends EventEmitter<ClientEvents> {
    * await client.expire('session:7', { inMs: 60_000 })
    */
   expire(key: Bytes, when: ExpiryTime | null, options: CallOptions = NO_OPTIONS): Promise<boolean> {
-    const command = () => toExpireCommand(parseKeyArgument(key), when)
+    const buildCommand = () => toExpireCommand(parseKeyArgument(key), when)
     return this.#submitter.write(
       { name: 'expire', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
-      command,
+      buildCommand,
       (result) => result.type === 'written',
     )
   }
@@ -430,16 +430,16 @@ export class Client extends EventEmitter<ClientEvents> {
    * })
    */
   transaction(transaction: Transaction, options: CallOptions = NO_OPTIONS): Promise<TransactionOutcome> {
-    const command = () => {
-      const { command: built, keys } = buildTransactionCommand(transaction)
+    const buildCommand = () => {
+      const { command, keys } = buildTransactionCommand(transaction)
       this.#submitter.checkOneChain(keys)
-      return built
+      return command
     }
     const key = transaction?.compare?.[0]?.key ?? transaction?.read?.[0] ?? transaction?.write?.[0]?.key
     return this.#submitter.write(
       { name: 'transaction', key, fields: COMMON_CALL_OPTION_FIELDS },
       options,
-      command,
+      buildCommand,
       (result) => toTransactionOutcome(result, (transaction.write?.length ?? 0) > 0),
     )
   }
@@ -516,8 +516,9 @@ export class Client extends EventEmitter<ClientEvents> {
    * Runs a Lua script, like `EVAL` in Redis 7, atomically at the head of the chain. No reader sees only a
    * part of its changes, and it runs once, even if it has to be retried. It cannot `PUBLISH`.
    *
-   * @param options.keys - `KEYS` in Lua, all of one chain. The script may also use other keys of their slots,
-   * or without `keys` any key in a cluster of one chain. `args`: other arguments; `ARGV` in Lua.
+   * @param options.keys - `KEYS` in Lua, all of one chain. The script may also use other keys of their slots.
+   * Without `keys`, it may use any key if the cluster has only one chain.
+   * @param options.args - other arguments; `ARGV` in Lua.
    * @returns what the script returns: text, numbers, arrays; `nil` and `false` are null.
    * @throws {StoreError} `SCRIPT_FAILED`: the script ended with an error.
    *
@@ -529,7 +530,7 @@ export class Client extends EventEmitter<ClientEvents> {
    *   { keys: ['hits:42'], args: ['60000'] },
    * )
    */
-  script(source: string, options: ScriptOptions = {}): Promise<ScriptValue> {
+  script(source: string, options: ScriptOptions = NO_OPTIONS): Promise<ScriptValue> {
     return runTracedOperation('script', options?.keys?.[0], () => this.#script(source, options))
   }
 
@@ -609,10 +610,10 @@ export class Client extends EventEmitter<ClientEvents> {
     throwIfAborted('watch', signal)
     if (snapshot && fromSeq !== undefined) throw badArgumentError('watch: use either fromSeq or snapshot')
     const parsedPrefix = parsePrefixArgument(prefix)
-    // The watch's requests end with it. A request that waits for changes would keep the process alive.
-    const requests = new AbortController()
+    // Closing the watch aborts its requests. A request that waits for changes would keep the process alive.
+    const controller = new AbortController()
     const callOptions = {
-      signal: requests.signal,
+      signal: controller.signal,
       ...(readPolicy !== undefined && { readPolicy: parseReadPolicyOption(readPolicy) }),
     }
     const starts = this.#engine.chains.map((chain) => ({
@@ -643,8 +644,8 @@ export class Client extends EventEmitter<ClientEvents> {
       pause: () => sleep(this.#engine.loop.timers, WATCH_PAUSE_MS),
     }
     this.#watchCount++
-    requests.signal.addEventListener('abort', () => this.#watchCount--)
-    return new Watch(starts, source, { toItem, signal, onClose: () => requests.abort() })
+    controller.signal.addEventListener('abort', () => this.#watchCount--)
+    return new Watch(starts, source, { toItem, signal, onClose: () => controller.abort() })
   }
 
   /**

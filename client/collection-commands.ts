@@ -102,6 +102,8 @@ export interface Member {
 
 const MEMBERS_OPTION_FIELDS: OptionsSchema<MembersOptions> = { ...GET_OPTION_FIELDS, pageSize: ['number'] }
 const PAGE_SIZE = 256
+/** The cursor of the first page. The scan commands of Redis also return it after the last page. */
+const START_CURSOR = '0'
 const EMPTY = Buffer.alloc(0)
 
 const memberOf = (fieldBytes: Buffer, value: Buffer): Member => ({
@@ -123,7 +125,7 @@ export async function* scanCollectionMembers(
   checkOptionFields('members', given, MEMBERS_OPTION_FIELDS)
   const { pageSize = PAGE_SIZE, ...options } = given
   checkPageSize(pageSize)
-  for (let cursor: string | null = '0'; cursor !== null; ) {
+  for (let cursor: string | null = START_CURSOR; cursor !== null; ) {
     const page: MembersPage = await PAGE_READERS[type](commands, { cursor, pageSize }, options)
     for (const member of page.members) {
       throwIfAborted('members', options.signal)
@@ -135,7 +137,7 @@ export async function* scanCollectionMembers(
 
 interface MembersPage {
   readonly members: readonly Member[]
-  /** The cursor of the next page; null: this is the last one. */
+  /** The cursor of the next page, or null if this is the last page. */
   readonly next: string | null
 }
 
@@ -156,7 +158,7 @@ const scanPageReader =
     const members: Member[] = []
     for (let i = 0; i < found.length; i += width)
       members.push(memberOf(found[i] ?? EMPTY, width === 2 ? (found[i + 1] ?? EMPTY) : EMPTY))
-    return { members, next: next.toString() === '0' ? null : next.toString() }
+    return { members, next: next.toString() === START_CURSOR ? null : next.toString() }
   }
 
 const readListPage: ReadPage = async (commands, { cursor, pageSize }, options) => {

@@ -74,7 +74,7 @@ export interface ConnectOptions {
    * go to another site only if no replica in this one answers. Default: no site is preferred.
    */
   readonly site?: string
-  /** Default timeout of an operation, retries included. Default: 10,000. */
+  /** The timeout of an operation that sets none, retries included. Default: 10,000. */
   readonly timeoutMs?: number
   /**
    * How long `connect` looks for a server. Default: 5000, but if nothing listens at the address of `catenary
@@ -148,9 +148,9 @@ const DEV_ADDRESSES = [`127.0.0.1:${DEFAULT_NATIVE_PORT}`, `localhost:${DEFAULT_
  * @throws {StoreError} `BAD_ARGUMENT`. `OTHER_CLUSTER`: only servers of another cluster than `clusterId` have
  * answered, or several clusters have. `TIMEOUT`: no server has answered in `connectTimeoutMs`.
  * `UNAUTHENTICATED`: the login is wrong or missing, or the CA is another one. `INCOMPATIBLE_VERSION`: the
- * servers' release is too old or too new for this client. These two come at once if all addresses refuse, or
- * if a server with the cluster's own CA refuses the login. They come after `connectTimeoutMs` if most
- * addresses refuse. `CONNECTION_LOST`, at once: nothing listens at the address of `catenary dev`.
+ * servers' release is too old or too new for this client. The last two errors come at once if all addresses
+ * refuse, or if a server with the cluster's own CA refuses the login. They come after `connectTimeoutMs` if
+ * only a majority refuses. `CONNECTION_LOST`, at once: nothing listens at the address of `catenary dev`.
  *
  * @example
  * const client = await connect()
@@ -168,10 +168,10 @@ export async function connect(
   first?: string | URL | Partial<ConnectOptions>,
   second?: Partial<ConnectOptions>,
 ): Promise<Client> {
-  const isUrl = first === undefined || typeof first === 'string' || first instanceof URL
-  if (!isUrl && second !== undefined)
+  const isUrlOverload = first === undefined || typeof first === 'string' || first instanceof URL
+  if (!isUrlOverload && second !== undefined)
     throw badArgumentError('connect: give the URL first, and then the options')
-  const [url, given = {}] = isUrl ? [first, second] : [undefined, first]
+  const [url, given = {}] = isUrlOverload ? [first, second] : [undefined, first]
   checkOptions(given)
   const { servers, transport = 'tcp' } = given
   if (servers !== undefined && url !== undefined)
@@ -193,7 +193,7 @@ export async function connect(
   return connectOverTransport(options, open, { maps, refusals, beganMs })
 }
 
-/** Returns the map of each address in `servers` that answers, by that address. It needs tcp. @internal */
+/** Asks each address in `servers` for its map, over tcp. Returns the answers by address. @internal */
 export function surveyServers(
   options: ConnectOptions,
   timeoutMs: number,
@@ -293,7 +293,7 @@ export async function startClientEngine(
   const { signal } = options
   const { maps, beganMs } = survey
   throwIfAborted('connect', signal)
-  const timeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
+  const connectTimeoutMs = parseTimeoutOption(options.connectTimeoutMs ?? DEFAULT_CONNECT_TIMEOUT_MS)
   const addresses = usesTcp(options) ? addressesOf(options.servers) : new Map<string, Address>()
   const bootstrap = usesTcp(options) ? [...addresses.keys()] : options.servers.map(toServerId)
   if (bootstrap.length === 0) throw badArgumentError('servers: name at least one')
@@ -318,7 +318,7 @@ export async function startClientEngine(
   })
   try {
     const endsIfNothingListens = isDevStore(options) && options.connectTimeoutMs === undefined
-    const leftMs = timeoutMs - (nodeEventLoop.timers.nowMs() - beganMs)
+    const leftMs = connectTimeoutMs - (nodeEventLoop.timers.nowMs() - beganMs)
     const starting = engine.start(transport, leftMs, { endsIfNothingListens, maps, refusals })
     const hasMap = await awaitUnlessAborted(starting, signal, abortError)
     if (!hasMap) throw noMapError(options, refusals, engine.lastFailure)

@@ -5,7 +5,7 @@ import { isBytes } from '../protocol/is-bytes.ts'
 
 /**
  * The message that `tracingChannel('catenary:operation')` publishes. All events of one operation get the same
- * object. It has no values, and nothing of the login.
+ * object. It contains no stored values and no credentials.
  *
  * @example
  * subscribe('tracing:catenary:operation:asyncEnd', (message) => {
@@ -14,9 +14,7 @@ import { isBytes } from '../protocol/is-bytes.ts'
  * })
  */
 export interface OperationMessage {
-  /**
-   * The name of the client's method, such as `get`. A call on a hash has its name in Redis, such as `HGET`.
-   */
+  /** The name of the client's method, such as `get`. For a hash, it is the Redis command, such as `HGET`. */
   readonly operation: string
   /** The key as UTF-8, the first of several keys, or the prefix of a scan. Null if there is none. */
   readonly key: string | null
@@ -47,7 +45,7 @@ export function runTracedOperation<Result>(
 
 async function publish<Result>(message: OperationMessage, run: () => Promise<Result>): Promise<Result> {
   let result: Result | undefined
-  // Node.js publishes what this function returns. So it returns nothing, because the result may hold values.
+  // Node.js publishes what the callback returns. The result may hold stored values, so it is not returned.
   await channel.tracePromise(async () => {
     try {
       result = await run()

@@ -49,11 +49,11 @@ export interface ConnectionFailure {
   readonly reason: string
 }
 
-/** Observes the engine's connections and maps. It must not call the engine back, except to read from it. */
+/** Observes the engine's connections and maps. Its methods may read from the engine, but not change it. */
 export interface ClientEngineObserver {
-  /** While this is true, the engine looks for changes every second, even if it is idle. */
+  /** While this is true, the engine keeps requesting maps, even if it is idle. */
   readonly hasListeners: boolean
-  /** A server of the map cannot be reached. The call repeats with each failed attempt. */
+  /** Reports that a server of the map cannot be reached. It is called after each failed attempt. */
   onDown(server: string, reason: string): void
   onAnswer(server: string): void
   onMap(configs: readonly ChainConfig[]): void
@@ -89,15 +89,13 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   readonly #addresses = new Map<string, Address>()
   #transport: Transport | null = null
   readonly #callbacks = new ShortLivedMap<RequestId, OperationResultCallbacks>()
-  /**
-   * The messages for each server that will be sent together at the end of this iteration of the event loop.
-   */
+  /** The messages for each server that will be sent together at the end of this iteration. */
   readonly #batches = new Map<string, ClientToServerMessage[]>()
   /** How many messages `#batches` has, and how many of them are reads on the fast path. */
   #unsentCount = 0
   #unsentReadCount = 0
   /** How many reads on the fast path were answered since the last batch was sent. */
-  #answeredCount = 0
+  #answeredReadCount = 0
   #nextId = 1
   #isSendPlanned = false
   /**
@@ -153,9 +151,11 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   /**
-   * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`, or as soon as
-   * the `refusals`, which it adds to, are final. With `endsIfNothingListens`, it also does so as soon as
-   * nothing listens at an address. It begins with `maps`, if they are given.
+   * Waits for the first map. Resolves with false if no server has sent one within `timeoutMs`.
+   *
+   * @param options.endsIfNothingListens - whether to give up as soon as nothing listens at some address.
+   * @param options.maps - the maps that the caller already has.
+   * @param options.refusals - collects the servers' refusals. The wait ends as soon as they are final.
    */
   start(
     transport: Transport,
@@ -223,7 +223,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   /** Adopts the newer parts of a map that the caller got from another source. */
   learnMap(map: ClusterMap): void {
-    // No request has the call 0 and no peer has an empty name, so this counts as a map that nobody asked for.
+    // No request has the id 0 and no peer has an empty name, so this counts as a map that nobody asked for.
     const message = { type: 'map-reply', call: 0, map } as const
     this.#fastPath.step({ type: 'message', nowMs: this.nowMs(), from: '', message })
   }
@@ -325,16 +325,15 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
     if (this.#state.cache !== null) this.#state.cache.misses++
     this.#startTicking()
     const count = ++this.#unsentReadCount
-    // Other requests wait for the end of the iteration, because until then their callers may abort them
-    // unsent.
-    const isHalf = count >= EARLY_SEND_READS && count === Math.floor(this.#answeredCount / 2)
+    const isHalf = count >= EARLY_SEND_READS && count === Math.floor(this.#answeredReadCount / 2)
+    // Other requests must wait for the end of the iteration, so that an abort can still keep them unsent.
     const hasOnlyUnsentReads = count === this.#unsentCount && count === fastPath.count
     if (isHalf && hasOnlyUnsentReads) this.#sendAll()
     return true
   }
 
   completeFastRead(callbacks: FastReadCallbacks, found: VersionedValue | null): void {
-    this.#answeredCount++
+    this.#answeredReadCount++
     callbacks.found(found)
   }
 
@@ -383,6 +382,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   unsend(to: string, call: number): boolean {
     const batch = this.#batches.get(to) ?? []
+    // A `returned` message is not the request itself. It only quotes the id of an earlier one.
     const index = batch.findIndex((message) => message.call === call && message.type !== 'returned')
     if (index >= 0) batch.splice(index, 1)
     return index >= 0
@@ -432,7 +432,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   #sendAll(): void {
     this.#unsentCount = 0
     this.#unsentReadCount = 0
-    this.#answeredCount = 0
+    this.#answeredReadCount = 0
     if (this.#fastPath.hasUnsent) this.#fastPath.onSent(this.loop.timers.nowMs())
     for (const [peer, batch] of this.#batches) if (batch.length > 0) this.#sendBatch(peer, batch)
     this.#transport?.flush()
@@ -460,7 +460,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
       if (!this.#state.inOtherCluster.has(from)) this.observer?.onAnswer(from)
     } catch (error) {
       if (!(error instanceof CodecError)) throw error
-      this.#dropLink(from, error)
+      this.#onInvalidPayload(from, error)
     }
     this.#checkReady()
   }
@@ -476,7 +476,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
 
   #onDown(peer: string, reason: string, nothingListens = false): void {
     this.lastFailure = { type: nothingListens ? 'nothing-listens' : 'connection-lost', reason }
-    // We close connections ourselves to bootstrap peers, and to servers that have left the map.
+    // Report only servers of the map. The client itself closes its connections to all other peers.
     if (this.#addresses.has(peer)) this.observer?.onDown(peer, reason)
     this.#fastPath.step({ type: 'down', nowMs: this.nowMs(), peer, reason })
   }
@@ -485,7 +485,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
    * Disconnects a peer that sent an invalid message. Its requests are retried at another server, or over a
    * new connection.
    */
-  #dropLink(peer: string, error: CodecError): void {
+  #onInvalidPayload(peer: string, error: CodecError): void {
     this.#disconnect(peer, this.#addresses.get(peer) ?? this.#bootstrap.get(peer))
     this.#onDown(peer, `it does not speak this protocol: ${error.message}`)
   }
@@ -495,7 +495,7 @@ export class ClientEngine implements FastPathOutbox<FastReadCallbacks> {
   }
 
   #onSlowTick(): void {
-    // The servers are asked for the map in rotation. So this also finds those that have died or returned.
+    // Each request for the map goes to the next server, so it also detects servers that died or returned.
     if (this.observer?.hasListeners) this.#state.mapWanted = true
     this.#fastPath.step({ type: 'slow-tick', nowMs: this.nowMs() })
   }

@@ -52,7 +52,7 @@ export class Hash {
   /**
    * Reads all fields at one moment. Use `scan` for a hash that may be large.
    *
-   * @throws {StoreError} `TOO_LARGE`: together they have more than 32 MiB.
+   * @throws {StoreError} `TOO_LARGE`: the fields together have more than 32 MiB.
    */
   async getAll(options: GetOptions = NO_OPTIONS): Promise<Map<string, FieldValue>> {
     const fields = (await this.#commands.read(['HGETALL'], options)) as Map<Buffer, Buffer>
@@ -86,15 +86,15 @@ export class Hash {
     second: Bytes | CallOptions = NO_OPTIONS,
     third: CallOptions = NO_OPTIONS,
   ): Promise<number> {
-    const isOne = typeof first === 'string' || isBytes(first)
-    const fields: HashFields = isOne ? [[first, second as Bytes]] : first
-    if (!isOne && third !== NO_OPTIONS) throw badArgumentError('set: give the options after the fields')
-    const options = isOne ? third : (second as CallOptions)
+    const isOneField = typeof first === 'string' || isBytes(first)
+    const fields: HashFields = isOneField ? [[first, second as Bytes]] : first
+    if (!isOneField && third !== NO_OPTIONS) throw badArgumentError('set: give the options after the fields')
+    const options = isOneField ? third : (second as CallOptions)
     return (await this.#commands.write([buildSetCommand(fields)], options)) as number
   }
 
   /**
-   * Replaces whatever the key holds by a hash with these fields, in one step. It has no time to live.
+   * Replaces whatever the key holds by a hash with these fields, in one step. The new hash does not expire.
    *
    * @example
    * await client.hash('session:7').replace({ user: '42' })

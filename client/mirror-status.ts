@@ -3,7 +3,7 @@ import type { EventLoop } from '../protocol/timers.ts'
 import { describeCacheRefusal } from './cache-stats.ts'
 import type { ClientMirror } from './core/state.ts'
 
-/** Tells whether a mirror has a copy, how old that may be, and how large it is. */
+/** Tells whether a mirror has a copy, how old the copy may be, and how large it is. */
 export interface MirrorStatus {
   /**
    * The mirror is `current` while it follows its chains, with or without a lease. It is `cut-off` if it has a
@@ -27,7 +27,7 @@ export interface MirrorStatus {
   readonly isNearLimit: boolean
 }
 
-/** Two thresholds keep a copy whose size swings a little from causing many warnings. */
+/** The two thresholds differ, so that small changes in the size of a copy do not repeat the warning. */
 const NEAR_LIMIT_SHARE = { begins: 0.8, ends: 0.75 } as const
 
 /**
@@ -68,13 +68,13 @@ export class MirrorStatusTracker {
     return `mirror ${JSON.stringify(prefix)}: its keys are near the limit of ${bytesMax} bytes; raise bytesMax`
   }
 
-  /** The age of the copy. A suspension stops one clock, and the other can be set back, so both are asked. */
+  /** The age of the copy by two clocks: a suspension stops the monotonic one, and wall time can go back. */
   get ageMs(): number {
     const { timers } = this.#loop
     return Math.max(timers.nowMs() - this.#currentAtMs, this.#loop.wallMs() - (this.#currentAtWallMs ?? 0))
   }
 
-  /** Follows the core after each of its events. @returns the status if listeners must hear of it, or null. */
+  /** Runs after each event of the core. Returns the status if it must be reported, and otherwise null. */
   update(): MirrorStatus | null {
     const { currentAtMs, hasCopy, items, handle } = this.#mirror
     if (currentAtMs !== this.#currentAtMs) {
@@ -96,5 +96,5 @@ export class MirrorStatusTracker {
   }
 }
 
-/** Prints a warning, so that a team also hears of it if the application has no listener. */
+/** Prints a warning, so that operators see the problem even if the application has no listener. */
 const warn = (message: string): void => process.emitWarning(message, 'CatenaryWarning')

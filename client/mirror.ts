@@ -1,12 +1,12 @@
 /**
  * Implements `view.mirror`: all keys of a view in the application's own memory. The core stores each key
- * under its *name*: its bytes without the prefix, one in each character. The application sees UTF-8 text.
+ * under its *name*: the key without the prefix, as one character per byte. The application sees UTF-8 text.
  */
 import { EventEmitter } from 'node:events'
 import { decodeCollectionRoot } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
 import { ERRORS, StoreError } from '../protocol/errors.ts'
-import { asKey, type Key } from '../protocol/ids.ts'
+import { asKey, type Key, NEVER_EXPIRES } from '../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../protocol/limits.ts'
 import { unsupportedFeatureMessage } from '../protocol/replication.ts'
 import { badArgumentError, parseKeyArgument, parsePrefixArgument } from './arguments.ts'
@@ -33,10 +33,10 @@ export interface MirrorOptions extends CallOptions {
 /** The options of a mirror's `sync`, `get` and `entries`. */
 export interface MirrorReadOptions extends CallOptions {
   /**
-   * Accepts an old answer in place of none. If the mirror is cut off, or the call times out, it uses a copy
-   * that was current at most this many milliseconds ago. It does not wait in a known outage: with an older
-   * copy, it throws at once. It never hides a refusal, such as `FORBIDDEN` or `UNAUTHENTICATED`. Default: no
-   * old answer is accepted.
+   * Accepts an old answer in place of none. If the mirror is cut off, or the call times out, the call uses a
+   * copy that was current at most this many milliseconds ago. In a known outage, the call does not wait: if
+   * the copy is older, it throws at once. A refusal, such as `FORBIDDEN` or `UNAUTHENTICATED`, is always
+   * thrown. Default: no old answer is accepted.
    */
   readonly ageMsMax?: number | undefined
 }
@@ -110,8 +110,8 @@ const READ_OPTION_FIELDS: OptionsSchema<MirrorReadOptions> = {
   ...COMMON_CALL_OPTION_FIELDS,
   ageMsMax: ['number'],
 }
-const BYTES_MAX = 128 * 1024 * 1024
-/** The most changed keys for which `entries` reuses its last result. */
+const DEFAULT_BYTES_MAX = 128 * 1024 * 1024
+/** If more keys than this have changed, `entries` builds a new result instead of patching its last one. */
 const PATCHED_ENTRIES_MAX = 1_024
 const NO_OPTIONS = {}
 const ASCII = /^[\0-\x7f]+$/
@@ -143,17 +143,21 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   #misses = 0
   readonly #tracker: MirrorStatusTracker
   /** The last result of `keys`, and the names from which it was made. */
-  #keys: { readonly names: readonly string[]; readonly texts: readonly string[] } | null = null
+  #lastKeys: { readonly names: readonly string[]; readonly texts: readonly string[] } | null = null
   /** The last result of `entries`, its names, and the names that have changed since. */
-  #listed: { entries: MirrorEntries<Value>; names: readonly string[]; changed: Set<string> } | null = null
-  /** The events that the listeners have yet to hear, in order. */
-  readonly #events: (() => void)[] = []
+  #lastEntries: {
+    readonly entries: MirrorEntries<Value>
+    readonly names: readonly string[]
+    readonly changed: Set<string>
+  } | null = null
+  /** The functions that emit the queued events, in order. */
+  readonly #queuedEmits: (() => void)[] = []
   #isEmitting = false
   /** Whether the listeners know the present copy, so that `change` events keep them up to date. */
   #areListenersInStep = false
-  /** Whether the application has ever called `sync`. That decides how keys expire in an outage (see `peek`). */
+  /** Whether a `sync` has ever succeeded. That decides how keys expire in an outage (see `peek`). */
   #hasSynced = false
-  /** The calls with `ageMsMax` that wait for a chain. Each function tells one of them of an outage. */
+  /** The calls with `ageMsMax` that wait for a chain. Each function rejects its call in an outage. */
   readonly #outageWaiters = new Set<() => void>()
 
   private constructor(prefix: string, bytesMax: number, environment: MirrorEnvironment<Value>) {
@@ -165,8 +169,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     const { loop } = environment.engine
     this.#state = environment.engine.openMirror(handle, {
       onChange: (key, item) => {
-        const changed = this.#listed?.changed.add(this.#state.items.nameOf(key))
-        if (changed !== undefined && changed.size > PATCHED_ENTRIES_MAX) this.#listed = null
+        const changed = this.#lastEntries?.changed.add(this.#state.items.nameOf(key))
+        if (changed !== undefined && changed.size > PATCHED_ENTRIES_MAX) this.#lastEntries = null
         if (this.#areListenersInStep) this.#enqueue(() => this.#emitChange(key, item))
       },
       onAdvance: () => this.#onAdvance(),
@@ -185,15 +189,15 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     environment: MirrorEnvironment<Value>,
   ): Promise<Mirror<Value>> {
     checkOptionFields('mirror', options, MIRROR_OPTION_FIELDS)
-    const { bytesMax = BYTES_MAX, ...call } = options
+    const { bytesMax = DEFAULT_BYTES_MAX, ...callOptions } = options
     if (!(bytesMax > 0)) throw badArgumentError(`mirror: bytesMax ${bytesMax}: use a positive number`)
     if (!environment.engine.hasDelegations)
       throw badArgumentError(`mirror: ${unsupportedFeatureMessage('delegations')}`)
     const mirror = new Mirror(prefix, bytesMax, environment)
     try {
-      await mirror.#catchUp(call)
+      await mirror.#catchUp(callOptions)
     } catch (error) {
-      // The stored data must not keep an application from starting, but a wrong configuration should.
+      // Data that is too large or damaged must not stop an application from starting. Any other error should.
       const cause = mirror.#state.condition.error?.code
       if (cause !== 'TOO_LARGE' && cause !== 'DAMAGED') {
         mirror.close()
@@ -208,8 +212,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * Until your next `await`, `peek` and `keys` are then linearizable, and show one snapshot of each chain. It
    * does not wait for a promise that a listener returns.
    *
-   * It sends no message if the mirror has a lease, and no key is being written, is a collection, or may have
-   * expired. Otherwise it takes one or two round trips.
+   * It normally sends no message. It takes one or two round trips if the mirror has no lease, or if some key
+   * is being written, is a collection, or may have expired.
    *
    * @throws {StoreError} as `view.scan` does, or the reason why the mirror has no copy.
    *
@@ -221,7 +225,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (options !== NO_OPTIONS) checkReadOptions('sync', options)
     if (!this.#trySyncLocally(options)) await this.#syncAtChains(options)
     this.#hasSynced = true
-    this.#prepareToShow()
+    this.#prepareToRead()
   }
 
   /** Syncs without a message if it can, and counts a hit or a miss. @returns false after a miss. */
@@ -253,7 +257,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     }
   }
 
-  /** Reads at the chain. With `ageMsMax`, an outage ends the wait, and the copy answers if it may. */
+  /** Reads at the chain. With `ageMsMax`, an outage ends the wait, and a recent enough copy answers. */
   async #readOrFallBack<Result>(
     { ageMsMax, signal }: MirrorReadOptions,
     read: { atChain(): Promise<Result>; fromCopy(): Result; mayChainAnswer(): boolean },
@@ -344,8 +348,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * Reads all keys and values, linearizably, in the byte order of the keys. The keys of one chain are one
    * snapshot. While some key is being written, that takes one or two round trips to the chain.
    *
-   * @throws {StoreError} as `sync` does, and as `peek` does for any key, because a list without that key would
-   * call it absent. Use `sync`, `keys` and `peek` to go on beside a bad value.
+   * @throws {StoreError} as `sync` does, and as `peek` does for any key, because a key that is left out
+   * would seem absent. To skip a bad value, use `sync`, `keys` and `peek` instead.
    *
    * @example
    * const all = Object.fromEntries(await flags.entries())
@@ -355,8 +359,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   ): Promise<readonly (readonly [key: string, value: MirrorValue<Value>])[]> {
     checkReadOptions('entries', options)
     if (!this.#trySyncLocally(options)) await this.#syncAtChains(options)
-    this.#prepareToShow()
-    const old = this.#listed
+    this.#prepareToRead()
+    const old = this.#lastEntries
     if (old?.changed.size === 0) return old.entries
     const { names } = this.#state.items
     const reusable = old?.names === names ? old : null
@@ -364,13 +368,13 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
       const unchanged = reusable?.changed.has(name) === false ? reusable.entries[index] : undefined
       return unchanged ?? this.#entryOf(name)
     })
-    this.#listed = { entries: Object.freeze(entries), names, changed: new Set() }
+    this.#lastEntries = { entries: Object.freeze(entries), names, changed: new Set() }
     return entries
   }
 
   /**
-   * Returns the copy's value at once, or null if the key is absent. It is current right after `sync`. At other
-   * times it **may be stale**.
+   * Returns the copy's value at once, or null if the key is absent. It is current right after `sync`. At
+   * other times it **may be stale**.
    *
    * The chain decides when a key expires. This machine's clock does so only in an outage, and only if the
    * application has never used `sync`.
@@ -383,7 +387,7 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    */
   peek(key: string): MirrorValue<Value> | null {
     const name = this.#nameOf(key)
-    this.#prepareToShow()
+    this.#prepareToRead()
     return this.#expiresByOwnClock && this.#hasExpired(name) ? null : this.#valueByName(name)
   }
 
@@ -394,15 +398,16 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * @throws {StoreError} the reason why the mirror has no copy.
    */
   keys(): readonly string[] {
-    this.#prepareToShow()
+    this.#prepareToRead()
     const { names, texts } = this.#listKeys()
     return this.#expiresByOwnClock ? names.filter((name) => !this.#hasExpired(name)).map(nameToText) : texts
   }
 
   #listKeys(): { readonly names: readonly string[]; readonly texts: readonly string[] } {
     const { names } = this.#state.items
-    if (this.#keys?.names !== names) this.#keys = { names, texts: Object.freeze(names.map(nameToText)) }
-    return this.#keys
+    if (this.#lastKeys?.names !== names)
+      this.#lastKeys = { names, texts: Object.freeze(names.map(nameToText)) }
+    return this.#lastKeys
   }
 
   get #expiresByOwnClock(): boolean {
@@ -410,16 +415,16 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
   }
 
   #hasExpired(name: string): boolean {
-    const expiresAtWallMs = this.#state.items.byName.get(name)?.expiresAtWallMs ?? 0
-    return expiresAtWallMs !== 0 && expiresAtWallMs <= this.#engine.loop.wallMs()
+    const expiresAtWallMs = this.#state.items.byName.get(name)?.expiresAtWallMs ?? NEVER_EXPIRES
+    return expiresAtWallMs !== NEVER_EXPIRES && expiresAtWallMs <= this.#engine.loop.wallMs()
   }
 
-  /** Tells how the mirror is at this moment. The event `status` reports the changes. */
+  /** The mirror's status at this moment. The event `status` reports the changes. */
   get status(): MirrorStatus {
     return this.#tracker.status
   }
 
-  /** Tells how many calls of `sync`, `get` and `entries` needed no chain, and why a server refuses a lease. */
+  /** Tells how many calls of `sync`, `get` and `entries` sent no message, and why a lease is refused. */
   get stats(): CacheStats {
     const refusal = this.#engine.isLockedOut ? 'locked-out' : this.#state.refusal
     return { hits: this.#hits, misses: this.#misses, refusal: describeCacheRefusal(refusal) }
@@ -440,9 +445,9 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (condition.type === 'no-copy' || condition.type === 'closed') throw condition.error
   }
 
-  /** Makes sure that there is a copy, and that it is not ahead of the listeners. */
-  #prepareToShow(): void {
-    if (this.#events.length > 0) this.#emitEvents()
+  /** Emits the queued events, so that no caller sees a change before the listeners. Throws without a copy. */
+  #prepareToRead(): void {
+    if (this.#queuedEmits.length > 0) this.#emitEvents()
     this.#throwIfNoCopy()
   }
 
@@ -485,8 +490,8 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
     if (status === null) return
     if (!this.#state.hasCopy) {
       this.#areListenersInStep = false
-      this.#keys = null
-      this.#listed = null
+      this.#lastKeys = null
+      this.#lastEntries = null
     } else if (!this.#areListenersInStep) this.#enqueue(() => this.#emitReset())
     this.#enqueue(() => this.emit('status', status))
     for (const notify of this.#outageWaiters) notify()
@@ -497,20 +502,20 @@ export class Mirror<Value> extends EventEmitter<MirrorEvents<Value>> {
    * part of a transaction in the copy.
    */
   #enqueue(emit: () => void): void {
-    if (this.#events.push(emit) === 1) queueMicrotask(() => this.#emitEvents())
+    if (this.#queuedEmits.push(emit) === 1) queueMicrotask(() => this.#emitEvents())
   }
 
   #emitEvents(): void {
     if (this.#isEmitting) return // a listener is reading the mirror
     this.#isEmitting = true
-    for (const emit of this.#events) this.#runIsolated(emit)
-    this.#events.length = 0
+    for (const emit of this.#queuedEmits) this.#runIsolated(emit)
+    this.#queuedEmits.length = 0
     this.#isEmitting = false
   }
 
-  /** Calls every listener, also after one that throws, because `sync` promises that all have run. @internal */
-  override emit(name: unknown, ...args: unknown[]): boolean {
-    const listeners = (this as EventEmitter).rawListeners(name as string)
+  /** Calls every listener, even if one throws, because `sync` promises that all have run. @internal */
+  override emit(event: unknown, ...args: unknown[]): boolean {
+    const listeners = (this as EventEmitter).rawListeners(event as string)
     for (const listener of listeners) this.#runIsolated(() => listener.apply(this, args))
     return listeners.length > 0
   }
@@ -565,12 +570,12 @@ const nameToText = (name: string): string =>
 
 /** Freezes a value and all objects in it. It uses no recursion, because JSON may be nested very deeply. */
 function freezeDeeply<Value>(value: Value): MirrorValue<Value> {
-  const left: unknown[] = [value]
-  while (left.length > 0) {
-    const next = left.pop()
+  const stack: unknown[] = [value]
+  while (stack.length > 0) {
+    const next = stack.pop()
     if (typeof next !== 'object' || next === null || Object.isFrozen(next) || ArrayBuffer.isView(next))
       continue
-    for (const inner of Object.values(Object.freeze(next))) left.push(inner)
+    for (const inner of Object.values(Object.freeze(next))) stack.push(inner)
   }
   return value as MirrorValue<Value>
 }

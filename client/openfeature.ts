@@ -1,4 +1,4 @@
-/** `catenary-client/openfeature`: a provider for OpenFeature's server SDK, which reads its flags in a mirror. */
+/** `catenary-client/openfeature`: a provider for OpenFeature's server SDK that reads flags from a mirror. */
 import { FlagdCore } from '@openfeature/flagd-core'
 import {
   ErrorCode,
@@ -28,17 +28,17 @@ import type { View } from './view.ts'
 /** The options of a `CatenaryProvider`. */
 export interface CatenaryProviderOptions {
   /**
-   * Accepts flags that were current at most this long ago, so that evaluations go on in an outage. By default,
-   * no evaluation is ever stale.
+   * Accepts flags that were current at most this long ago, so that evaluations go on in an outage. By
+   * default, no evaluation is ever stale.
    */
   readonly ageMsMax?: number
   /** The mirror's limit, as in `view.mirror`. Beyond it, each evaluation reads its flag at the chain. */
   readonly bytesMax?: number
-  /** How long an evaluation waits for the store before it returns the caller's default. Default: the client's. */
+  /** How long an evaluation waits before it returns its default value. Default: the client's `timeoutMs`. */
   readonly timeoutMs?: number
 }
 
-/** The provider's status, in OpenFeature's terms. */
+/** The provider's state, in OpenFeature's terms. */
 type ProviderState =
   | { readonly type: 'ready' }
   | { readonly type: 'stale'; readonly message: string; readonly remainingMs: number }
@@ -67,7 +67,7 @@ const ERROR_CODES: Partial<Record<StoreError['code'], ErrorCode>> = {
  * An evaluation sees every change that was acknowledged before it began, unless `ageMsMax` is given.
  * docs/using/FLAGS-AND-PERMISSIONS.md lists the events and error codes.
  *
- * Install `@openfeature/server-sdk` and `@openfeature/flagd-core` beside it. The SDK calls its methods.
+ * It needs the packages `@openfeature/server-sdk` and `@openfeature/flagd-core`. The SDK calls its methods.
  *
  * @example
  * await OpenFeature.setProviderAndWait(new CatenaryProvider(client.view('flags/'), { timeoutMs: 1000 }))
@@ -100,8 +100,8 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
   }
 
   /**
-   * Opens the mirror. If that fails, as in an outage, it rejects. Unless the error is fatal, the provider then
-   * keeps trying, and emits `Ready` when it has succeeded.
+   * Opens the mirror. If that fails, as in an outage, it rejects. Unless the error is fatal, the provider
+   * then keeps trying, and emits `Ready` when it has succeeded.
    */
   async initialize(): Promise<void> {
     this.#stop()
@@ -200,7 +200,7 @@ export class CatenaryProvider<Flag = unknown> implements Provider {
     return evaluator
   }
 
-  /** Tries to open the mirror, and schedules the next attempt if that fails. An open mirror recovers by itself. */
+  /** Tries to open the mirror, and schedules a retry if that fails. An open mirror recovers by itself. */
   async #open(signal: AbortSignal, pauseMs: number): Promise<ProviderState> {
     try {
       const mirror = await this.#view.mirror({ ...this.#mirrorOptions, signal })

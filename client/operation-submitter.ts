@@ -42,10 +42,10 @@ import { StoredValue } from './stored-value.ts'
 import { checkTotalKeyBytes, slotOfCommand } from './transaction.ts'
 
 const NO_OPTIONS: GetOptions = {}
-/** The version of Redis's protocol in which replies are wanted. `redis-replies.ts` parses it. */
+/** The version of Redis's protocol that the replies to a program use. `redis-replies.ts` parses them. */
 const RESP_VERSION = 3
 
-type Failed = (error: Error) => void
+type FailureCallback = (error: Error) => void
 
 /** The keys of one chain, and the position of each in the caller's list. */
 interface KeyGroup {
@@ -71,13 +71,13 @@ export class OperationSubmitter {
   /** Reads one key: from the cache, on the fast path, or like any other read. */
   get(given: Bytes, options = NO_OPTIONS): Promise<StoredValue | null> {
     try {
-      const fast = options === NO_OPTIONS ? this.#defaults : this.#parseGetOptions(options)
+      const fastOptions = options === NO_OPTIONS ? this.#defaults : this.#parseGetOptions(options)
       const key = parseKeyArgument(given)
-      const cached = fast === null ? undefined : this.#engine.cached(key)
+      const cached = fastOptions === null ? undefined : this.#engine.cached(key)
       if (cached !== undefined) return Promise.resolve(cached === null ? null : new StoredValue(cached, true))
       return new Promise((resolve, reject) => {
         const pending = new PendingGet(key, resolve, reject)
-        if (fast === null || !this.#abortable.beginFastRead(key, pending, fast, options.signal))
+        if (fastOptions === null || !this.#abortable.beginFastRead(key, pending, fastOptions, options.signal))
           this.#submitGet(key, pending, options)
       })
     } catch (error) {
@@ -104,7 +104,7 @@ export class OperationSubmitter {
     keys: readonly Key[],
     options: GetOptions,
     done: (result: OperationResult) => void,
-    failed: Failed,
+    failed: FailureCallback,
   ): void {
     const [first] = keys
     if (first === undefined) throw badArgumentError('get: no keys')
@@ -163,7 +163,7 @@ export class OperationSubmitter {
     )
   }
 
-  /** Reads one key or, with a `scan`, all keys through a mirror. */
+  /** Submits a read for a mirror: a `get` of one key, or a `scan` that waits until the copy is current. */
   readMirror(mirror: MirrorHandle, command: ReadCommand, options: CallOptions): Promise<OperationResult> {
     const destination = { type: 'slot', slot: slotOfKey(keysOfCommand(command)[0] ?? mirror.prefix) } as const
     return new Promise((done, failed) => {
@@ -177,7 +177,7 @@ export class OperationSubmitter {
     command: ReadCommand | ChangefeedCommand,
     options: GetOptions,
     done: (result: OperationResult) => void,
-    failed: Failed,
+    failed: FailureCallback,
   ): void {
     this.#abortable.submit(
       this.#readOperation(destination, command, options),
@@ -235,10 +235,10 @@ export class OperationSubmitter {
   }
 
   /**
-   * Runs Redis commands atomically: at the head if they write, otherwise at any replica.
+   * Runs Redis commands atomically, as one program: at the head if they write, otherwise at any replica.
    *
    * @param keys - all keys that the commands declare. They must belong to one chain.
-   * @param options.refusal - the error code to use if the server refuses the whole batch.
+   * @param options.refusal - the error code to use if the server refuses the whole program.
    * @returns one reply per command.
    */
   async runRequests(
@@ -325,9 +325,9 @@ export class OperationSubmitter {
 class PendingGet implements FastReadCallbacks {
   readonly #key: Key
   readonly #resolve: (value: StoredValue | null) => void
-  readonly failed: Failed
+  readonly failed: FailureCallback
 
-  constructor(key: Key, resolve: (value: StoredValue | null) => void, reject: Failed) {
+  constructor(key: Key, resolve: (value: StoredValue | null) => void, reject: FailureCallback) {
     this.#key = key
     this.#resolve = resolve
     this.failed = reject
@@ -348,12 +348,12 @@ class PendingGet implements FastReadCallbacks {
 class PendingWrite<Outcome> implements OperationResultCallbacks {
   readonly #toOutcome: (result: WriteResult) => Outcome
   readonly #resolve: (outcome: Outcome) => void
-  readonly failed: Failed
+  readonly failed: FailureCallback
 
   constructor(
     toOutcome: (result: WriteResult) => Outcome,
     resolve: (outcome: Outcome) => void,
-    reject: Failed,
+    reject: FailureCallback,
   ) {
     this.#toOutcome = toOutcome
     this.#resolve = resolve

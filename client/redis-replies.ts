@@ -2,8 +2,8 @@
 import { StoreError } from '../protocol/errors.ts'
 
 /**
- * A value that a script has returned. A whole number beyond ±(2^53 - 1) is a `bigint`; a table that has
- * `map` or `set` becomes a `Map` or a `Set`.
+ * A value that a script has returned. A whole number beyond ±(2^53 - 1) is a `bigint`. A Lua table with the
+ * field `map` or `set` becomes a `Map` or a `Set`.
  */
 export type ScriptValue =
   | null
@@ -14,6 +14,8 @@ export type ScriptValue =
   | readonly ScriptValue[]
   | ReadonlyMap<ScriptValue, ScriptValue>
   | ReadonlySet<ScriptValue>
+
+const CRLF = '\r\n'
 
 /** An error reply. */
 export class RedisErrorReply {
@@ -43,14 +45,14 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
   let at = 0
 
   const readLine = (): string => {
-    const end = bytes.indexOf('\r\n', at)
+    const end = bytes.indexOf(CRLF, at)
     const text = bytes.toString('utf8', at, end)
-    at = end + 2
+    at = end + CRLF.length
     return text
   }
   const readBulk = (length: number): Buffer => {
     const from = at
-    at += length + 2
+    at += length + CRLF.length
     return bytes.subarray(from, from + length)
   }
   const readList = (length: number): unknown[] => Array.from({ length }, readValue)
@@ -69,7 +71,7 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
       case '(': // big number
         return Number.isSafeInteger(Number(header)) ? Number(header) : BigInt(header)
       case ',': // double
-        return toNumber(header)
+        return parseDouble(header)
       case '#': // boolean
         return header === 't'
       case '*': // array
@@ -91,4 +93,4 @@ export function parseRedisReply<Bulk>(reply: Uint8Array, toBulk: (bytes: Buffer)
 
 const INFINITE: Readonly<Record<string, number>> = { inf: Infinity, '-inf': -Infinity }
 
-const toNumber = (text: string): number => INFINITE[text] ?? Number(text)
+const parseDouble = (text: string): number => INFINITE[text] ?? Number(text)

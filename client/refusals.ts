@@ -1,7 +1,7 @@
 /**
  * Decides when refused connections mean that the client is at fault. Anybody may listen at one of the
  * addresses and claim that the password is wrong, so one refusal is decisive only if its peer has proved
- * that it belongs to the cluster.
+ * that it belongs to the cluster. Such a peer is called *proved*.
  */
 import { StoreError } from '../protocol/errors.ts'
 import type { HandshakeRefusal } from '../protocol/transport.ts'
@@ -32,14 +32,12 @@ export class Refusals {
     this.byPeer.delete(peer)
   }
 
-  /** The error if waiting cannot help: every peer has refused, or a proved one has. Otherwise null. */
+  /** The error if waiting cannot help: all peers, or a proved one, have refused. Otherwise null. */
   get final(): StoreError | null {
     return this.#errorIf(this.byPeer.size === this.#peers.size)
   }
 
-  /**
-   * The error after the time has run out. It is null unless most peers, or a proved one, have refused.
-   */
+  /** The error after the time has run out. It is null unless most peers, or a proved one, have refused. */
   get atTimeout(): StoreError | null {
     return this.#errorIf(this.byPeer.size > this.#peers.size / 2)
   }

@@ -30,11 +30,11 @@ export function toWriteOutcome(result: WriteResult): WriteOutcome {
  * Converts a transaction's result. The result always has a version, but callers get it only if the
  * transaction wrote something.
  */
-export function toTransactionOutcome(result: WriteResult, writes: boolean): TransactionOutcome {
+export function toTransactionOutcome(result: WriteResult, hasWrites: boolean): TransactionOutcome {
   const applied = result.type === 'read-back' && result.applied
   return {
     applied,
-    version: applied && writes ? writtenVersion(result) : 0,
+    version: applied && hasWrites ? writtenVersion(result) : 0,
     reads: toTransactionReads(result),
   }
 }
@@ -71,9 +71,9 @@ export function errorIfKeyHoldsCollection(result: OperationResult, keys: readonl
 /** Reads a server's own status from its answer. */
 export function toServerStatus(server: string, result: OperationResult): ServerStatus {
   const json = result.type === 'status' ? result.json : ''
-  const refuse = (problem: string) => new Error(`status of ${server}: ${problem}`)
+  const toError = (problem: string) => new Error(`status of ${server}: ${problem}`)
   try {
-    return { server, status: parseJsonOrThrow(dataServerStatusSchema, json, refuse), error: null }
+    return { server, status: parseJsonOrThrow(dataServerStatusSchema, json, toError), error: null }
   } catch (error) {
     return { server, status: null, error: error as Error }
   }

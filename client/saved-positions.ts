@@ -1,7 +1,7 @@
 /**
  * The form in which a watch's positions are saved, for example `{ c0: 18, c0_ihv3k9x2ab: 17 }`. The first
- * field says where chain c0 resumes. The second says that the watch has seen its entry 17 with that stamp
- * (`protocol/history.ts`). Clients and nodes of 0.4.0 take it for an unknown chain, and ignore it.
+ * field says where chain c0 resumes. The second says that the watch has seen entry 17 of c0 with the stamp
+ * `ihv3k9x2ab` (`protocol/history.ts`). Version 0.4.0 takes that field for an unknown chain, and ignores it.
  */
 import { StoreError } from '../protocol/errors.ts'
 import { asEpoch, asSeq, type ChainId, type LogPosition } from '../protocol/ids.ts'
@@ -31,7 +31,7 @@ export function parseSeenPositions(saved: SavedPositions, chain: ChainId): LogPo
         'BAD_ARGUMENT',
         `fromSeq: ${name}=${seq} is not from the positions of an earlier watch`,
       )
-    // An application that saves each field separately keeps outdated ones. Skip those that the watch has passed.
+    // Skip a field that the watch has passed. An application that saves fields one by one never deletes them.
     const lastHandledSeq = (saved[chain] ?? 1) - 1
     return seq < lastHandledSeq ? [] : [{ epoch: asEpoch(stamp), seq: asSeq(seq) }]
   })

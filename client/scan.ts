@@ -27,10 +27,8 @@ type Page = ReadResult & { type: 'page' }
  */
 export const nextPageCursor = ({ keys, skippedTo }: Page): Key | null => keys.at(-1) ?? skippedTo ?? null
 
-/**
- * The position of a scan in one chain. It reads the next page when the last item of this one has been taken.
- */
-class Cursor {
+/** The scan of one chain. It holds one page at a time. */
+class ChainScan {
   readonly #chain: ChainId
   readonly #readPage: ScanPageReader
   readonly #from: Key | null
@@ -79,20 +77,20 @@ class Cursor {
 /**
  * Merges the scans of all chains in byte order of the keys. It only reads pages that are needed.
  *
- * @param from - begins after this key; null: with the first one.
+ * @param from - the scan begins after this key, or at the first key if this is null.
  */
 async function* mergeScans(
   chains: readonly ChainId[],
   readPage: ScanPageReader,
   from: Key | null = null,
 ): AsyncGenerator<RawChainScanItem, void, void> {
-  const cursors = chains.map((chain) => new Cursor(chain, readPage, from))
-  await Promise.all(cursors.map((cursor) => cursor.fill()))
+  const scans = chains.map((chain) => new ChainScan(chain, readPage, from))
+  await Promise.all(scans.map((scan) => scan.fill()))
   for (;;) {
-    let first: Cursor | null = null
-    for (const cursor of cursors) {
+    let first: ChainScan | null = null
+    for (const scan of scans) {
       const lowestKey: Key | null = first?.key ?? null
-      if (cursor.key !== null && (lowestKey === null || cursor.key < lowestKey)) first = cursor
+      if (scan.key !== null && (lowestKey === null || scan.key < lowestKey)) first = scan
     }
     const taken = first?.take() ?? null
     if (first === null || taken === null) return
@@ -104,10 +102,9 @@ async function* mergeScans(
 /** A map of the cluster's chains, as scans and watches need it. */
 export interface ClusterMapForScans {
   readonly chains: readonly ChainId[]
+  /** Returns the id of the last move of keys to or from this chain. */
   lastMoveOf(chain: ChainId): number
-  /**
-   * Returns the seq at which the changes of a removed chain end, or null if the chain was not removed.
-   */
+  /** Returns the seq at which the changes of a removed chain end, or null if the chain was not removed. */
   endOf(chain: ChainId): number | null
 }
 
@@ -141,8 +138,8 @@ export async function* scanAllChains(
       return
     } catch (error) {
       refusedSinceMs ??= timers.nowMs()
-      const isMoved = error instanceof StoreError && error.code === 'WRONG_CHAIN'
-      if (!isMoved || timers.nowMs() - refusedSinceMs > retryTimeoutMs) throw error
+      const haveKeysMoved = error instanceof StoreError && error.code === 'WRONG_CHAIN'
+      if (!haveKeysMoved || timers.nowMs() - refusedSinceMs > retryTimeoutMs) throw error
       await sleep(timers, MOVE_PAUSE_MS)
     }
   }

@@ -1,5 +1,6 @@
 import { type CollectionType, decodeCollectionRoot } from '../protocol/collections.ts'
 import type { VersionedValue } from '../protocol/commands.ts'
+import { NEVER_EXPIRES } from '../protocol/ids.ts'
 import { DATE_MS_MAX } from '../protocol/limits.ts'
 import {
   asBuffer,
@@ -12,7 +13,7 @@ import {
 
 const EMPTY = new Uint8Array()
 
-/** The type of a value: a plain one, a hash (`client.hash`), or a `set`, `zset` or `list`. */
+/** The type of a value: `string` for a plain value, a hash (`client.hash`), or a `set`, `zset` or `list`. */
 export type ValueType = 'string' | CollectionType
 
 /**
@@ -87,7 +88,7 @@ export class StoredValue {
     }
   }
 
-  /** When the head of the chain deletes the key; null: never. */
+  /** The time at which the key expires, or null if it never does. */
   get expiresAt(): Date | null {
     return expiryDate(this.#expiresAtWallMs)
   }
@@ -97,7 +98,7 @@ installJsonInspector(StoredValue.prototype)
 
 /** Converts an expiry time to a `Date`, or to null if the key never expires. */
 export const expiryDate = (atWallMs: number): Date | null =>
-  atWallMs === 0 ? null : new Date(Math.min(atWallMs, DATE_MS_MAX))
+  atWallMs === NEVER_EXPIRES ? null : new Date(Math.min(atWallMs, DATE_MS_MAX))
 
 /** One item of a scan. */
 export class ScanItem extends StoredValue {

@@ -23,8 +23,8 @@ const RETRY_MS = 250
 const CALLS = { ticket: 1, status: 2 } as const
 
 /**
- * Asks the `servers`, and the others that they know, for their status, until each answers or refuses. No
- * chain needs to serve for that.
+ * Asks the `servers`, and the other servers in their maps, for their status, until each answers or refuses.
+ * It works even if all chains are down.
  */
 export async function askServersForStatus(
   connectOptions: ConnectOptions & { readonly timeoutMs: number },
@@ -59,6 +59,7 @@ function readStatus(
   server: SurveyedServer,
   options: SurveyOptions,
 ): Partial<SurveyedServer> {
+  // A map marks its server as `answered`. So ignore the map until the status has arrived.
   if (message.type !== 'status-reply') return server.status === null ? {} : readMap(message, server)
   const { json } = message
   if (message.call === CALLS.ticket)

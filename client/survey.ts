@@ -1,6 +1,6 @@
 /**
- * Asks each data server for its cluster map. Unlike a client, a survey needs no chain that serves, and does
- * not trust the first answer: an address may now belong to a server of another cluster.
+ * Asks each data server for its cluster map. Unlike a client, a survey works when all chains are down, and
+ * does not trust the first answer: an address may now belong to a server of another cluster.
  */
 
 import { formatAddress, parseHostPort } from '../protocol/address.ts'
@@ -23,14 +23,14 @@ import { resolveWildcardsInMap } from './wildcard-addresses.ts'
 export interface SurveyedServer {
   /** `host:port`, or the server's id if the transport needs no addresses. */
   readonly address: string
-  /** `down`: a connection has failed. `refused`: it does not accept our login, or is of another cluster. */
+  /** `down`: a connection has failed. `refused`: it rejects our login, or belongs to another cluster. */
   state: 'waiting' | 'down' | 'refused' | 'answered'
-  /** The reason why it has not answered. */
+  /** The reason why the server has not answered. */
   error: string
-  /** Absent unless it has refused the connection. */
+  /** The server's refusal of the connection, if it has sent one. */
   refusal?: Refusal
   map: ClusterMap | null
-  /** Null unless the status was asked for, and the server has answered. */
+  /** The server's status, if it was asked for and has arrived. */
   status: DataServerStatus | null
   /** The user's ticket, if it was asked for. */
   ticket: UserTicket | null
@@ -49,18 +49,19 @@ export interface SurveyOptions {
 type Peers = ReadonlyMap<string, Address | null>
 export type OpenTransport = (events: TransportEvents) => Promise<Transport> | Transport
 
-/** Once one server has sent its map, the others get this long. So a silent address delays us this long. */
+/** After the first server has sent its map, the survey waits at most this long for the other servers. */
 const WAIT_FOR_OTHERS_MS = 1000
-/** While a slow address is awaited, the others are asked again this often. Their servers may be starting. */
+/** The addresses that have not answered are asked again this often, because their servers may be starting. */
 const RETRY_MS = 2000
-/** The id of the request for the map. The other requests of a survey have lower ids, and are answered first. */
+/** The id of the request for the map. A survey's other requests have lower ids, and are answered first. */
 const MAP_CALL = 3
 
 /**
  * Asks each address for its cluster map.
  *
- * @param options.clusterId - ends the wait as soon as a server of this cluster has sent its chains, and lists
- * all silent addresses as its own. Behind any other address may be a newer generation of the cluster.
+ * @param options.clusterId - ends the wait as soon as a map of this cluster has chains, and lists every
+ * address that is still silent. An address that the map does not list may belong to a newer generation of the
+ * cluster, so the survey waits for it.
  * @param options.refusals - collects the refusals.
  * @returns the maps by `host:port`, without the servers that are down or silent, or that refuse our login.
  */
@@ -72,7 +73,7 @@ export async function surveyAddresses(
   const survey = new Survey([], options)
   const retryTimer = nodeTimers.every(RETRY_MS, () => survey.askAgain())
   const running = survey.run(peers, open, ({ map, refusal }) => {
-    // The refusal of an unknown server must not shorten the time of the others.
+    // A refusal shortens the wait only if its server has proved that it belongs to the cluster.
     if (map !== null || refusal?.isProved) survey.endAfter(WAIT_FOR_OTHERS_MS)
     const isWanted = map !== null && map.clusterId === options.clusterId && map.chains.length > 0
     const ownAddresses = isWanted ? Object.values(map.addresses).map(formatAddress) : []
@@ -91,7 +92,7 @@ type ReadAnswer = (message: ServerToClientMessage, server: SurveyedServer) => Pa
 export const readMap: ReadAnswer = (message) =>
   message.type === 'map-reply' ? { state: 'answered', map: message.map } : {}
 
-/** Sends the same requests to each server over a transport of its own, and records the answers. */
+/** Opens its own transport, sends the same requests to each server, and records the answers. */
 export class Survey {
   readonly servers = new Map<string, SurveyedServer>()
   readonly #requests: readonly ClientToServerMessage[]
@@ -101,7 +102,7 @@ export class Survey {
   #transport: Transport | null = null
   #end = () => {}
 
-  /** @param requests - are sent ahead of the request for the map. */
+  /** @param requests - the requests to send ahead of the request for the map. */
   constructor(requests: readonly ClientToServerMessage[], options: SurveyOptions, read = readMap) {
     this.#requests = requests
     this.#read = read
@@ -192,8 +193,8 @@ function messagesIn(payload: Uint8Array): readonly ServerToClientMessage[] {
 }
 
 /**
- * Returns the maps of the cluster to use, which is that of `clusterId`, or else the only one. Maps of an older
- * generation are left out.
+ * Returns the maps of the cluster that `clusterId` names, or else of the only cluster that has answered. Maps
+ * of an older generation are left out.
  *
  * @throws {StoreError} `OTHER_CLUSTER`: several clusters have answered, and nothing says which one is meant.
  */

@@ -1,6 +1,6 @@
 /** Implements `client.update`: the loop of a read, a function of the application, and a conditional write. */
 import { StoreError } from '../protocol/errors.ts'
-import { asMillis, asSeq, type Key } from '../protocol/ids.ts'
+import { asMillis, asSeq, type Key, NEVER_EXPIRES } from '../protocol/ids.ts'
 import type { TimerHandle, Timers } from '../protocol/timers.ts'
 import { awaitUnlessAborted } from './abort.ts'
 import { abortedStoreCallError, throwIfAborted } from './abortable-calls.ts'
@@ -43,8 +43,8 @@ export class UpdateRunner {
   readonly #store: Store
   readonly #timers: Timers
   /**
-   * A promise for each key, which resolves when its updates so far are over. These updates run one after
-   * the other. Otherwise n concurrent updates of this client would defeat each other, and need n² attempts.
+   * A promise for each key, which resolves when the key's queued updates have ended. They run one after the
+   * other. Otherwise n concurrent updates of this client would conflict, and need n² attempts.
    */
   readonly #queues = new Map<Key, Promise<unknown>>()
 
@@ -81,8 +81,8 @@ export class UpdateRunner {
   }
 
   /**
-   * An error of the write ends the loop. If it is indefinite, the write may have happened, and another
-   * attempt could apply the updater twice.
+   * Reads, calls the updater and writes, until a write has no conflict. An error of the write ends the loop:
+   * the write may have happened, so another attempt could apply the updater twice.
    */
   async #loop(update: {
     readonly name: string
@@ -108,10 +108,10 @@ export class UpdateRunner {
       if (outcome.applied)
         return value === null ? null : toWrittenValue(value, outcome.version, expiry, current)
 
-      // A failed compare-and-set returns the newest value. After every second conflict, retry with it at once.
-      // A retry after a pause and a read would almost always lose to a client that writes the key constantly.
+      // A failed compare-and-set returns the newest value. Every other retry uses that value at once, because
+      // a retry after a pause and a read would almost always lose to a client that writes the key constantly.
       current = outcome.current
-      const isCollection = current !== null && current.type !== 'string' // `get` throws the right error
+      const isCollection = current !== null && current.type !== 'string' // the next `get` throws WRONG_TYPE
       if (conflicts % 2 === 0 && !isCollection) continue
       const pauseMs = Math.min(BACKOFF_MAX_MS, BACKOFF_FIRST_MS * 2 ** (conflicts / 2)) * Math.random()
       await deadline.wait(sleep(this.#timers, pauseMs), timeoutReason)
@@ -126,10 +126,10 @@ function toWrittenValue(value: Uint8Array, version: number, options: ExpiryOptio
   return new StoredValue({ value, version: asSeq(version), expiresAtWallMs: asMillis(atWallMs) }, true)
 }
 
-/** Returns the wall time at which the written value expires, or 0 if it never does. */
+/** Returns the wall time at which the written value expires, or `NEVER_EXPIRES`. */
 function expiryAfterWrite(options: ExpiryOptions, old: StoredValue | null): number {
   const expiry = parseExpiryOptions(options)
-  if (expiry.type === 'keep') return old?.expiresAt?.getTime() ?? 0
+  if (expiry.type === 'keep') return old?.expiresAt?.getTime() ?? NEVER_EXPIRES
   return expiry.type === 'set' ? expiry.atWallMs : Date.now() + expiry.ms
 }
 

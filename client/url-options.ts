@@ -17,13 +17,13 @@ export function mergeUrlOptions<Options extends Partial<Target>>(
   url: string | URL | undefined,
   options: Options,
 ): Options & Target {
-  const { tls: files, ...parts } =
+  const { tls: urlTls, ...parts } =
     url === undefined
       ? parseStoreUrl(process.env['CATENARY_URL'] || DEFAULT_STORE_URL, 'connect: CATENARY_URL')
       : parseStoreUrl(url, 'connect: URL')
   const merged = { ...parts, ...withoutUndefined(options) }
-  if (files === undefined) return merged
-  const fromUrl = readTlsFiles(files)
+  if (urlTls === undefined) return merged
+  const fromUrl = readTlsFiles(urlTls)
   const { tls = {} } = options
   const merge = (own: TlsOptions) => ({ ...fromUrl, ...withoutUndefined(own) })
   return { ...merged, tls: typeof tls === 'function' ? () => merge(tls()) : merge(tls) }

@@ -57,7 +57,7 @@ export function parseStoreUrl(url: string | URL, source = 'URL'): StoreUrl {
   }
 }
 
-/** Formats a URL that `parseStoreUrl` reads back. It contains the password, so omit that for a message. */
+/** Formats a URL that `parseStoreUrl` reads back. Omit `password` if the URL goes into a message. */
 export function formatStoreUrl({ servers, cluster, clusterId, user, password, tls }: StoreUrl): string {
   const secret = password === undefined ? '' : `:${encode(password)}`
   const login = user === undefined ? '' : `${encode(user)}${secret}@`
@@ -71,7 +71,7 @@ export function formatStoreUrl({ servers, cluster, clusterId, user, password, tl
   return `${tls === undefined ? 'catenary' : 'catenarys'}://${login}${hosts}${path}${query && `?${query}`}`
 }
 
-/** Also encodes the characters that `encodeURIComponent` keeps but a shell would interpret. */
+/** Percent-encodes a text, also the characters that `encodeURIComponent` keeps but a shell interprets. */
 const encode = (text: string) =>
   encodeURIComponent(text).replace(/[!'()*]/g, (char) => `%${char.charCodeAt(0).toString(16).toUpperCase()}`)
 

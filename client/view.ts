@@ -185,6 +185,7 @@ export class View<Value> {
     const updateBytes = async (stored: StoredValue | null) => {
       const current = decode(stored)
       const next = await updater(current)
+      // Decode again, because the updater may have modified `current`.
       if (next === undefined && !isDeepStrictEqual(current, decode(stored)))
         throw badArgumentError(`${name}: the function has modified the value, but not returned it`)
       result = next === undefined ? current : next
@@ -196,7 +197,7 @@ export class View<Value> {
   }
 
   /**
-   * Yields all entries in the byte order of their keys. `prefix` and `after` follow the view's prefix.
+   * Yields all entries in the byte order of their keys. `prefix` and `after` omit the view's prefix.
    *
    * @example
    * for await (const { key, value } of users.scan()) console.log(key, value.name)
@@ -217,7 +218,7 @@ export class View<Value> {
    * Yields every committed change, as `client.watch` does. A value that cannot be decoded ends the watch with
    * an error.
    *
-   * @param prefix - follows the view's prefix. Default: all keys of the view.
+   * @param prefix - is appended to the view's prefix. Default: all keys of the view.
    *
    * @example
    * for await (const { key, value } of users.watch('', { snapshot: true })) console.log(key, value?.name)
@@ -238,10 +239,10 @@ export class View<Value> {
    * the process alive. If the keys do not fit into `bytesMax`, or one is damaged, the mirror opens without a
    * copy, and its `status` says so.
    *
-   * The writers pay for it. A write of the prefix waits for the farthest mirror that is being read, for one
-   * or two round trips.
-   * If a mirror has died or is frozen, such writes wait once, for up to a second. A failover of the head
-   * takes up to a second longer. So the user needs the grant `read+cache`, or the right to write.
+   * A mirror slows writers down. A write of the prefix waits one or two round trips for the farthest mirror
+   * that is being read. If a mirror has died or is frozen, such writes wait once, for up to a second. A
+   * failover of the head takes up to a second longer. So the user needs the grant `read+cache`, or the right
+   * to write.
    *
    * @throws {StoreError} `FORBIDDEN`: the user lacks the grant. `TIMEOUT`: the copy was not complete in time.
    * `BAD_ARGUMENT`: the cluster's replication protocol has no mirrors.

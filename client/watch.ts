@@ -30,7 +30,7 @@ const WAIT_MS_MAX = 30_000
 export const watchWaitMs = (watchCount: number): Millis =>
   asMillis(Math.min(Math.max(WAIT_MS_MIN, watchCount * WAIT_MS_PER_WATCH), WAIT_MS_MAX))
 
-const EMPTY = new Uint8Array()
+const EMPTY_BYTES = new Uint8Array()
 const toBytes = (byteString: string): Uint8Array => Buffer.from(byteString, 'latin1')
 const toText = (byteString: string): string => Buffer.from(byteString, 'latin1').toString('utf8')
 
@@ -67,8 +67,8 @@ export class Change {
   readonly value: Uint8Array | null
   /** True if this is part of the initial snapshot (`snapshot: true`), rather than a new change. */
   readonly snapshot: boolean
-  readonly #keyBytes: string
-  readonly #fieldBytes: string | null
+  readonly #keyByteString: string
+  readonly #fieldByteString: string | null
   readonly #expiresAtWallMs: number
 
   /** @internal */
@@ -80,10 +80,10 @@ export class Change {
     this.key = toText(key)
     this.field = field === null ? null : toText(field)
     this.type = change.type
-    this.value = field === null && value !== null && isCollectionRoot(value) ? EMPTY : value
+    this.value = field === null && value !== null && isCollectionRoot(value) ? EMPTY_BYTES : value
     this.snapshot = snapshot
-    this.#keyBytes = key
-    this.#fieldBytes = field
+    this.#keyByteString = key
+    this.#fieldByteString = field
     this.#expiresAtWallMs = change.expiresAtWallMs
   }
 
@@ -94,17 +94,17 @@ export class Change {
 
   /** The key as raw bytes, for keys that are not valid UTF-8. */
   get keyBytes(): Uint8Array {
-    return toBytes(this.#keyBytes)
+    return toBytes(this.#keyByteString)
   }
 
   /** The field's name as raw bytes. */
   get fieldBytes(): Uint8Array | null {
-    return this.#fieldBytes === null ? null : toBytes(this.#fieldBytes)
+    return this.#fieldByteString === null ? null : toBytes(this.#fieldByteString)
   }
 
   /** The value read as UTF-8, or an empty string after a delete. */
   text(): string {
-    return asBuffer(this.value ?? EMPTY).toString()
+    return asBuffer(this.value ?? EMPTY_BYTES).toString()
   }
 
   /**
@@ -157,7 +157,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   readonly #feed: ChangeFeed
   readonly #toItem: (change: Change) => Item
   readonly #onClose: () => void
-  readonly #stopListening: () => void
+  readonly #removeAbortListener: () => void
   #abortError: Error | null = null
 
   /** Applications do not call this constructor. They call `client.watch`. @internal */
@@ -174,7 +174,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
     this.#feed = new ChangeFeed(starts, source)
     this.#toItem = toItem
     this.#onClose = onClose
-    this.#stopListening = onAbort(signal, (aborted) => {
+    this.#removeAbortListener = onAbort(signal, (aborted) => {
       this.#abortError = abortedStoreCallError('watch', aborted)
       this.close()
     })
@@ -267,7 +267,7 @@ export class Watch<Item = Change> implements AsyncIterableIterator<Item, void, v
   /** Ends the watch. A pending `next` resolves as done. */
   close(): void {
     this.#feed.close()
-    this.#stopListening()
+    this.#removeAbortListener()
     this.#onClose()
   }
 

@@ -2,7 +2,7 @@ import { resolveWildcard } from '../protocol/address.ts'
 import type { ServerToClientMessage } from '../protocol/client-messages.ts'
 import type { Address } from '../protocol/transport.ts'
 
-/** Replaces hosts such as 0.0.0.0 in a message's cluster map by the host at which we have reached its sender. */
+/** Replaces hosts such as 0.0.0.0 in a message's cluster map by the host at which we reached the sender. */
 export function resolveWildcardsInMap(
   message: ServerToClientMessage,
   sender: Address | null | undefined,

@@ -32,8 +32,8 @@ export interface Principal {
   readonly member: boolean
   readonly grants: readonly AccessGrant[]
   /**
-   * Distinguishes this user from a deleted user who had the same name. It also changes when the password
-   * changes, unless the old one is kept.
+   * Distinguishes this user from a deleted user who had the same name. It also changes with the password,
+   * unless the old password is kept.
    */
   readonly generation?: string
   /**
@@ -41,7 +41,7 @@ export interface Principal {
    * while a connection is open, so read it when it is needed. Each password of a user has its own principal.
    */
   readonly usesOldPassword?: boolean
-  /** Tells apart the passwords of one generation. The first one has no id. */
+  /** Tells apart the passwords of one generation. The first password has no id. */
   readonly passwordId?: string | undefined
 }
 
@@ -76,7 +76,7 @@ export const sessionOwnerName = ({ member, name, generation = '' }: Principal): 
  * hasRoleOnPrefix(ann, 'read', asKey('users/7')) // true
  */
 export function hasRoleOnPrefix({ grants }: Principal, role: Role, prefix: Key): boolean {
-  // Every request passes here, so it allocates nothing.
+  // This function runs for every request, so it must not allocate.
   for (const grant of grants) {
     const hasRole = grant.role === role || ROLES.indexOf(grant.role) > ROLES.indexOf(role)
     if (hasRole && (grant.prefix === '' || prefix.startsWith(grant.prefix))) return true
@@ -92,10 +92,10 @@ export const mayCachePrefix = ({ grants }: Principal, prefix: Key): boolean =>
 export const ADMIN_TICKET_AUTH_SCHEME = 'ticket'
 
 /**
- * The `addauth` with which a command says that it is not a process of the cluster, so that our coordinators
- * log its changes. Every ZooKeeper server accepts the scheme `ip` and ignores its text, and a client repeats
- * its logins on each new connection. Text that is appended names an action that changes no znode, and is
- * logged.
+ * The `addauth` with which an operator's command says that it is not a process of the cluster, so that our
+ * coordinators log its changes. It is a login, because a client repeats its logins on each new connection.
+ * Its scheme is `ip`, because every ZooKeeper server accepts that scheme and ignores the text. A command may
+ * append the name of an action that changes no znode. Our coordinators then log that action, too.
  */
 export const OPERATOR_ANNOUNCEMENT = { scheme: 'ip', auth: 'catenary command: ' } as const
 

@@ -1,7 +1,7 @@
 /**
  * The report on what the clients of one process are doing. The process serves it to admins at `/top`, and
- * `catenary top` merges the reports of a cluster. It never holds a value. A key or a name is a string with one
- * character for each byte, and is chosen by a client, so a reader must escape it.
+ * `catenary top` merges the reports of a cluster. It never holds a value. A key or a name is a string with
+ * one character for each byte. A client chooses it, so it must be escaped before it is shown.
  *
  * A *holder* is a client that holds delegations, which are leases to cache or mirror keys. A write of such a
  * key waits for it.
@@ -11,9 +11,9 @@ import * as v from 'valibot'
 import type { SchemaOutput } from './json.ts'
 
 export const ACTIVITY_LIMITS = {
-  /** A process counts for this long before it answers. */
+  /** A process counts requests for this long before it returns a report. */
   windowMs: 2000,
-  /** A report has this many of the busiest clients, of the hottest keys, and of the worst holders. */
+  /** A report lists at most this many clients, this many keys, and this many holders. */
   rowsMax: 100,
   /** A holder is reported with at most this many prefixes. */
   prefixesMax: 8,
@@ -93,11 +93,11 @@ const holderSchema = v.object({
   longestWaitMs: v.number(),
   /** How often it has kept a write waiting for longer than the setting `lateAfterMs`. */
   lateCount: v.number(),
-  /** The time until it gets delegations again, or 0 if its connection is not paused. */
+  /** The time until a paused holder gets delegations again, or 0 if this holder is not paused. */
   pausedForMs: v.number(),
 })
 
-/** Sorts paused holders first, then those that were late most often, then those with the longest total wait. */
+/** Sorts paused holders first, then by how often a holder was late, then by its total wait. */
 export const worstHolderFirst = (a: DelegationHolder, b: DelegationHolder): number =>
   Math.sign(b.pausedForMs) - Math.sign(a.pausedForMs) || b.lateCount - a.lateCount || b.waitedMs - a.waitedMs
 

@@ -26,8 +26,8 @@ export const formatRemoteAddress = (socket: {
 export const isWildcardHost = (host: string): boolean => host === '0.0.0.0' || host === '::'
 
 /**
- * Returns where a client finds an advertised address. A server that listens on all addresses cannot know
- * which of them leads to it. So a wildcard stands for the host at which the client has reached that server.
+ * Replaces a wildcard in an advertised address with the host at which the client has reached the server. A
+ * server that listens on all addresses cannot know which of them a client can reach.
  */
 export const resolveWildcard = <Advertised extends Address>(
   advertised: Advertised,
@@ -37,7 +37,7 @@ export const resolveWildcard = <Advertised extends Address>(
 
 /** Matches `[ipv6]` or `name`, and then an optional `:digits`. */
 const HOST_AND_PORT = /^(?:\[(?<ipv6>[^[\]]+)\]|(?<name>[^:[\]]+))(?::(?<digits>\d{1,5}))?$/
-const PORT_MAX = 65_535
+export const PORT_MAX = 65_535
 
 /**
  * Parses one address.

@@ -3,12 +3,12 @@
 export const toBase64 = (bytes: Uint8Array): string =>
   btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
 
-/** @returns null if the text is not base64 in its canonical form. */
+/** Decodes base64. Returns null if the text is not base64 in its canonical form. */
 export function fromBase64(text: string): Uint8Array | null {
   try {
     const binary = atob(text)
     // `atob` also accepts white space, missing padding, and stray bits in the last digit.
-    return btoa(binary) === text ? Uint8Array.from(binary, (byte) => byte.charCodeAt(0)) : null
+    return btoa(binary) === text ? Uint8Array.from(binary, (char) => char.charCodeAt(0)) : null
   } catch {
     return null
   }

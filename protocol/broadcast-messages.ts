@@ -1,6 +1,6 @@
 /** The messages with which servers pass on what Redis clients publish (`chain/extensions/broadcast.ts`). */
 import * as v from 'valibot'
-import { joinerSchema, type ServerIncarnation } from './chain-config.ts'
+import { type ServerIncarnation, serverIncarnationSchema } from './chain-config.ts'
 import { decodePlainData, encodePlainData } from './codec/plain-data.ts'
 import { isBytes } from './is-bytes.ts'
 
@@ -12,13 +12,13 @@ export interface BroadcastRoute {
   readonly members: readonly ServerIncarnation[]
 }
 
-/** Names a batch and all batches before it. `epoch` is the one in which a head has given it its `seq`. */
+/** The position of a batch in the log. `epoch` is the epoch in which a head assigned the `seq`. */
 export interface BroadcastPosition {
   readonly epoch: number
   readonly seq: number
 }
 
-/** The messages that one server's clients have published in a short time. A batch without any is a probe. */
+/** The messages that one server's clients have published in a short time. An empty batch is a probe. */
 export interface BroadcastBatch {
   /** A name that no other batch has. */
   readonly id: string
@@ -33,7 +33,7 @@ export type BroadcastMessage =
    * not one of them.
    */
   | { readonly type: 'submit'; readonly batch: BroadcastBatch; readonly after: BroadcastPosition }
-  /** Passes on the entry that follows `previous`, or none. The sender's log ends at `lastSeq`. */
+  /** Passes on the entry that follows `previous`, if `entry` is set. The sender's log ends at `lastSeq`. */
   | {
       readonly type: 'append'
       readonly previous: BroadcastPosition
@@ -43,7 +43,7 @@ export type BroadcastMessage =
     }
   /** Tells a member that the tail has the entries up to `seq`. */
   | { readonly type: 'commit'; readonly seq: number }
-  /** Asks for the entries that the sender lacks. Its positions are null if it has no log. */
+  /** Asks for the entries that the sender lacks. Both positions are null if the sender has no log. */
   | {
       readonly type: 'follow'
       readonly committed: BroadcastPosition | null
@@ -54,7 +54,7 @@ export type BroadcastMessage =
    * starts again at the position `at`.
    */
   | { readonly type: 'gap'; readonly asked: BroadcastPosition | null; readonly at: BroadcastPosition }
-  /** Answers a message of an older route. */
+  /** Answers a message that names an older route, only to tell its sender the newer one. */
   | { readonly type: 'route' }
 
 /** Each message names its sender's route, so that a server without coordinators learns the newest one. */
@@ -71,7 +71,7 @@ const batch = v.object({
 })
 
 const routedMessage = v.object({
-  route: v.object({ chain: number, epoch: number, members: v.array(joinerSchema) }),
+  route: v.object({ chain: number, epoch: number, members: v.array(serverIncarnationSchema) }),
   message: v.variant('type', [
     v.object({ type: v.literal('submit'), batch, after: position }),
     v.object({

@@ -75,19 +75,20 @@ export interface ChainConfig {
   /** The slots (hash ranges of keys) that the chain owns. */
   readonly slots: readonly SlotRange[]
   /**
-   * The *last members* of a chain that was down: the servers that served it before. It is set from the return
-   * of one member until two serve again. If it names several, the chain serves no client meanwhile. If it names
-   * one, that member goes on alone. Read it with `lastMembersOf` and `awaitsSecondMember`.
+   * The *last members* of a chain that was down: the servers that served it before. The field is set from
+   * the return of one member until two serve again. If it names several servers, the chain serves no client
+   * meanwhile. If it names one, that member goes on alone. See `lastMembersOf` and `awaitsSecondMember`.
    */
   readonly lastMembers?: readonly ServerId[]
   /**
-   * The last time that the chain went on with a log that may lack acknowledged writes: the epoch in which it
-   * did, and where that log ended. A server whose log from before is newer keeps its data aside when it joins.
+   * Records the last time that the chain continued with a log that may lack acknowledged writes. `epoch` is
+   * when that happened, and `last` is where that log ended. If a joiner's log is from before `epoch` but
+   * newer than `last`, the joiner keeps its data aside.
    */
   readonly wentOnAlone?: { readonly epoch: Epoch; readonly last: LogPosition }
   /**
-   * The chain's latest histories, the oldest first, each with its first epoch (`history.ts`). The manager sets
-   * it from protocol version 11 on.
+   * The chain's latest histories, the oldest first, each with its first epoch (`history.ts`). The manager
+   * sets it from protocol version 11 on.
    */
   readonly histories?: readonly { readonly since: Epoch; readonly id: number }[]
   /**
@@ -98,14 +99,13 @@ export interface ChainConfig {
   /** The move of slots to or from this chain that is in progress, if any. */
   readonly moving?: SlotMove
   /**
-   * The last finished move of slots to or from this chain, and the other chain of that
-   * move. The manager ends a move by writing the configurations of both chains in one transaction. Absent if
-   * the chain still has the slots that it was created with.
+   * The last finished move of slots to or from this chain, and the other chain of that move. The manager ends
+   * a move by writing the configurations of both chains in one transaction. Absent if no move has ended yet.
    */
   readonly moved?: { readonly number: number; readonly with: ChainId }
   /**
-   * The version of the log entry with which this chain last gave slots away to another
-   * chain. Absent if it never gave any away.
+   * The version of the log entry with which this chain last gave slots away to another chain. Absent if the
+   * chain never gave any away.
    */
   readonly givenUpTo?: number
   /**
@@ -126,23 +126,25 @@ export const memberIndex = (config: ChainConfig, server: ServerId) =>
   config.members.findIndex((member) => member.server === server)
 export const findMember = (config: ChainConfig, server: ServerId): Member | null =>
   config.members.find((member) => member.server === server) ?? null
+export const isMemberOrJoiner = (config: ChainConfig, server: ServerId): boolean =>
+  findMember(config, server) !== null || config.joining?.server === server
 /** Returns the number of the last finished slot move, or 0 if there was none. */
 export const lastSlotMoveNumber = ({ moved }: ChainConfig): number => moved?.number ?? 0
 /**
- * Whether slots have ever moved to or from this chain, or are moving now. If not, the
- * code that handles moves can be skipped.
+ * Whether slots have ever moved to or from this chain, or are moving now. If not, the code that handles moves
+ * can be skipped.
  */
 export const hasPastOrCurrentSlotMove = ({ moving, moved }: ChainConfig): boolean =>
   moving !== undefined || moved !== undefined
 /**
- * Whether a chain has never owned a slot. Such a chain has never acknowledged a write
- * of a key, so it has no data to lose. `moved` does not tell, because a move that was undone sets it, too.
+ * Whether a chain has never owned a slot. Such a chain has never acknowledged a write of a key, so it has no
+ * data to lose. The field `moved` cannot show this, because a move that was undone sets it, too.
  */
 export const hasNeverOwnedSlots = ({ slots, givenUpTo }: ChainConfig): boolean =>
   slots.length === 0 && givenUpTo === undefined
 /**
  * Returns the `protocolVersion` of a chain's configuration or of a server's registration. If the field is
- * absent, this is the first version.
+ * absent, returns the first version that can be upgraded.
  */
 export const protocolVersionOf = (of: { readonly protocolVersion?: number }): number =>
   of.protocolVersion ?? FIRST_UPGRADABLE_PROTOCOL_VERSION
@@ -152,7 +154,7 @@ export const servingMembers = (config: ChainConfig) => config.members.filter((me
 /** Returns the servers that had every acknowledged write when they last served the chain. */
 export const lastMembersOf = (config: ChainConfig): readonly ServerId[] =>
   config.lastMembers ?? toServerIds(servingMembers(config))
-/** Whether one member has restored the chain, which serves no client until a second one has its log. */
+/** Whether one member has restored the chain, and clients must wait until a second member has the log. */
 export const awaitsSecondMember = ({ lastMembers }: ChainConfig): boolean =>
   lastMembers !== undefined && lastMembers.length > 1
 
@@ -177,9 +179,9 @@ export function successorOf(config: ChainConfig, server: ServerId): Member | nul
 /** Encodes a configuration for its znode: JSON, so that any ZooKeeper shell shows it. */
 export const chainConfigToJson = (config: ChainConfig): string => JSON.stringify(config)
 
-export const joinerSchema = v.object({ server: serverIdSchema, incarnation: incarnationSchema })
+export const serverIncarnationSchema = v.object({ server: serverIdSchema, incarnation: incarnationSchema })
 export const memberSchema = v.object({
-  ...joinerSchema.entries,
+  ...serverIncarnationSchema.entries,
   serving: v.boolean(),
   leaving: v.fallback(v.boolean(), false),
 })
@@ -197,7 +199,7 @@ export const chainConfigSchema: Schema<ChainConfig> = v.pipe(
     chain: chainIdSchema,
     epoch: epochSchema,
     members: v.array(memberSchema),
-    joining: v.nullish(joinerSchema, null),
+    joining: v.nullish(serverIncarnationSchema, null),
     slots: slotRangesSchema,
     lastMembers: v.exactOptional(v.pipe(v.array(serverIdSchema), v.nonEmpty())),
     wentOnAlone: optionalIfValid(

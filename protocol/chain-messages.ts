@@ -35,11 +35,11 @@ export type ChainMessage =
       readonly last: LogPosition
       readonly commit: LogPosition
       /**
-       * Says whether the sender needs a snapshot:
+       * Says whether the sender needs a snapshot. It needs one if the number is negative:
        * - 0 means that its data is complete.
-       * - -1 (`NEEDS_SNAPSHOT`) means that it does, because it is damaged or its last one was interrupted.
-       * - -2 (`NEEDS_SNAPSHOT_AFTER_RECOUNT`) means that it does, because the last snapshot from the receiver
-       *   had the wrong number of rows.
+       * - -1 (`NEEDS_SNAPSHOT`) means that its data is damaged, or that its last snapshot was interrupted.
+       * - -2 (`NEEDS_SNAPSHOT_AFTER_RECOUNT`) means that the last snapshot from the receiver had the wrong
+       *   number of rows.
        */
       readonly transfer: number
       /** Set if the sender has rows that a snapshot should compare, and not send again. */
@@ -49,8 +49,8 @@ export type ChainMessage =
    * The predecessor's reply to `link-request`. `from` is a position up to which both logs agree. The
    * successor drops its entries after `from`, and the next `append` starts at `from.seq + 1`.
    *
-   * If entries alone cannot bring the successor up to date, it also receives a snapshot. Unless that
-   * continues an interrupted one, the successor discards its log, and goes on after `from`.
+   * If entries alone cannot bring the successor up to date, it also receives a snapshot. It then discards
+   * its log and continues after `from`, unless the snapshot resumes an interrupted one.
    */
   | {
       readonly type: 'link-accept'
@@ -75,7 +75,7 @@ export type ChainMessage =
       readonly lacksCommit?: true
       /**
        * The sender's progress of the scrub, if the members have ever differed. The successor stores it, and
-       * so refuses the listed keys. If it is absent, the successor keeps its own until the head sends one.
+       * so refuses the listed keys. Without it, the successor keeps its progress until the head sends one.
        */
       readonly scrub?: ScrubProgress
     }
@@ -117,7 +117,7 @@ export type ChainMessage =
       readonly belowMs: number
       /** The rate of reads at the sender and at all members after it. Only group commit uses it. */
       readonly readsPerSecond: number
-      /** The limits that the disks of the sender and of the members after it set. Absent if there are none. */
+      /** The disk space limits of the sender and of the members after it. Absent if there are none. */
       readonly space?: readonly MemberSpaceLimit[]
     }
   /**
@@ -154,16 +154,16 @@ export type ChainMessage =
       /** Whether this is the snapshot's last page. */
       readonly done: boolean
       readonly upTo: Seq
-      /** The number of all rows and of all client sessions at `upTo`, as the sender's store has kept them. */
+      /** The total numbers of rows and of client sessions at `upTo`, from the sender's stored counters. */
       readonly rowCount: number
       readonly sessionCount: number
     }
   | { readonly type: 'snapshot-ack'; readonly epoch: Epoch; readonly attempt: number; readonly page: number }
-  /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). A repeat has the same number. */
+  /** Dirty replica to tail: "what has committed?" (CRAQ §2.3). A repeated query keeps its number. */
   | { readonly type: 'version-query'; readonly epoch: Epoch; readonly query: number }
   /**
    * The tail's reply to `version-query`. `commit` is null if the tail cannot be sure of the answer, because
-   * it has no lease or is not in service yet. The replica then sends a `barrier` through the whole chain
+   * it has no lease or does not serve yet. The replica then sends a `barrier` through the whole chain
    * instead.
    */
   | {
@@ -215,20 +215,21 @@ export type ChainMessage =
       readonly progress: ScrubProgress
     }
   /**
-   * A member's reply to the head. `summary` is null if the member is damaged, does not serve, or is past the
-   * position. The head drops a reply to any request but its newest one.
+   * A member's reply to the head. `summary` is null if the member is damaged, does not serve, or has
+   * committed past `at`. The head drops a reply to any request but its newest one.
    */
   | {
       readonly type: 'scrub-reply'
       readonly epoch: Epoch
       readonly request: number
       readonly summary: ScrubSummary | null
-      /** Whether the sender's server has many clients' requests. The head then pauses after this step. */
+      /** Whether the sender's server is busy with clients' requests. The head then pauses the scrub. */
       readonly isBusy: boolean
       /**
-       * Set by a server whose store is marked as damaged, also outside the chain: its earlier votes no longer
-       * count, except for sound rows that only it has. The operator's decision withdraws those, too.
-       * Such a message answers no request, and has the number 0, so release 0.4.0 drops it.
+       * Set by a server whose store is marked as damaged, even if it is not a member. Its earlier votes no
+       * longer count, except its votes for sound rows that no other server has. If an operator has marked the
+       * store, those votes are withdrawn, too. Such a message answers no request. Its `request` is 0, so
+       * release 0.4.0 drops it.
        */
       readonly withdraws?: { readonly isOperatorDecision: boolean }
     }
@@ -243,8 +244,8 @@ export type ChainMessage =
   | { readonly type: 'row-request'; readonly epoch: Epoch; readonly row: RowId }
   /**
    * The row as it is at the sender's commit point `at`. `copy` is null if the sender has no sound row. A late
-   * reply still counts, as long as the receiver's log has the entries after `at`. From protocol version 11 on,
-   * a joiner also sends it unasked, for a row that a scrub has found stale at the receiver.
+   * reply still counts, as long as the receiver's log has the entries after `at`. From protocol version 11
+   * on, a joiner also sends it unasked, for a row that a scrub has found stale at the receiver.
    */
   | {
       readonly type: 'row-reply'
@@ -279,7 +280,7 @@ export type ChainMessage =
       readonly after: Key | null
       /** Whether every key has been copied once, so that the sender needs only the changes since `upTo`. */
       readonly hasAll: boolean
-      /** Whether the copy has had as many rows as a page's `rowCount` said. Only then may the move end. */
+      /** Whether the number of copied rows has matched a page's `rowCount`. Only then may the move end. */
       readonly isChecked: boolean
     }
   /**

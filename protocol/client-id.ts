@@ -1,6 +1,7 @@
 /**
  * The id under which a native client connects: `client-`, 16 random hex digits and, if the client has a name,
- * a hyphen and that name. So every transport carries the name, and a server of any release accepts it.
+ * a hyphen and that name. The name is part of the id so that it needs no new field in any transport, and
+ * servers of all releases accept it.
  */
 
 const UNNAMED_ID_LENGTH = 'client-'.length + 16

@@ -25,8 +25,8 @@ export interface ExactlyOnceWriteId {
 }
 
 /**
- * Messages from our client library to a data server. `call` is the id of a request, and the reply repeats it.
- * It is unique within one run of a client. Writes go to the head, and reads to any replica. Both name the
+ * Messages from our client library to a data server. `call` is the id of a request, which is unique within
+ * one run of a client. The reply repeats it. Writes go to the head, and reads to any replica. Both name the
  * chain in which the client expects the keys.
  */
 export type ClientToServerMessage =
@@ -51,15 +51,15 @@ export type ClientToServerMessage =
     }
   /**
    * Gives back the delegation (the lease to cache `key`) that came with the reply to `call`. The client no
-   * longer answers reads of the key from its cache, so writes of it need not wait. A mirror sends its prefix
-   * as `key`, and its round as `call`. There is no reply.
+   * longer answers reads of the key from its cache, so writes of the key need not wait. A mirror sends its
+   * prefix as `key`, and its `MirrorRequest.round` as `call`. There is no reply.
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
    * Asks a member other than the head to send an `early-answer` for each later write of a session, or to stop
-   * if `isOn` is false. It is sent only if the map has `answersEarly`. There is no reply. A member ignores it
-   * unless it serves and the sender owns the session, and forgets it when it stops serving or the connection
-   * breaks.
+   * if `isOn` is false. A client sends this only if the map has `answersEarly`. There is no reply. Only a
+   * serving member obeys, and only if the sender owns the session. The member forgets the request when it
+   * stops serving or the connection breaks.
    */
   | {
       readonly type: 'listen'
@@ -82,8 +82,8 @@ export type ClientToServerMessage =
   /** Asks one server for its own status. The reply has the same JSON that the server serves over http. */
   | { readonly type: 'status-request'; readonly call: number }
   /**
-   * Asks for the user's `UserTicket`. The reply is a `status-reply` with its JSON, which is `null` without
-   * one.
+   * Asks for the user's `UserTicket`. The reply is a `status-reply` with the ticket as JSON, or with `null`
+   * if there is no ticket.
    */
   | { readonly type: 'ticket-request'; readonly call: number }
 
@@ -91,7 +91,8 @@ export type ClientToServerMessage =
 export interface EarlyAnswer {
   readonly type: 'early-answer'
   /**
-   * The call of the `listen` message, which names the session. The client ignores the answers to an old one.
+   * The `call` of the `listen` message that asked for this answer, and so identifies the session. The client
+   * ignores answers to an earlier `listen`.
    */
   readonly call: number
   readonly requestNumber: SessionRequestNumber
@@ -101,8 +102,8 @@ export interface EarlyAnswer {
 }
 
 /**
- * Messages from a data server to a client of our own protocol. Each request but `returned` and `listen` gets
- * exactly one reply. The server also sends `recall`, `held`, `early-answer` and new maps, which end no request.
+ * Messages from a data server to a client of our own protocol. Each request except `returned` and `listen`
+ * gets exactly one reply. `recall`, `held`, `early-answer` and maps that are sent unasked are not replies.
  */
 export type ServerToClientMessage =
   | { readonly type: 'write-reply'; readonly call: number; readonly result: WriteResult }
@@ -129,6 +130,6 @@ export type ServerToClientMessage =
   | { readonly type: 'recall'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
    * The write `call` has arrived, and waits at the head for clients that cache its keys. Its reply follows
-   * later. It no longer needs room on the way to the head, so the client may send other writes.
+   * later. The write no longer counts as being in transit, so the client may send other writes.
    */
   | { readonly type: 'held'; readonly call: number }

@@ -51,8 +51,8 @@ export interface ClusterOptions {
    */
   readonly placement?: SitePlacement
   /**
-   * How many nodes run a coordinator. If it is absent, three do, and no node removes a further coordinator
-   * that an operator has added.
+   * How many nodes run a coordinator. If the option is absent, three nodes do, and an extra coordinator that
+   * an operator has added is not removed.
    */
   readonly coordinators?: (typeof COORDINATOR_COUNTS)[number]
   readonly durability: Durability
@@ -92,14 +92,14 @@ export interface ClusterOptions {
    */
   readonly silenceMs?: number
   /**
-   * How long the only member that has returned to a chain waits for a second one, before it goes on alone. Read
-   * it with `goOnAloneAfterMs`.
+   * How long the first member that returns after an outage of its chain waits for a second member, before it
+   * goes on alone. Read the option with `goOnAloneAfterMs`.
    */
   readonly aloneAfterMs?: number | 'never'
   /**
-   * Rises whenever an operator leaves directories behind that could still form a cluster with this id: at a
-   * recovery on a new set of coordinators, and when a node moves. Servers ignore coordinators, and clients
-   * ignore servers, that report a lower generation than they know. Absent means 0.
+   * A counter that rises whenever old data directories are left behind that could still form a cluster with
+   * this id: at a recovery on new coordinators, and when a node moves. A server ignores coordinators of a
+   * lower generation than the newest that it knows, and a client ignores such servers. Absent means 0.
    */
   readonly generation?: number
   /** How many times an operator or a backup has changed these options. Absent means 0. */
@@ -112,13 +112,13 @@ export interface ClusterOptions {
   readonly replaced?: string
   /**
    * The newest version of the protocol, and so of the files and znodes, that the processes of this cluster
-   * may use. A new cluster begins with the newest one of its build, and only `catenary upgrade finish` raises
-   * it. Read it with `protocolVersionOf`.
+   * may use. A new cluster begins with the newest version of its build, and only `catenary upgrade finish`
+   * raises the option. Read it with `protocolVersionOf`.
    */
   readonly protocolVersion?: number
   /**
-   * The time at which the last whole backup of this cluster began, by the clock of the machine that took it.
-   * `catenary backup` sets it once the file is durable. Absent if there was none.
+   * The time at which the last complete backup began, by the clock of the machine that took the backup.
+   * `catenary backup` sets this once the file is durable. Absent if there was no backup.
    */
   readonly lastBackupAtWallMs?: number
 }
@@ -128,7 +128,7 @@ export const COORDINATOR_COUNTS = [3, 5] as const
 export const ZOOKEEPER_APPS = ['off', 'tls', 'plain'] as const
 export type ZookeeperApps = (typeof ZOOKEEPER_APPS)[number]
 
-/** A switch is kept only if it differs from its default, and an invalid optional value counts as absent. */
+/** Keeps a boolean option only if it differs from its default. An invalid optional value counts as absent. */
 export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema({
   clusterId: v.string(),
   chainCount: v.pipe(positiveCountSchema, v.maxValue(SLOT_COUNT)),
@@ -158,7 +158,7 @@ export const clusterOptionsSchema: Schema<ClusterOptions> = lenientObjectSchema(
   lastBackupAtWallMs: optionalIfValid(countSchema),
 })
 
-/** Returns when the last whole backup began, in seconds since 1970, or 0 if there was none. */
+/** Returns when the last complete backup began, in seconds since 1970, or 0 if there was none. */
 export const lastBackupUnixSeconds = ({
   lastBackupAtWallMs = 0,
 }: Pick<ClusterOptions, 'lastBackupAtWallMs'>): number => Math.floor(lastBackupAtWallMs / 1000)
@@ -190,15 +190,15 @@ export const isChainMeantToExist = ({ unwantedChains }: ClusterOptions, chain: C
   unwantedChains?.includes(chain) !== true
 
 /** Returns the options with the highest revision, among the copies that several servers have stored. */
-export const newestClusterOptions = (known: readonly ClusterOptions[]): ClusterOptions | null =>
-  known.reduce<ClusterOptions | null>(
-    (newest, one) => (newest === null || (one.revision ?? 0) > (newest.revision ?? 0) ? one : newest),
+export const newestClusterOptions = (copies: readonly ClusterOptions[]): ClusterOptions | null =>
+  copies.reduce<ClusterOptions | null>(
+    (newest, copy) => (newest === null || (copy.revision ?? 0) > (newest.revision ?? 0) ? copy : newest),
     null,
   )
 
 /** The data of one chain that a server has on its disk. */
 export interface StoredChainData {
-  /** The newest epoch in which it became a member, or of which it has an entry. */
+  /** The newest epoch in which the server became a member, or of which it has an entry. */
   readonly epoch: Epoch
   /** The seq of its last entry. */
   readonly last: number
@@ -206,24 +206,24 @@ export interface StoredChainData {
   readonly lastEpoch?: Epoch
   readonly commit: number
   /**
-   * The seq of an entry in the server's log that it cannot decode. If it is set, the chain is not restarted
+   * The seq of an entry in the server's log that cannot be decoded. If this is set, the chain is not restored
    * from this server automatically. An operator must reset the chain.
    */
   readonly unreadable?: number
   /** Why the data is damaged. Absent if the server knows of no damage. */
   readonly damage?: string
-  /** Set if the damage has cost the server its log or its store, and not only single rows. */
+  /** Set if the server has lost its log or its store through the damage, and not only single rows. */
   readonly mayLackWrites?: true
   /**
-   * The incarnation as which this process has served the chain until its coordinator session expired. Absent
+   * The incarnation in which this process served the chain until its coordinator session expired. Absent
    * if the process has restarted since, and so relies on its disk.
    */
   readonly servedAs?: Incarnation
 }
 
 /**
- * The record that a running server publishes about itself, in the ephemeral znode `/catenary/servers/<id>`: its
- * incarnation, its addresses, and the data on its disk.
+ * The record that a running server publishes about itself, in the ephemeral znode `/catenary/servers/<id>`:
+ * its incarnation, its addresses, and the data on its disk.
  */
 export interface ServerRegistration {
   readonly server: ServerId
@@ -233,7 +233,7 @@ export interface ServerRegistration {
    */
   readonly clusterId?: string
   readonly incarnation: Incarnation
-  /** The latest incarnations of the same process, whose sessions have ended. Absent if there is none. */
+  /** The latest incarnations of the same process, whose sessions have ended. Absent if there are none. */
   readonly formerIncarnations?: readonly Incarnation[]
   readonly host: string
   readonly port: number
@@ -254,13 +254,13 @@ export interface ServerRegistration {
    * Absent if the server was started without one.
    */
   readonly site?: string
-  /** Identity of the data directory. */
+  /** The id of the data directory. */
   readonly dataId: string
-  /** Differs between copies of that directory, and after the machine has booted. */
+  /** An id that differs between copies of the data directory. It also changes when the machine boots. */
   readonly copyId?: string
   /**
-   * How far the data on this server's disk goes, for each chain of which it has data. If a chain loses all its
-   * members, the manager chooses by this field which of them restores it.
+   * How far the data on this server's disk goes, for each chain of which it has data. If a chain loses all
+   * its members, the manager chooses by this field which of them restores it.
    */
   readonly holds: Readonly<Record<ChainId, StoredChainData>>
   /**
@@ -315,21 +315,22 @@ export interface ReplicaReport {
    */
   readonly state: 'member' | 'synced' | 'serving' | 'left' | 'yielded' | 'failed'
   /**
-   * The predecessor or successor with which replication has stalled, or null. The manager acts on it only
+   * The predecessor or successor with which replication has stalled, or null. The manager acts on this only
    * if no health report explains the stall (PROTOCOL, trap 15).
    */
   readonly suspects: ServerId | null
   /** Why the replica's data is damaged. The manager then drops the member, and lets it join again. */
   readonly damage?: string
-  /** Set while no serving member has a sound copy of some row. A snapshot cannot finish meanwhile. */
+  /** Set while no serving member has an undamaged copy of some row. A snapshot cannot finish meanwhile. */
   readonly hasLostRow?: true
-  /** Set by the joiner's sender while the joiner is far behind, even if that one has reported `synced`. */
+  /** Set by the member that sends to a joiner while the joiner is far behind, even after it was `synced`. */
   readonly isJoinerBehind?: true
   /**
-   * Set by the joiner's sender while the joiner falls ever further behind the writes (`chain/join-pace.ts`).
+   * Set by the member that sends to a joiner while the joiner falls further and further behind the writes
+   * (`chain/join-pace.ts`).
    */
   readonly outrunsJoiner?: true
-  /** Why a joiner has `failed`, if an operator must know. It continues a sentence that begins with its id. */
+  /** Why a joiner has `failed`, if an operator must know. The text is printed after the joiner's id. */
   readonly refusal?: string
   /**
    * This replica's progress in a move of slots (hash ranges of keys) from one chain to another.
@@ -345,8 +346,8 @@ export interface ReplicaReport {
    */
   readonly copied?: { readonly move: number; readonly steps: number; readonly bytes: number }
   /**
-   * The number of the move whose copy has caught up. The head of the old chain sets it while it waits for the
-   * manager's order to give the slots up (`SlotMove.handover`).
+   * The number of the move whose copy has caught up. The head of the old chain sets this while it waits for
+   * the manager's order to give the slots up (`SlotMove.handover`).
    */
   readonly caughtUp?: number
 }

@@ -1,19 +1,18 @@
 /**
  * Stores collections, such as hashes, in a store that knows only keys and values. A collection has a *root*
  * under its own key. A small collection is *packed*: all its members are in the *body* of its root. A large
- * one also has *parts*, each of which is a separate item. So one change never costs more than a few kilobytes
- * besides its own value, in memory, in the log and in replication.
+ * one also has *parts*, each of which has a key of its own. So one change never costs more than a few
+ * kilobytes besides its own value, in memory, in the log and in replication.
  *
  * Every change that a reader can see rewrites the root. So the root's version is that of the collection, and
- * a replica that has such a dirty part also has a dirty root.
+ * a replica at which such a change has made a part dirty also has a dirty root.
  *
  * The key of a part contains the collection's key and the seq that created the collection. So deleting or
  * replacing the root deletes the collection at once. A *tombstone* records the unreachable parts, and the
  * head deletes them later.
  *
- * Watchers are shown each changed member, however it is stored. If the member is a part, the write of that
- * part tells them. Otherwise the entry has a *hint*: a write that only the changefeed reads, and no store
- * keeps.
+ * Watchers see each changed member, however it is stored. If the member is a part, they see the write of that
+ * part. Otherwise the entry has a *hint*: a write that only the changefeed reads, and that no store keeps.
  */
 import { asKey, asSeq, type Key, type Seq } from './ids.ts'
 
@@ -38,17 +37,15 @@ const HIDING_HINT_PREFIX = `${HINT_PREFIX}-`
  * `g`, `t` or `n`, because those prefixes are taken by parts, tombstones, trim records and hints.
  */
 export const reservedKey = (name: string): Key => asKey(RESERVED_PREFIX + name)
-/**
- * The marker bytes at the start of a collection's root, which is stored under the key of a
- * collection such as a hash. A client's plain value never begins with these bytes.
- */
+/** The bytes with which every root begins. A client's plain value never begins with them. */
 const ROOT_MARKER = Uint8Array.from([0, 0xc5, 0xa7, 0x3e, 0x91, 0xd2, 0x6b, 0x0f])
+/** The size of `born` and of each count. Seven bytes hold any safe integer. */
 const NUMBER_BYTES = 7
 const KEY_LENGTH_BYTES = 2
 /**
- * The byte after the marker holds the type in its two lowest bits, and the flag `PACKED`. Its upper half is 0
- * in a root without a body, and otherwise the number of counters plus one. `born`, the counters and the body
- * follow.
+ * The byte after the marker holds the type in its two lowest bits, and the flag `PACKED`. Its upper four bits
+ * are 0 in a root without a body. Otherwise they say how many numbers lie between this byte and the body.
+ * These numbers are `born` and the counts.
  */
 const TYPE_BITS = 0b11
 const PACKED = 0b1000
@@ -61,9 +58,7 @@ export const PACKED_COLLECTION_MEMBERS_MAX = 128
 /** The body of a packed collection has at most this many bytes. */
 export const PACKED_COLLECTION_BYTES_MAX = 4096
 
-/**
- * The types of collections. The value under a collection's key stores its type as an index into this list.
- */
+/** The types of collections. A root stores its type as an index into this list. */
 export const COLLECTION_TYPES = ['hash', 'set', 'zset', 'list'] as const
 export type CollectionType = (typeof COLLECTION_TYPES)[number]
 
@@ -71,7 +66,7 @@ export interface CollectionRoot {
   readonly type: CollectionType
   /** The seq of the entry that created the collection. With the key, it identifies the collection. */
   readonly born: Seq
-  /** Up to 14 counters that depend on the type. The first one is the number of members. */
+  /** Up to 14 numbers that depend on the type. The first one is the number of members. */
   readonly counts: readonly number[]
   /** Bytes whose layout depends on the type. In a decoded root they share the memory of the stored value. */
   readonly body?: Uint8Array | undefined
@@ -82,7 +77,7 @@ export interface CollectionRoot {
 export const isReservedKey = (key: Key): boolean =>
   key.charCodeAt(0) === 0 && (key.startsWith(RESERVED_PREFIX) || key === RESERVED_KEYS_END)
 
-/** Whether a stored value is a root: the header of a collection, such as a hash, and not a plain value. */
+/** Whether a stored value is the root of a collection, and not a plain value. */
 export function isCollectionRoot(value: Uint8Array): boolean {
   if (value.length <= ROOT_MARKER.length || value[1] !== ROOT_MARKER[1]) return false
   for (let i = 0; i < ROOT_MARKER.length; i++) if (value[i] !== ROOT_MARKER[i]) return false
@@ -90,24 +85,21 @@ export function isCollectionRoot(value: Uint8Array): boolean {
 }
 
 export function encodeCollectionRoot({ type, born, counts, body, isPacked }: CollectionRoot): Uint8Array {
-  const numbers = 1 + counts.length
-  const bodyAt = NUMBERS_AT + numbers * NUMBER_BYTES
+  const numbersBeforeBody = 1 + counts.length
+  const bodyAt = NUMBERS_AT + numbersBeforeBody * NUMBER_BYTES
   const bytes = new Uint8Array(bodyAt + (body?.length ?? 0))
   bytes.set(ROOT_MARKER)
   bytes[ROOT_MARKER.length] =
     COLLECTION_TYPES.indexOf(type) |
     (isPacked ? PACKED : 0) |
-    (body === undefined ? 0 : numbers << NUMBERS_SHIFT)
+    (body === undefined ? 0 : numbersBeforeBody << NUMBERS_SHIFT)
   writeNumber(bytes, NUMBERS_AT, born)
   for (let i = 0; i < counts.length; i++) writeNumber(bytes, COUNTS_AT + i * NUMBER_BYTES, counts[i] ?? 0)
   if (body !== undefined) bytes.set(body, bodyAt)
   return bytes
 }
 
-/**
- * Decodes a root, the header that is stored under the key of a collection such as a hash.
- * @returns null for a plain value.
- */
+/** @returns null for a plain value. */
 export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
   if (!isCollectionRoot(value)) return null
   const layoutByte = value[ROOT_MARKER.length] ?? 0
@@ -115,10 +107,10 @@ export function decodeCollectionRoot(value: Uint8Array): CollectionRoot | null {
   const hasBody = numbersBeforeBody !== 0
   const bodyAt = hasBody ? NUMBERS_AT + numbersBeforeBody * NUMBER_BYTES : value.length
   const counts: number[] = []
-  for (let at = COUNTS_AT; at < bodyAt; at += NUMBER_BYTES) counts.push(numberAt(value, at))
+  for (let at = COUNTS_AT; at < bodyAt; at += NUMBER_BYTES) counts.push(readNumber(value, at))
   return {
     type: COLLECTION_TYPES[layoutByte & TYPE_BITS] ?? 'hash',
-    born: asSeq(numberAt(value, NUMBERS_AT)),
+    born: asSeq(readNumber(value, NUMBERS_AT)),
     counts,
     body: hasBody ? value.subarray(bodyAt) : undefined,
     isPacked: (layoutByte & PACKED) !== 0,
@@ -134,7 +126,7 @@ function writeNumber(bytes: Uint8Array, at: number, number: number): void {
   }
 }
 
-function numberAt(bytes: Uint8Array, at: number): number {
+function readNumber(bytes: Uint8Array, at: number): number {
   let number = 0
   for (let i = at; i < at + NUMBER_BYTES; i++) number = number * 0x100 + (bytes[i] ?? 0)
   return number
@@ -170,15 +162,15 @@ export const tombstoneKeyForPart = ({ partKeyPrefix }: DecodedCollectionPartKey)
   asKey(TOMBSTONE_PREFIX + partKeyPrefix.slice(PART_PREFIX.length))
 
 /**
- * Returns the key of a tombstone: the record that a collection was deleted, and that its members still have
+ * Returns the key of a tombstone: the record that a collection was deleted, and that its parts still have
  * to be removed from the store.
  */
 export const tombstoneKey = (key: Key, born: Seq): Key =>
   asKey(TOMBSTONE_PREFIX + encodeCollectionId(key, born))
 
 /**
- * Returns the key of a trim record. It exists while a living collection has parts that a large trim has made
- * unreachable, and that still have to be removed from the store.
+ * Returns the key of a trim record. It exists while a collection that was not deleted has parts that a
+ * large trim has made unreachable, and that still have to be removed from the store.
  */
 export const trimRecordKey = (key: Key, born: Seq): Key =>
   asKey(TRIM_RECORD_KEY_PREFIX + encodeCollectionId(key, born))
@@ -196,7 +188,7 @@ export function collectionOfTrimRecord(record: Key): { readonly key: Key; readon
 
 /** Given the key of a tombstone or of a trim record, returns the common prefix of its collection's parts. */
 export const partPrefixOfTombstoneOrTrim = (record: Key): Key =>
-  asKey(PART_PREFIX + record.slice(TOMBSTONE_PREFIX.length))
+  asKey(PART_PREFIX + record.slice(TOMBSTONE_PREFIX.length)) // both prefixes have the same length
 
 /** Given the common prefix of a collection's parts, returns the key of its trim record. */
 export const trimRecordKeyForPartPrefix = (partKeyPrefix: Key): Key =>
@@ -212,7 +204,7 @@ export const isChangefeedHintKey = (key: Key): boolean =>
  */
 export const changefeedHintKey = (key: Key): Key => asKey(HINT_PREFIX + key.slice(RESERVED_PREFIX.length))
 
-/** Returns the key of the hint that hides the entry's write of this part, whose member has only moved. */
+/** Returns the key of the hint that hides a write of this part. It is for a member that has only moved. */
 export const hideFromChangefeedHintKey = (part: Key): Key =>
   asKey(HIDING_HINT_PREFIX + part.slice(RESERVED_PREFIX.length))
 
@@ -230,46 +222,41 @@ const encodeCollectionId = (key: Key, born: Seq): string =>
   String.fromCharCode(key.length >>> 8, key.length & 0xff) + key + encodeSortableNumber(born)
 
 /**
- * A letter for each type of collection. Each member of a collection, such as a field of a hash, is stored
- * under its own internal key: the prefix from `collectionPartKeyPrefix`, then this letter, and then a part that
- * identifies the member. Other letters after that prefix are for other data of the collection.
+ * A letter for each type of collection. The key of a part that holds a member consists of the prefix from
+ * `collectionPartKeyPrefix`, this letter, and a suffix that identifies the member. Parts with other letters
+ * hold other data of the collection.
  */
 export const MEMBER_KEY_TYPE_TAGS = { hash: 'm', set: 's', zset: 'z', list: 'l' } as const satisfies Record<
   CollectionType,
   string
 >
 /**
- * The size of a member's position in its collection. The position is a hash of the member's name. The
- * internal key of a member, such as a field of a hash, ends with a letter from `MEMBER_KEY_TYPE_TAGS`, the
- * position, and the name. For a list, the key ends with the letter and the member's number instead.
+ * The size of the hash of a member's name. In the key of a member's part, this hash and then the name follow
+ * the letter from `MEMBER_KEY_TYPE_TAGS`. In a list, the member's number follows the letter instead.
  */
 export const MEMBER_NAME_HASH_BYTES = 4
 
-/**
- * The decoded internal key of a part: one separately stored item of a collection, such as a field of a hash.
- */
+/** The decoded key of a part. */
 export interface DecodedCollectionPartKey {
   /** The key of its collection. */
   readonly key: Key
-  /** The prefix that this internal key shares with those of all other items of the same collection. */
+  /** The prefix that this key shares with the keys of all other parts of the same collection. */
   readonly partKeyPrefix: Key
   /**
-   * The type of the collection, if this item is one of its members (such as a field of a hash). Null if the
-   * item holds other data of the collection.
+   * The type of the collection, if this part is one of its members (such as a field of a hash). Null if the
+   * part holds other data of the collection.
    */
   readonly type: CollectionType | null
   /** The name of the member. It is empty for the members of a list. */
   readonly member: string
 }
 
-/**
- * Decodes the internal key under which one item of a collection is stored, such as a field of a hash.
- * @returns null for any other key.
- */
+/** @returns null unless the key is that of a part. */
 export function decodeCollectionPartKey(key: Key): DecodedCollectionPartKey | null {
   if (!key.startsWith(PART_PREFIX)) return null
-  const from = PART_PREFIX.length + KEY_LENGTH_BYTES
-  const keyLength = key.charCodeAt(from - 2) * 0x100 + key.charCodeAt(from - 1)
+  const lengthAt = PART_PREFIX.length
+  const keyLength = key.charCodeAt(lengthAt) * 0x100 + key.charCodeAt(lengthAt + 1)
+  const from = lengthAt + KEY_LENGTH_BYTES
   const end = from + keyLength
   const tagAt = end + NUMBER_BYTES
   const type = COLLECTION_TYPES.find((each) => MEMBER_KEY_TYPE_TAGS[each] === key[tagAt]) ?? null

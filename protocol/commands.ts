@@ -6,6 +6,7 @@ import {
   type Key,
   type LogPosition,
   type Millis,
+  NEVER_EXPIRES,
   NO_SEQ,
   type Seq,
   type ServerId,
@@ -14,7 +15,7 @@ import {
 /** A committed or dirty version of a key, as a read returns it. */
 export interface VersionedValue {
   readonly value: Uint8Array
-  /** The seq of the entry that wrote it. It only grows, also across a delete. */
+  /** The version of the entry that wrote the value (`entryVersion`). It only grows, also across a delete. */
   readonly version: Seq
   /** Wall-clock time at which it expires; 0: never. */
   readonly expiresAtWallMs: Millis
@@ -22,7 +23,7 @@ export interface VersionedValue {
 
 /** Whether a version has expired at the wall-clock time `wallMs`. */
 export const isExpired = (found: VersionedValue | null, wallMs: Millis): boolean =>
-  found !== null && found.expiresAtWallMs !== 0 && found.expiresAtWallMs <= wallMs
+  found !== null && found.expiresAtWallMs !== NEVER_EXPIRES && found.expiresAtWallMs <= wallMs
 
 /**
  * The condition of a conditional write, such as "the key is absent" or "the key has this version". No key
@@ -159,8 +160,8 @@ export type ReadCommand =
       readonly beginsWatch?: { readonly seen: readonly LogPosition[] }
     }
   /**
-   * Runs a read-only program on one committed state of the chain. It is always a
-   * strong read. The result has one value, which is the program's reply.
+   * Runs a read-only program on one committed state of the chain. It is always a strong read. The result has
+   * one value, which is the program's reply.
    */
   | ProgramCall
 
@@ -181,12 +182,12 @@ export interface ChangefeedCommand {
   /** Only changes of keys with this prefix are returned. */
   readonly prefix: Key
   /**
-   * The last entry that the client has seen. In place of its epoch it has that epoch's stamp (`history.ts`),
-   * or `NO_EPOCH` if that is unknown. Null requests only the chain's current position.
+   * The last entry that the client has seen. The field `epoch` holds the stamp of the entry's epoch
+   * (`history.ts`), or `NO_EPOCH` if the stamp is unknown. Null requests only the chain's current position.
    */
   readonly after: LogPosition | null
   /**
-   * Further committed entries on which the client's state rests, with their stamps. If the log has other
+   * Other committed entries on which the client's state depends, with their stamps. If the log has different
    * entries there, the request fails with `LOG_SET_BACK`. A server of 0.4.0 ignores them.
    */
   readonly seen?: readonly LogPosition[]
@@ -202,7 +203,7 @@ export interface ChangefeedCommand {
   readonly waitMs: Millis
   /**
    * If true, the keyspace events of each entry come before its changes, under `KEY_EVENTS_CHANGE_KEY`, and
-   * the cleanup after a trim is left out. It counts only with the empty prefix, because events name all keys.
+   * the cleanup after a trim is left out. It needs the empty prefix, because the events may name any key.
    */
   readonly withEvents?: true
   /**
@@ -211,17 +212,17 @@ export interface ChangefeedCommand {
    */
   readonly lastMove?: number
   /**
-   * Set by a mirror: a client's local copy of all keys with a prefix. A change of a collection then appears as
-   * a write of its root.
+   * Set by a mirror: a client's local copy of all keys with a prefix. A change of a collection then appears
+   * as a write of its root.
    */
   readonly mirror?: MirrorRequest
 }
 
 /** The fields that a mirror adds to its request for changes (docs/internals/mirrors.md). */
 export interface MirrorRequest {
-  /** A random number that tells this copy from the client's others. */
+  /** A random number that distinguishes this mirror from the client's other mirrors. */
   readonly id: number
-  /** Names the delegation that the reply may carry. It grows with each request. 0 asks for none. */
+  /** The number of the delegation that the reply may carry. It grows with each request. 0 asks for none. */
   readonly round: number
   /** The client has stopped using the delegations of all rounds below this one. */
   readonly returnsBelow: number
@@ -229,7 +230,7 @@ export interface MirrorRequest {
 
 /** The fields that a replica adds to a page for a mirror. */
 export interface MirrorPage {
-  /** The replica's wall clock when the request arrived, or a little more. Expiry times count from it. */
+  /** The replica's wall clock when the request arrived, or a little later. Expiry times count from it. */
   readonly wallMs: Millis
   /**
    * Lets the client answer strong reads of the prefix from its copy, except those of the `dirty` keys. `ms`
@@ -239,8 +240,8 @@ export interface MirrorPage {
 }
 
 /**
- * Why a server refuses a client any delegation: its user lacks the grant, this connection has kept writes
- * waiting, or the user's connections have. They are sent by their index.
+ * The reasons why a server grants a client no delegation: the user lacks the grant, this connection has kept
+ * writes waiting, or the user's connections have done so. A reason is sent as its index in this list.
  */
 export const CACHE_REFUSALS = ['no-grant', 'late-connection', 'late-user'] as const
 export type CacheRefusal = (typeof CACHE_REFUSALS)[number]
@@ -292,11 +293,12 @@ export interface ChangefeedSlotMove {
 type Refusal = 'NOT_A_NUMBER' | 'TOO_LARGE' | 'WRONG_TYPE' | 'WRONG_CHAIN' | 'DISK_FULL'
 
 /**
- * The answer to a write. `version` is the seq of its entry, or 0 if it needed none (deleting an absent key).
+ * The answer to a write. `version` is the version of its entry, or 0 if the write needed no entry, like the
+ * deletion of an absent key.
  */
 export type WriteResult =
   | { readonly type: 'written'; readonly version: Seq; readonly number: number | null }
-  /** A condition did not hold, and nothing changed. `current` is the version that it saw, null if absent. */
+  /** A condition did not hold, and nothing changed. `current` is the key's version, or null if absent. */
   | { readonly type: 'unmatched'; readonly current: VersionedValue | null }
   /**
    * The command cannot be applied to the current value (an increment of text, an append to a hash). Nothing
@@ -376,13 +378,13 @@ export type ReadResult =
        */
       readonly skippedTo?: Key
       /**
-       * The stamp of the entry `at` (`history.ts`). It is set for a strong scan of a chain that has
-       * histories.
+       * The stamp of the entry `at` (`history.ts`). It is set for a strong scan, if the chain's configuration
+       * lists histories.
        */
       readonly stamp?: Epoch
     }
 
-/** An error in a message. Programs match on `code`; `message` is for people. */
+/** An error in a message. Callers match on `code`; `message` is for people. */
 export interface Failure {
   readonly type: 'failure'
   readonly code: ErrorCode

@@ -34,7 +34,7 @@ export const ERRORS = {
   /** The disk of a member is full, and the write would need more room. Reads and deletes still work. */
   DISK_FULL: { outcome: 'definite', retry: 'never' },
   STORAGE_FAILED: { outcome: 'indefinite', retry: 'if-idempotent' },
-  /** A row that the request needs is damaged, and no other server has a whole copy. */
+  /** A row that the request needs is damaged, and no other server has an undamaged copy. */
   DAMAGED: { outcome: 'definite', retry: 'never' },
   POSITION_LOST: { outcome: 'definite', retry: 'never' },
   // A watch's position belongs to another log. The client library reports this as `POSITION_LOST`.

@@ -4,21 +4,21 @@
  */
 
 const UNSAFE = /[\p{Cc}\p{Zl}\p{Zp}\p{Bidi_Control}]/gu
-const NAMED: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
+const NAMED_ESCAPES: Readonly<Record<string, string>> = { '\n': '\\n', '\r': '\\r', '\t': '\\t' }
 
 const hex = (char: string, digits: number) => char.charCodeAt(0).toString(16).padStart(digits, '0')
 const unicodeEscape = (char: string) => `\\u${hex(char, 4)}`
 const shortEscape = (char: string) =>
-  NAMED[char] ?? (char > '\xff' ? unicodeEscape(char) : `\\x${hex(char, 2)}`)
-const isLayout = (char: string) => char === '\n' || char === '\t'
+  NAMED_ESCAPES[char] ?? (char > '\xff' ? unicodeEscape(char) : `\\x${hex(char, 2)}`)
+const isLineFeedOrTab = (char: string) => char === '\n' || char === '\t'
 
 /** Returns the text as one line. */
 export const escapeLine = (text: string): string => text.replace(UNSAFE, shortEscape)
 
 /** Like `escapeLine`, but keeps line feeds and tabs. */
 export const escapeLines = (text: string): string =>
-  text.replace(UNSAFE, (char) => (isLayout(char) ? char : shortEscape(char)))
+  text.replace(UNSAFE, (char) => (isLineFeedOrTab(char) ? char : shortEscape(char)))
 
-/** Like `escapeLines`, but in the notation of JSON. So output that is JSON keeps its meaning. */
+/** Like `escapeLines`, but in the notation of JSON. So JSON output stays valid, with the same value. */
 export const escapeOutput = (text: string): string =>
-  text.replace(UNSAFE, (char) => (isLayout(char) ? char : unicodeEscape(char)))
+  text.replace(UNSAFE, (char) => (isLineFeedOrTab(char) ? char : unicodeEscape(char)))

@@ -7,11 +7,11 @@ import type { ProtocolVersionRange } from './versions.ts'
 
 export const FRAME_HEADER_BYTES = 4
 /**
- * The letters `LIVE` stand in the place of a length, and no payload follows. They only show that the
+ * The letters `LIVE`, which are sent instead of a frame's length, without a payload. They only show that the
  * connection works.
  */
 export const SIGN_OF_LIFE = Uint8Array.of(0x4c, 0x49, 0x56, 0x45)
-const SIGN_OF_LIFE_LENGTH = readU32(SIGN_OF_LIFE, 0)
+const SIGN_OF_LIFE_AS_U32 = readU32(SIGN_OF_LIFE, 0)
 /**
  * If a frame announces a payload of at most this size, the whole buffer is allocated immediately. For a
  * longer payload, the buffer grows as the bytes arrive.
@@ -19,7 +19,7 @@ const SIGN_OF_LIFE_LENGTH = readU32(SIGN_OF_LIFE, 0)
 const PREALLOCATED_BYTES_MAX = 1024 * 1024
 const NO_LENGTH = -1
 
-/** The remote does not speak our protocol, or not our version of it. Its connection is closed. */
+/** The peer does not speak our protocol, or not our version of it. The connection is closed. */
 export class FrameError extends Error {
   override readonly name = 'FrameError'
 }
@@ -61,11 +61,11 @@ export class FrameSplitter {
   #chunk: Uint8Array = new Uint8Array(0)
   #at = 0
   readonly #header = new Uint8Array(FRAME_HEADER_BYTES)
-  #headerCount = 0
+  #headerFilled = 0
   /** Length of the payload that is being received, or `NO_LENGTH` while its header is incomplete. */
   #length = NO_LENGTH
   #partial: Uint8Array | null = null
-  #partialCount = 0
+  #partialFilled = 0
   readonly #pool: FrameBufferPool | null
   /** The pool's buffer that holds the payload which `next` has just returned. */
   #lent: Uint8Array | null = null
@@ -78,17 +78,17 @@ export class FrameSplitter {
 
   /** Whether an incomplete frame is buffered. Valid only after `next` has returned null. */
   get hasPartialFrame(): boolean {
-    return this.#length !== NO_LENGTH || this.#headerCount > 0
+    return this.#length !== NO_LENGTH || this.#headerFilled > 0
   }
 
-  /** Memory kept for the payload that is being received. */
+  /** The size of the buffer that is kept for the payload that is being received. */
   get partialBytes(): number {
     return this.#partial?.length ?? 0
   }
 
   /**
-   * Adds bytes. Call `next` until it returns null before the next push. From then on, only the returned
-   * payloads depend on the chunk's bytes.
+   * Adds bytes. Call `next` until it returns null before the next push. After that, the splitter no longer
+   * needs the chunk, but the returned payloads may still be views of it.
    */
   push(chunk: Uint8Array): void {
     this.#chunk = chunk
@@ -97,8 +97,8 @@ export class FrameSplitter {
 
   /**
    * @returns the next whole payload, or null if more bytes are needed.
-   * @throws {FrameError} a length is above `frameBytesMax`. The stream is lost, because the next frame cannot
-   * be found.
+   * @throws {FrameError} a length is above `frameBytesMax`. The stream is then unusable, because the next
+   * frame cannot be found.
    */
   next(): Uint8Array | null {
     if (this.#lent !== null) {
@@ -119,15 +119,15 @@ export class FrameSplitter {
 
   #readHeader(): boolean {
     const header = this.#header
-    while (this.#headerCount < FRAME_HEADER_BYTES) {
+    while (this.#headerFilled < FRAME_HEADER_BYTES) {
       const byte = this.#chunk[this.#at]
       if (byte === undefined) return false
-      header[this.#headerCount++] = byte
+      header[this.#headerFilled++] = byte
       this.#at++
-      if (this.#headerCount === FRAME_HEADER_BYTES && readU32(header, 0) === SIGN_OF_LIFE_LENGTH)
-        this.#headerCount = 0
+      if (this.#headerFilled === FRAME_HEADER_BYTES && readU32(header, 0) === SIGN_OF_LIFE_AS_U32)
+        this.#headerFilled = 0 // a sign of life has no payload, so the next header follows
     }
-    this.#headerCount = 0
+    this.#headerFilled = 0
     const length = readU32(header, 0)
     if (length > this.frameBytesMax) {
       throw new FrameError(`frame of ${length} bytes; at most ${this.frameBytesMax} are allowed here`)
@@ -137,14 +137,14 @@ export class FrameSplitter {
   }
 
   #readPiece(length: number, available: number): Uint8Array | null {
-    const pieceBytes = Math.min(available, length - this.#partialCount)
-    const partial = this.#roomFor(this.#partialCount + pieceBytes, length)
-    partial.set(this.#chunk.subarray(this.#at, this.#at + pieceBytes), this.#partialCount)
-    this.#partialCount += pieceBytes
+    const pieceBytes = Math.min(available, length - this.#partialFilled)
+    const partial = this.#roomFor(this.#partialFilled + pieceBytes, length)
+    partial.set(this.#chunk.subarray(this.#at, this.#at + pieceBytes), this.#partialFilled)
+    this.#partialFilled += pieceBytes
     this.#at += pieceBytes
-    if (this.#partialCount < length) return null
+    if (this.#partialFilled < length) return null
     this.#partial = null
-    this.#partialCount = 0
+    this.#partialFilled = 0
     this.#length = NO_LENGTH
     if (this.#pool === null) return partial
     this.#lent = partial
@@ -156,7 +156,7 @@ export class FrameSplitter {
     if (old !== null && old.length >= bytes) return old
     const size = Math.min(length, Math.max(PREALLOCATED_BYTES_MAX, bytes, 2 * (old?.length ?? 0)))
     const partial = this.#pool?.take(size) ?? new Uint8Array(size)
-    if (old !== null) partial.set(old.subarray(0, this.#partialCount))
+    if (old !== null) partial.set(old.subarray(0, this.#partialFilled))
     this.#partial = partial
     return partial
   }
@@ -170,13 +170,13 @@ export interface Hello {
   /** The name of the sender. */
   readonly from: string
   /**
-   * The name of the intended receiver, or '' if the sender knows only the address. A node with another name
-   * closes the connection.
+   * The name of the intended receiver, or '' if the sender knows only the address. A receiver with another
+   * name closes the connection.
    */
   readonly to: string
   /**
-   * The name of the sender's cluster. It keeps a node from talking to a node of another cluster that uses the
-   * same address.
+   * The name of the sender's cluster. It keeps the sender from talking to a peer of another cluster that
+   * uses the same address.
    */
   readonly cluster: string
   /**

@@ -11,29 +11,33 @@ export interface LinkHealth {
   readonly incarnation: Incarnation
   /**
    * - `answers`: the other server answers probes.
-   * - `silent`: it has answered none, and has sent nothing else, for the cluster's `silenceMs`. Or it
-   *   says the same about this server.
+   * - `silent`: the other server has sent nothing, not even a reply to a probe, for the cluster's
+   *   `silenceMs`. Or it says that this server is silent.
    * - `refuses`: its connection was reset and a new one was refused, so its process is gone.
    */
   readonly state: 'answers' | 'silent' | 'refuses'
   /** The typical recent round trip, in milliseconds. */
   readonly roundTripMs: number
-  /** The shortest round trip that was measured, in milliseconds. It shows the distance between the two. */
+  /** The shortest round trip that was measured, in milliseconds. It shows how far away the server is. */
   readonly shortestMs: number
-  /** The second largest recent fall of the round trip, in milliseconds. It is absent if it is small. */
+  /**
+   * How much the round trip varies, in milliseconds: the second largest recent decrease from one round trip
+   * to the next. Absent if the jitter is small.
+   */
   readonly jitterMs?: number
 }
 
 /**
- * A server's measurements of itself and its links. It publishes a new report only if that says
- * something new, so a healthy cluster writes none. The manager finds slow and unreachable members in them.
+ * A server's measurements of itself and its links. The server publishes a new report only if something has
+ * changed, so a healthy cluster writes none. From these reports, the manager finds slow and unreachable
+ * members.
  */
 export interface HealthReport {
   readonly server: ServerId
   readonly incarnation: Incarnation
   /**
    * The typical duration of recent syncs in milliseconds, or the age of a running one if that is more. It is
-   * 0 unless the durability is `sync`, because no write waits for a sync then.
+   * 0 in every durability mode except `sync`, because in those modes no write waits for a sync.
    */
   readonly syncMs: number
   /** Whether a sync has run for so long that the disk counts as hung. */
@@ -42,32 +46,32 @@ export interface HealthReport {
   readonly lagMs: number
   /** The typical lag of the event loop in milliseconds while the process works hard. It shows the load. */
   readonly loadMs: number
-  /** Whether the process uses over a quarter of a core. Its syncs may then show its load, and no fault. */
+  /** Whether the process uses over a quarter of a CPU core. Slow syncs may then be due to load alone. */
   readonly isBusy: boolean
-  /** Whether the other servers have outvoted this one's wall clock. Absent: they have not. */
+  /** Whether the wall clocks of the other servers have outvoted this server's clock. Default: false. */
   readonly isClockWrong?: boolean
   /** The links that have been measured. A missing one is unknown. */
   readonly links: Readonly<Record<ServerId, LinkHealth>>
 }
 
-const duration = v.pipe(v.number(), v.finite(), v.minValue(0))
+const durationSchema = v.pipe(v.number(), v.finite(), v.minValue(0))
 
 export const healthReportSchema: Schema<HealthReport> = v.object({
   server: serverIdSchema,
   incarnation: incarnationSchema,
-  syncMs: duration,
+  syncMs: durationSchema,
   isDiskHung: v.boolean(),
-  lagMs: duration,
-  loadMs: duration,
+  lagMs: durationSchema,
+  loadMs: durationSchema,
   isBusy: v.boolean(),
   isClockWrong: v.exactOptional(v.boolean()),
   links: lenientRecordSchema(
     v.object({
       incarnation: incarnationSchema,
       state: v.picklist(['answers', 'silent', 'refuses']),
-      roundTripMs: duration,
-      shortestMs: duration,
-      jitterMs: v.exactOptional(duration),
+      roundTripMs: durationSchema,
+      shortestMs: durationSchema,
+      jitterMs: v.exactOptional(durationSchema),
     }),
   ),
 })

@@ -1,12 +1,13 @@
 /**
  * Tells the histories of a chain apart (docs/internals/failover.md). If all nodes return from older
- * snapshots of their disks, epochs and seqs repeat, and no node can know that. But the chain was down then. So
- * whenever a chain comes back, the manager begins a new *history*, with an id that is on none of those disks.
+ * snapshots of their disks, epochs and seqs repeat, and no node can detect that. But such a return always
+ * follows an outage. So whenever a chain comes back from an outage, the manager begins a new *history*, with
+ * an id that is on none of those disks.
  */
 import type { ChainConfig } from './chain-config.ts'
 import { asEpoch, type Epoch, type LogPosition, NO_EPOCH } from './ids.ts'
 
-/** A configuration lists this many histories. A position in an earlier one counts as lost. */
+/** A configuration lists at most this many histories. A position in an earlier history counts as lost. */
 export const HISTORIES_MAX = 32
 
 const IDS_PER_SECOND = 2 ** 20
@@ -25,15 +26,15 @@ const historyIdAt = (config: ChainConfig | null, epoch: number): number | undefi
 
 /**
  * Returns the *stamp* of an epoch: the epoch plus the id of its history. Unlike an epoch, a stamp does not
- * repeat. The positions that clients get have it in place of the epoch. Clients only send it back, so those
- * of release 0.4.0 need not know about stamps.
+ * repeat. The positions that clients get have the stamp in place of the epoch. Clients only send it back, so
+ * clients of release 0.4.0 need not know about stamps.
  */
 // Mutant: epoch-names-history
 export function stampOfEpoch(config: ChainConfig | null, epoch: Epoch): Epoch {
   return asEpoch(epoch + (historyIdAt(config, epoch) ?? 0))
 }
 
-/** Whether the chain was set back to before the configuration `known`, and has then gone on to `heard`. */
+/** Whether the chain was set back to a state before the configuration `known`, and then reached `heard`. */
 export function isSetBackSince({ known, heard }: { known: ChainConfig; heard: ChainConfig }): boolean {
   const epoch = Math.min(known.epoch, heard.epoch)
   const knownId = historyIdAt(known, epoch)
@@ -62,10 +63,10 @@ export class SeenPositions {
   add(position: LogPosition): void {
     const same = this.#positions.find(({ epoch }) => epoch === position.epoch)
     if (position.epoch === NO_EPOCH || (same !== undefined && same.seq >= position.seq)) return
-    this.#positions = [...this.#positions.filter((one) => one !== same), position]
+    this.#positions = [...this.#positions.filter((other) => other !== same), position]
   }
 
-  /** Notes the end of a page of changes. Its replica has checked the positions up to there. */
+  /** Records the end of a page of changes, and drops the earlier positions, which the replica has checked. */
   advanceTo(next: LogPosition): void {
     if (next.epoch === NO_EPOCH) return
     this.#positions = this.#positions.filter(({ seq }) => seq > next.seq)

@@ -2,7 +2,7 @@
  * Names and numbers that all parts share. They are branded, so that an `Epoch` cannot be passed as a `Seq`.
  */
 
-// The brand is not a unique symbol, which would give each of our two packages types of its own.
+// The brand is not a unique symbol, because then the types of our two packages would be incompatible.
 type Brand<Base, Name extends string> = Base & { readonly __brand: Name }
 
 /** A data-server process, for example `n1`. Stable across restarts. */
@@ -69,7 +69,7 @@ export const isSameLogPosition = (a: LogPosition, b: LogPosition) => a.epoch ===
 
 const NODE_ID = /^[A-Za-z0-9_-]{1,64}$/
 
-/** Whether an id is safe in every transport. A dot, a blank, `*` or `>` would change a NATS subject. */
+/** Whether an id is safe in every transport. A dot, a space, `*` or `>` would change a NATS subject. */
 export const isValidNodeId = (id: string): boolean => NODE_ID.test(id)
 
 /** Names a row of a store: an item by its key, or a client session by its id. */

@@ -2,8 +2,8 @@
  * Reads JSON from disks, znodes and peers with a schema of the library valibot. A schema drops the fields
  * that it does not know, so a newer version may add some.
  *
- * The message of a schema says what was expected, as a noun: "a whole number". `describeMismatch` makes a sentence
- * of it.
+ * The message of a schema says what was expected, as a noun: "a whole number". `describeMismatch` makes a
+ * sentence of it.
  */
 
 import * as v from 'valibot'
@@ -24,6 +24,7 @@ type DeepReadonly<Value> = Value extends string | number | boolean | null | unde
 export interface SchemaMismatch {
   /** The path of the field, such as `members.0.server`. It is empty for the whole value. */
   readonly where: string
+  /** The problem, such as `is missing` or `"7" is not a number`. */
   readonly what: string
 }
 
@@ -60,7 +61,7 @@ export function parseJsonOrThrow<Value>(
 export function parseWithSchemaOrThrow<Value>(
   schema: Schema<Value>,
   data: unknown,
-  createError: (problem: SchemaMismatch) => Error,
+  createError: (mismatch: SchemaMismatch) => Error,
 ): Value {
   const result = v.safeParse(schema, data, PARSE_OPTIONS)
   if (result.success) return result.output
@@ -115,14 +116,14 @@ export const seqSchema: Schema<Seq> = v.pipe(countSchema, v.transform(asSeq))
 export const incarnationSchema: Schema<Incarnation> = v.pipe(countSchema, v.transform(asIncarnation))
 
 /** Accepts only plain names, because they are used as names of directories and peers. */
-const plainName = v.pipe(v.string(), v.check(isValidNodeId, 'a name of letters, digits, - and _'))
-export const serverIdSchema: Schema<ServerId> = v.pipe(plainName, v.transform(asServerId))
-export const chainIdSchema: Schema<ChainId> = v.pipe(plainName, v.transform(asChainId))
+const plainNameSchema = v.pipe(v.string(), v.check(isValidNodeId, 'a name of letters, digits, - and _'))
+export const serverIdSchema: Schema<ServerId> = v.pipe(plainNameSchema, v.transform(asServerId))
+export const chainIdSchema: Schema<ChainId> = v.pipe(plainNameSchema, v.transform(asChainId))
 
-const slot = v.pipe(countSchema, v.ltValue(SLOT_COUNT, 'a slot'))
+const slotSchema = v.pipe(countSchema, v.ltValue(SLOT_COUNT, 'a slot'))
 export const slotRangesSchema = v.array(
   v.pipe(
-    v.strictTuple([slot, slot], 'a range of slots'),
+    v.strictTuple([slotSchema, slotSchema], 'a range of slots'),
     v.check(([first, last]) => first <= last, 'a range of slots'),
   ),
 )

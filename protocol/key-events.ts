@@ -16,7 +16,7 @@ export interface KeyEvent {
 /** The key of the change in which the changefeed reports an entry's encoded events. No store has this key. */
 export const KEY_EVENTS_CHANGE_KEY = reservedKey('events')
 
-/** Stands in place of a key's number if the key itself follows. */
+/** Written instead of a key's number if the key itself follows. */
 const NEW_KEY = 0
 
 const writer = new FieldWriter()

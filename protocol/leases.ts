@@ -4,7 +4,7 @@
 export const BASE_LEASE_MS = 250
 /** A lease grows with the round trip to the coordinators, up to this length. */
 export const HIGH_LATENCY_LEASE_MS_MAX = 2_000
-/** The highest bound that an operator may set for delegations. A lease is longer by that bound. */
+/** The highest bound that an operator may set for delegations. The bound is added to a lease's length. */
 export const CACHE_DELEGATION_MS_MAX = 3_000
 /** No server states a longer lease. The manager assumes this length if it cannot read the stated one. */
 export const LEASE_MS_MAX = HIGH_LATENCY_LEASE_MS_MAX + CACHE_DELEGATION_MS_MAX
@@ -15,8 +15,8 @@ export const LEASE_MS_MAX = HIGH_LATENCY_LEASE_MS_MAX + CACHE_DELEGATION_MS_MAX
  */
 export interface PublishedLease {
   /**
-   * Every lease and every delegation of the server ends within this time after its last renewal, which need not
-   * be a write. 0 means that the server has returned its lease.
+   * Every lease and every delegation of the server ends within this time after the server's last renewal. A
+   * renewal need not write this znode. 0 means that the server has returned its lease.
    */
   readonly ms: number
 }

@@ -1,6 +1,7 @@
 /**
- * Writes and recognises the messages that say that a limit was exceeded. A failure has only a code and a
- * message on the wire, also between this release and 0.4.0, so these words must not change.
+ * Writes and recognises the messages that say that a limit was exceeded. On the wire, a failure has only a
+ * code and a message, so the text is the only way to tell these failures apart. This release also exchanges
+ * them with release 0.4.0, so the words must not change.
  */
 
 const LIMIT_IS = '; the limit is '

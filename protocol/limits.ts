@@ -6,7 +6,7 @@ import { asKey } from './ids.ts'
 import { overLimitMessage } from './limit-messages.ts'
 
 /**
- * Counts, positions and versions are whole numbers from 0 to this. An amount, or the result of an increment,
+ * Counts, positions and versions are whole numbers from 0 to this. The amount and the result of an increment
  * may also be negative.
  */
 export const WIRE_INTEGER_MAX = Number.MAX_SAFE_INTEGER
@@ -76,13 +76,13 @@ export const PEER_MESSAGES_PER_PAYLOAD_MAX = 100_000
 /** Most replies to a client in one payload. */
 export const REPLIES_PER_PAYLOAD_MAX = 262_144
 /**
- * The most list items, such as writes or keys, that one batch of messages may contain in total. Normal
+ * The most list items, such as writes or keys, that one payload may contain in total. Normal
  * traffic stays below this, and decoding this many cannot exhaust the memory.
  */
 export const PAYLOAD_LIST_ITEMS_MAX = 1_048_576
 /**
- * The most list items, such as writes or keys, that one batch from a client may contain in total. The limit
- * is low because the server does nothing else while it decodes a batch. The largest allowed command still
+ * The most list items, such as writes or keys, that one payload from a client may contain in total. The limit
+ * is low because the server does nothing else while it decodes a payload. The largest allowed command still
  * fits.
  */
 export const CLIENT_PAYLOAD_LIST_ITEMS_MAX = 65_536
@@ -94,7 +94,7 @@ export const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024
 /** Longest JSON text of a chain's configuration. It limits the parsing work that a peer can cause. */
 export const CHAIN_CONFIG_JSON_BYTES_MAX = 512 * 1024
 
-/** The units of work for the commands of a Redis script, unless a setting raises that. */
+/** The units of work that the commands of a Redis script may use, unless the option `scriptWork` is set. */
 export const SCRIPT_WORK_UNITS = 256_000
-/** The most that this setting can allow. The head answers nobody else during a script. */
+/** The highest value of `scriptWork`. It is bounded because the head answers nobody else during a script. */
 export const SCRIPT_WORK_UNITS_MAX = 1_024_000

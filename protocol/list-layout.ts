@@ -35,9 +35,9 @@ const ZERO = 48
 const CR = 13
 const LF = 10
 const CRLF_BYTES = 2
-/** The bytes of an inline item beside its digits and its content: `$` and two line ends. */
+/** The bytes of an inline item other than its length and its content: `$` and two line ends. */
 const INLINE_FRAME_BYTES = 5
-/** The bytes of a large item's placeholder beside its digits: `$-` and one line end. */
+/** The bytes of a large item's placeholder other than its length: `$-` and one line end. */
 const LARGE_FRAME_BYTES = 4
 const CHUNK_KEY_TAG = 'c'
 const NO_BYTES = new Uint8Array(0)
@@ -48,10 +48,10 @@ export const listCountersOfRoot = ({ counts }: CollectionRoot): ListRootCounters
   chunkItems: counts[2] ?? 0,
 })
 
-/** Returns the end of the key of the chunk whose range begins at `start`. */
+/** Returns the key suffix of the chunk whose range begins at `start`. */
 export const chunkKeySuffix = (start: number): string => CHUNK_KEY_TAG + encodeSortableNumber(start)
 
-/** Returns the end of the key of a large item. The changefeed's hints name any item by such a key. */
+/** Returns the key suffix of a large item. The changefeed's hints use such keys for items of any size. */
 export const largeItemKeySuffix = (number: number): string =>
   MEMBER_KEY_TYPE_TAGS.list + encodeSortableNumber(number)
 
@@ -61,7 +61,7 @@ export const encodedItemsOfChunk = (bytes: Uint8Array, start: number): EncodedLi
   first: start + (bytes[0] ?? 0),
 })
 
-/** Whether the item at this offset is a part of its own. */
+/** Whether the item at this offset is large, and so is stored in a part of its own. */
 export const isLargeItemAt = (bytes: Uint8Array, at: number): boolean => bytes[at + 1] === MINUS
 
 /** Returns the offset that follows the item at `at`. */

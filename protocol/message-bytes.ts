@@ -59,7 +59,7 @@ export function peerMessageBytes(message: PeerMessage): number {
 
 export function serverToClientMessageBytes(message: ServerToClientMessage): number {
   if (message.type === 'read-reply' || message.type === 'write-reply' || message.type === 'early-answer')
-    return MESSAGE_BYTES + readOrWriteBytes(message.result)
+    return MESSAGE_BYTES + resultBytes(message.result)
   if (message.type === 'changes-reply') return MESSAGE_BYTES + changesBytes(message.result)
   if (message.type === 'status-reply') return MESSAGE_BYTES + message.json.length
   if (message.type === 'held') return MESSAGE_BYTES
@@ -74,7 +74,7 @@ function changesBytes({ changes }: ChangefeedPage): number {
   return bytes
 }
 
-function readOrWriteBytes(result: ReadResult | WriteResult): number {
+function resultBytes(result: ReadResult | WriteResult): number {
   if (result.type === 'values') return valuesBytes(result.values)
   if (result.type !== 'page') return bytesOfWriteResult(result)
   let bytes = valuesBytes(result.values)
@@ -131,12 +131,12 @@ function transactionBytes({ compares, reads, writes }: WriteCommand & { type: 't
 }
 
 /**
- * A batch is cut into parts of about this size. A receiver can use only a whole payload, so on narrow links
- * one large batch would keep all hops but one idle.
+ * A batch is cut into parts of about this size. A receiver can use only a whole payload, so on slow links
+ * one large batch would keep only one link of the chain busy at a time.
  */
 export const BATCH_PART_BYTES = 64 * 1024
 
-/** Cuts a batch after each message with which a part reaches `BATCH_PART_BYTES`. */
+/** Cuts a batch into parts. A part ends as soon as its size reaches `BATCH_PART_BYTES`. */
 export function splitBatch<Message>(
   messages: readonly Message[],
   messageBytes: (message: Message) => number,

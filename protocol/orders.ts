@@ -34,11 +34,11 @@ export interface OperatorOrders {
   readonly heads: ReadonlyMap<ChainId, ServerId>
   /** Whether to move members until the load of all servers is balanced. */
   readonly balance: boolean
-  /** The servers whose probations are to end, and to be forgotten. Absent: there are none. */
+  /** The servers whose probations the manager must end and forget. It is absent if there are none. */
   readonly lifts?: readonly ServerId[]
 }
 
-/** A note of the manager about one chain, for example why it waits. */
+/** A note of the manager about one chain, for example why the chain has to wait. */
 export interface ChainStatusNote {
   readonly chain: ChainId
   readonly reason: string

@@ -26,7 +26,7 @@ export interface PackedCollectionMember {
   readonly position: number
 }
 
-/** The members in a body. The body is never modified: a change returns a new one. */
+/** The members in a body. The body is never modified: a change returns a new instance. */
 export class PackedCollectionMembers {
   readonly body: Uint8Array
   readonly size: number
@@ -94,7 +94,7 @@ export class PackedCollectionMembers {
     return at + length + 2 * CRLF_BYTES
   }
 
-  /** Returns the length that the body has after `with`. */
+  /** Returns the length that the body would have after a call of `with` with the same arguments. */
   bytesWith(found: number, { name, value }: PackedCollectionMember): number {
     const bytes = this.body.length + this.#bytesOf(name, value)
     if (found < 0) return bytes + INDEX_ENTRY_BYTES
@@ -102,7 +102,7 @@ export class PackedCollectionMembers {
     return bytes - replacedBytes
   }
 
-  /** Returns these members with one more, or with a new value. `found` is what `find` has returned for it. */
+  /** Returns a copy in which `member` is added or replaced. `found` is the result of `find` for `member`. */
   with(found: number, member: PackedCollectionMember): PackedCollectionMembers {
     return found < 0 ? this.#spliced(~found, ~found, member) : this.#spliced(found, found + 1, member)
   }
@@ -111,7 +111,7 @@ export class PackedCollectionMembers {
     return this.#spliced(index, index + 1, null)
   }
 
-  /** Replaces the members from index `from` to before `to` by `member`, or by none. */
+  /** Returns a copy in which `member`, if any, replaces the members from `from` to `to` (exclusive). */
   #spliced(from: number, to: number, member: PackedCollectionMember | null): PackedCollectionMembers {
     const old = this.body
     const oldIndexBytes = this.size * INDEX_ENTRY_BYTES
@@ -153,7 +153,7 @@ export class PackedCollectionMembers {
     return (body[at] ?? 0) * 2 ** 24 + low
   }
 
-  /** Returns a number below 0, 0 or above 0 if the member's name sorts before, like or after `name`. */
+  /** Compares a member's name with `name`. The result is negative if the member sorts first, 0 if equal. */
   #compareName(index: number, name: string): number {
     const { body } = this
     const start = contentAt(body, this.startOf(index))
@@ -182,7 +182,7 @@ function writeIndexEntry(body: Uint8Array, index: number, position: number, star
   body[at + MEMBER_NAME_HASH_BYTES + 1] = start
 }
 
-/** @returns the end of what it has written. */
+/** Writes a bulk string at `start`, and returns the offset that follows it. */
 function writeBulk(body: Uint8Array, start: number, content: string | Uint8Array): number {
   let at = start
   body[at++] = DOLLAR

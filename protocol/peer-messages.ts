@@ -23,8 +23,8 @@ export interface OpaqueReplicationMessage {
 }
 
 /**
- * A message between the Redis listeners of two servers, which belongs to no chain. If it is sent for the
- * first chain, it carries what clients have published (`broadcast-messages.ts`).
+ * A message that has two uses. With `NO_CHAIN_ID`, it goes from one server's Redis listener to another's.
+ * With the id of a chain, it carries what clients have published (`broadcast-messages.ts`).
  */
 export interface PubSubMessage {
   readonly type: 'pubsub'
@@ -41,7 +41,7 @@ export interface HealthProbe {
   readonly sentAt: Millis
   /** Whether the probe had to wait behind bulk data. Its round trip then says nothing about the link. */
   readonly wasQueued: boolean
-  /** Whether the sender has stopped hearing from the receiver. So both learn of a one-way link failure. */
+  /** Whether the sender has stopped hearing from the receiver. So both learn of a one-way failure. */
   readonly isUnheard: boolean
 }
 
@@ -60,18 +60,18 @@ export interface HealthProbeReply {
 }
 
 /**
- * A sign of life from a server whose event loop is held by long work, so that it answers no probes. It
+ * A sign of life from a server whose event loop is blocked by long work, so that it answers no probes. It
  * belongs to no chain, and extends no lease. It names its sender, because it may come over a connection of
  * its own.
  */
 export interface WorkSign {
   readonly type: 'work-sign'
   readonly server: ServerId
-  /** The receiver ignores the sign of any other incarnation than the one that it probes. */
+  /** The receiver ignores the sign unless this is the incarnation that it probes. */
   readonly incarnation: Incarnation
   /**
    * Set if the sender's event loop has run within the last second. The sender then answers on all its
-   * connections, so the sign is no reason to keep a silent one open.
+   * connections, so the receiver may still close a connection that is silent.
    */
   readonly isResponsive?: true
 }
@@ -79,8 +79,8 @@ export interface WorkSign {
 export interface WallClockReading {
   readonly wallMs: Millis
   /**
-   * For how long the clock has neither jumped nor been outvoted, which means that most servers' clocks
-   * disagree with it. It is 0 while the clock is outvoted.
+   * The time since the clock last jumped or was outvoted. A clock is outvoted while most servers' clocks
+   * disagree with it, and this time is then 0.
    */
   readonly trustedMs: Millis
 }

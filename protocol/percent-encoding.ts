@@ -1,4 +1,4 @@
-/** Writes any bytes for the path or the query of a URL. `encodeURIComponent` takes only text. */
+/** Encodes arbitrary bytes for the path or the query of a URL. `encodeURIComponent` takes only text. */
 export const percentEncode = (bytes: Uint8Array): string =>
   Array.from(bytes, (byte) => {
     const char = String.fromCharCode(byte)

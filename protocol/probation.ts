@@ -15,16 +15,16 @@ export interface ServerDemotionRecord {
   readonly why: string
   /** The server stays out of the chain for at least this long, in milliseconds. */
   readonly lengthMs: number
-  /** Whether the probation has ended. The record is kept for a while, so that the next one is longer. */
+  /** Whether the probation has ended. The record is kept for a while, to make the next probation longer. */
   readonly isOver: boolean
   /**
-   * How many members in a row, up to this server, were demoted as slow or hung and looked healthy right after
-   * their demotion. It is absent if this server did not look healthy then. Release 0.4.0 ignores it.
+   * The number of consecutive demotions, including this one, after which a slow or hung member soon looked
+   * healthy. It is absent if this server did not recover that soon. Release 0.4.0 ignores it.
    */
   readonly streak?: number
   /**
-   * The longest time for which a disk was reported as hung during that streak and then worked again, in
-   * milliseconds. It is absent if none was. Release 0.4.0 ignores it.
+   * The longest hang from which a disk has recovered during that streak, in milliseconds. It is absent if
+   * there was no such hang. Release 0.4.0 ignores it.
    */
   readonly longestHangMs?: number
 }

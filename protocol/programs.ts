@@ -44,7 +44,7 @@ export type WatchedKeyVersions = ReadonlyMap<Key, WatchedVersion>
  */
 const writer = new FieldWriter()
 
-/** The options of a program. One byte holds the version of the Redis protocol, and one bit for each flag. */
+/** The flags of a program. One byte holds the version of the Redis protocol, and one bit for each boolean. */
 export interface ProgramFlags {
   readonly protocol: 2 | 3
   /** Whether the answer names the keys that were read and changed. */
@@ -71,7 +71,7 @@ const MAY_END_EARLY = 0b10000
  * Encodes requests as the call of a program.
  *
  * @param options.keys - all keys that the requests declare. They must belong to one chain.
- * @param options.grants - the rights of the user, if a Redis listener makes the call. Without them, the
+ * @param options.grants - the user's access grants, if a Redis listener makes the call. Without them, the
  * program cannot publish messages.
  */
 export function encodeProgram(
@@ -125,7 +125,7 @@ function writeArguments(
   to.bytes(buffer.subarray(first, ends[count - 1] ?? first))
 }
 
-/** Decodes the first byte of a program, which holds its options. */
+/** Decodes the first byte of a program, which holds its flags. */
 export function readProgramFlags(reader: FieldReader): ProgramFlags {
   const byte = reader.byte()
   return {
@@ -136,7 +136,7 @@ export function readProgramFlags(reader: FieldReader): ProgramFlags {
   }
 }
 
-/** Decodes the watched keys of a program, which follow its options. */
+/** Decodes the watched keys of a program, which follow its flags. */
 export const readWatchedKeyVersions = (reader: FieldReader): WatchedKeyVersions =>
   new Map(reader.list((from) => [from.key(), readWatchedVersion(from)] as const))
 
@@ -147,7 +147,7 @@ function readWatchedVersion(reader: FieldReader): WatchedVersion {
 }
 
 /**
- * Decodes the user's access rights, which are at the end of an encoded program.
+ * Decodes the user's access grants, which are at the end of an encoded program.
  * @returns null if there are none.
  */
 export function readProgramAccessGrants(reader: FieldReader): readonly AccessGrant[] | null {
@@ -191,7 +191,7 @@ interface JoinedReplies {
   readonly bounds: readonly number[]
 }
 
-/** The effects of a program that concern other clients than its sender, such as published messages. */
+/** The effects of a program that concern clients other than its sender, such as published messages. */
 export interface ProgramSideEffects {
   /** Messages for subscribers. */
   readonly messages: readonly Uint8Array[]
@@ -270,7 +270,7 @@ function splitAnswer(answer: Uint8Array): ProgramSideEffects & { readonly rest: 
 
 export const decodeProgramSideEffects = (answer: Uint8Array): ProgramSideEffects => splitAnswer(answer)
 
-/** Decodes a program's answer from the result of the read or write that ran it, which must not be a refusal. */
+/** Decodes a program's answer from the result of the successful read or write that ran it. */
 export const programAnswerFromResult = (result: WriteResult | ReadResult): ProgramAnswer =>
   decodeProgramAnswer(programAnswerBytesFromResult(result))
 
@@ -292,7 +292,7 @@ export function decodeProgramAnswer(encoded: Uint8Array): ProgramAnswer {
 
 /**
  * Decodes an answer, but leaves its replies in one array. Creating a subarray for each reply would cost more
- * than copying its bytes out.
+ * than copying the reply's bytes.
  */
 export function decodeAnswerWithJoinedReplies(
   encoded: Uint8Array,

@@ -30,7 +30,7 @@ export const FINISH_EARLIER_UPGRADE =
   '"Upgrading" in docs/operating/UPGRADING.md has the steps.'
 
 /**
- * Checks the cluster that an empty directory is about to join. Other directories are refused by their format.
+ * Checks the cluster that an empty directory is about to join. A used directory is checked by its format.
  *
  * @throws {Error} if a node of that cluster may still run the release before 0.4.0.
  */

@@ -10,7 +10,7 @@ export interface ReplicationProtocolTraits {
   readonly summary: string
   /**
    * Which members accept writes. `head` means that only one member does: a chain's head, a primary, or Raft's
-   * leader. The replicas report that member as the first one. `any` means that the protocol has no leader,
+   * leader. The replicas list that member first. `any` means that the protocol has no leader,
    * and so no common log: clients spread their writes, open no session, and never repeat a write.
    */
   readonly writers: MembersAcceptingWrites
@@ -21,13 +21,13 @@ export interface ReplicationProtocolTraits {
    * - `fixed`: the manager chooses the members once. Dead members are not replaced.
    */
   readonly members: 'managed' | 'fixed'
-  /** Whether a damaged member is rebuilt from another one. Default: it stays out, and keeps its files. */
+  /** Whether a damaged member is rebuilt from another one. Default: false; it stays out with its files. */
   readonly rebuildsDamagedMembers?: boolean
   /** Whether a member that commits before the head can answer writes, too. Default: false. */
   readonly answersEarly?: boolean
-  /** The supported features. A server refuses a command that needs another one before it reaches a replica. */
+  /** The supported features. A command that needs any other is refused before it reaches a replica. */
   readonly features: readonly ReplicationFeature[]
-  /** False if strong reads may be stale. Comparisons then say so. Default: true. */
+  /** False if strong reads may be stale. Comparisons of the protocols then mention that. Default: true. */
   readonly isLinearizable?: boolean
   /** The interval of a replica's `tick` events. */
   readonly tickMs: number
@@ -124,7 +124,7 @@ export const REPLICATION_PROTOCOLS = {
     members: 'managed',
     rebuildsDamagedMembers: true,
     answersEarly: true,
-    // Only a head delegates, and this one answers no reads.
+    // Only a head grants delegations, and in this protocol the head answers no reads.
     features: ALL_REPLICATION_FEATURES.filter((feature) => feature !== 'delegations'),
     tickMs: USUAL_TICK_MS,
   },
@@ -221,15 +221,16 @@ export function findUnsupportedFeature(
   if (!supportsFeature(protocol, command.type)) return command.type
   if (command.type === 'get')
     return command.keys.length > 1 && !supportsFeature(protocol, 'multi-get') ? 'multi-get' : null
-  if ('expiry' in command && expires(command.expiry) && !supportsFeature(protocol, 'expiry')) return 'expiry'
+  if ('expiry' in command && setsTimeToLive(command.expiry) && !supportsFeature(protocol, 'expiry'))
+    return 'expiry'
   const hasCondition = 'condition' in command && command.condition !== null
   return hasCondition && !supportsFeature(protocol, 'conditions') ? 'conditions' : null
 }
 
-const expires = (expiry: Expiry): boolean =>
+const setsTimeToLive = (expiry: Expiry): boolean =>
   expiry.type === 'span' || (expiry.type === 'set' && expiry.atWallMs !== 0)
 
-/** The names that messages use for features whose internal names users do not know. */
+/** Explanations for error messages, because users do not know the internal names of these features. */
 const FEATURE_DESCRIPTIONS: Partial<Record<ReplicationFeature, string>> = {
   call: 'scripts, collections, and Redis commands other than GET and SET',
   changes: 'watches',

@@ -1,13 +1,14 @@
 /**
  * SCRAM-SHA-256 (RFC 5802, RFC 7677). The client proves that it knows a password, and the server proves that
- * it has the record of that password. Neither is sent. The proof also covers the earlier messages of both
- * sides, as channel binding (RFC 5802 §6), so they cannot be changed in transit. A client that cannot verify
- * the server's certificate also binds its proof to the TLS connection (RFC 9266), as SCRAM-SHA-256-PLUS does.
+ * it has the record of that password. Neither the password nor the record is sent. The proof also covers the
+ * earlier messages of both sides, as channel binding (RFC 5802 §6), so they cannot be changed in transit. A
+ * client that cannot verify the server's certificate also binds its proof to the TLS connection (RFC 9266),
+ * as SCRAM-SHA-256-PLUS does.
  *
  * This file uses no sockets. Deriving a key from a password is slow, so the caller does it between two steps.
  *
- * Departs: a password is its UTF-8, without the normalisation of RFC 4013. Attributes that are not in the
- * RFCs are refused, not ignored.
+ * Departs: a password is encoded as UTF-8 without the normalisation of RFC 4013. Attributes that are not in
+ * the RFCs are refused, not ignored.
  */
 import type { Principal } from './access.ts'
 import { fromBase64, toBase64 } from './base64.ts'
@@ -33,8 +34,8 @@ export interface ScramPasswordRecord {
   readonly storedKey: Uint8Array
   readonly serverKey: Uint8Array
   /**
-   * True if the password had the generated form when it was set, and so cannot be guessed. A proof does not
-   * show that. Absent means that the password may be weak.
+   * True if the password looked like a generated one when it was set, and so cannot be guessed. It is stored
+   * because a proof does not reveal the password. Absent means that the password may be weak.
    */
   readonly isGenerated?: boolean | undefined
 }
@@ -46,7 +47,7 @@ export interface UserPassword extends ScramPasswordRecord {
 
 /**
  * A user's password, and the old one if it is kept. Both have the same salt and iterations, because a server
- * names those before it knows which password the client has.
+ * sends these before it knows which password the client has.
  */
 export interface UserPasswords extends UserPassword {
   readonly old?: UserPassword | undefined
@@ -57,7 +58,7 @@ export function listPasswords(user: UserPasswords | null): readonly UserPassword
   return user.old === undefined ? [user] : [user, user.old]
 }
 
-/** The end of a login, as the metrics count it. `busy` means that the password was not checked. */
+/** The outcome of a login, as the metrics count it. `busy` means that the password was not checked. */
 export type LoginOutcome = 'accepted' | 'refused' | 'busy'
 
 export interface UserDirectory {
@@ -112,9 +113,9 @@ export class ScramError extends Error {
 const NONCE_BYTES = 18
 const SALT_BYTES = 16
 /**
- * A client without TLS begins its nonce with this, and a server with TLS refuses such a proof. Otherwise:
+ * A client without TLS begins its nonce with this prefix, which a server with TLS refuses. Otherwise:
  * 1. Ann types catenary:// by mistake, and an impostor answers.
- * 2. It passes her messages on to a real server, over TLS of its own.
+ * 2. The impostor passes her messages on to a real server, over its own TLS connection.
  * 3. The login succeeds, and the impostor has her connection.
  */
 const PLAIN_NONCE_PREFIX = 'plain.'
@@ -130,7 +131,7 @@ const CLIENT_FINAL = /^(c=([^,]+),r=([^,]+)),p=([^,]+)$/
 const encoder = new TextEncoder()
 const utf8 = (text: string): Uint8Array => encoder.encode(text)
 
-/** The data that a proof covers beside its own messages. Both are null in plain SCRAM. */
+/** The data that a proof covers in addition to SCRAM's own messages. Both are null in plain SCRAM. */
 interface Bindings {
   /**
    * Data that both sides have exchanged before the login, or null. The proof covers it (channel binding), so
@@ -138,8 +139,8 @@ interface Bindings {
    */
   readonly binding: Uint8Array | null
   /**
-   * Bytes that only the two ends of this TLS connection share. A client that gives them demands that the
-   * server has the same, so a man in the middle cannot pass the proof on. Default: null.
+   * Bytes that only the two ends of this TLS connection share. If the client sets them, the server must have
+   * the same bytes, so a man in the middle cannot pass the proof on. Default: null.
    */
   readonly tlsBinding?: Uint8Array | null
 }
@@ -200,7 +201,7 @@ export class ScramClient {
   #expectedSignature: Uint8Array | null = null
 
   /**
-   * @param options.iterationsMin - a server that asks for fewer gets no proof. Default:
+   * @param options.iterationsMin - a server that asks for fewer iterations gets no proof. Default:
    * `PBKDF2_ITERATIONS_MIN`.
    */
   constructor(options: ScramOptions & { readonly user: string; readonly iterationsMin?: number }) {
@@ -273,7 +274,8 @@ export type ScramVerdict =
 /** The error names of RFC 5802 §7 that a server sends. */
 export type ScramRefusalCode = 'invalid-proof' | 'channel-bindings-dont-match' | 'other-error'
 
-const INTERCEPTED = 'sent a login that was made for another connection: something intercepts the connection'
+const INTERCEPTED_REASON =
+  'sent a login that was made for another connection: something intercepts the connection'
 
 /**
  * The server side of SCRAM. `onFirst` returns a challenge, and `onFinal` checks the proof. An unknown user
@@ -348,13 +350,13 @@ export class ScramServer {
     if (nonce !== this.#wholeNonce) throw malformed('the SCRAM nonce does not match')
     const isRelayedFromPlain = isEncrypted === true && nonce.startsWith(PLAIN_NONCE_PREFIX)
     if (clientBinding !== this.#bindingText || isRelayedFromPlain)
-      return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED }
+      return { type: 'refused', code: 'channel-bindings-dont-match', reason: INTERCEPTED_REASON }
     const message = utf8(`${this.#firstBare},${this.#challenge},${final}`)
-    const user = users.find(this.#user)
-    if (user !== null && toBase64(user.salt) !== toBase64(record.salt))
+    const passwords = users.find(this.#user)
+    if (passwords !== null && toBase64(passwords.salt) !== toBase64(record.salt))
       return { type: 'refused', code: 'other-error', reason: 'got another password during the login' }
     // Always make two comparisons, so that the timing does not reveal how many passwords a name has.
-    const [proved] = [user, user?.old].filter((password) => {
+    const [proved] = [passwords, passwords?.old].filter((password) => {
       const { storedKey, isGenerated } = password ?? record
       const clientKey = xor(proof, primitives.hmac(storedKey, message))
       const isRight = primitives.areEqual(primitives.sha256(clientKey), storedKey)

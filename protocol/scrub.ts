@@ -56,29 +56,29 @@ const differenceSchema = v.object({
   text: v.string(),
   /** Whether the members' votes have ever failed to show which of them is right. */
   wasUndecided: v.boolean(),
-  // Release 0.4.0 drops the following fields. Every member then refuses the key until it is compared again.
+  // Release 0.4.0 drops the following fields. Without them, all members refuse the key until it is compared.
   /** The seq at which the members were compared. A later write of the key ends the difference. */
   at: v.exactOptional(countSchema),
   /** The newest version that any member has had. */
   version: v.exactOptional(countSchema),
   /** The digest of the right row. It is absent while nothing shows which row is right. */
   rightDigest: v.exactOptional(countSchema),
-  /** The members whose row may be the right one. The others cannot end the difference by agreeing. */
+  /** The members whose row may be the right one. Agreement among the others does not end the difference. */
   witnesses: v.exactOptional(v.array(serverIdSchema)),
-  /** Each sound row that may be the right one has a group here, of the members that have it. */
+  /** One group for each undamaged row that may be the right one. A group lists the members with that row. */
   holders: v.exactOptional(v.array(v.array(serverIdSchema))),
 })
 
-/** A range that encloses differing keys for which the list has had no room. Both ends belong to it. */
+/** An inclusive range of keys. It encloses differing keys that did not fit into the list of differences. */
 export type RefusedRange = SchemaOutput<typeof refusedRangeSchema>
 const refusedRangeSchema = v.object({
   first: keySchema,
   last: keySchema,
-  /** Whether the members were tied in one of those keys. */
+  /** Whether the members' votes have ever failed to show the right row for one of those keys. */
   wasUndecided: v.boolean(),
   /** The members that were compared. The range is released only by a scrub in which all of them take part. */
   witnesses: v.array(serverIdSchema),
-  /** The groups of `ScrubDifference.holders`, of all those keys together. */
+  /** The groups of all those keys together, as in `ScrubDifference.holders`. */
   holders: v.array(v.array(serverIdSchema)),
 })
 
@@ -94,7 +94,7 @@ export interface ScrubSpan {
   readonly to: ScrubCursor | null
 }
 
-/** The state of the running scrub, or of the last one. Each member stores it, so that any can continue. */
+/** The state of the running or the last scrub. Each member stores it, so that a new head can go on. */
 export type ScrubProgress = SchemaOutput<typeof scrubProgressSchema>
 export const scrubProgressSchema = v.object({
   /** The id of the operator's order for which this scrub began, or null. */
@@ -108,7 +108,7 @@ export const scrubProgressSchema = v.object({
   rows: countSchema,
   /** The members that have taken part. Absent before the first range. */
   readers: v.exactOptional(v.array(serverIdSchema)),
-  /** Each of the `readers` that has missed ranges has one span here, which encloses them. */
+  /** One span for each of the `readers` that has missed ranges. The span encloses all that it has missed. */
   gaps: v.exactOptional(
     v.array(v.object({ server: serverIdSchema, from: cursorSchema, to: v.nullable(cursorSchema) })),
   ),
@@ -123,12 +123,12 @@ export const scrubProgressSchema = v.object({
   settled: v.exactOptional(v.array(v.object({ ...differenceSchema.entries, sinceWallMs: v.number() }))),
   /** The members that have had a stale row. They are rebuilt at the end of the scrub, if that is safe. */
   stale: v.exactOptional(v.array(v.object({ server: serverIdSchema, text: v.string() }))),
-  /** The members that may be wrong in rows for which `differences` has had no room. */
+  /** The members that may be wrong in rows that did not fit into `differences`. */
   unlisted: v.exactOptional(v.array(serverIdSchema)),
   refusedRanges: v.exactOptional(v.array(refusedRangeSchema)),
   /**
-   * The seq from which all members refuse the listed keys. A mirror or a slot move that has not reached it
-   * begins again. It lies beyond the log until the head has written that entry.
+   * The seq from which all members refuse the listed keys. A mirror or a slot move from before that seq
+   * begins again. Until the head has written that entry, the value is a placeholder beyond the log.
    */
   copiesFrom: v.exactOptional(countSchema),
 })
@@ -155,7 +155,7 @@ export function listedKeys(progress: ScrubProgress | undefined): ReadonlyMap<Key
   return new Map(items.map((difference) => [difference.row.key, difference]))
 }
 
-/** Removes from `differences` and `settled` each key that `entries` have written since it was compared. */
+/** Removes from `differences` and `settled` each key that `entries` have written after its comparison. */
 export function withoutOverwrittenKeys(progress: ScrubProgress, entries: Iterable<Entry>): ScrubProgress {
   const writtenAt = new Map<Key, number>()
   for (const { seq, writes } of entries) for (const { key } of writes) writtenAt.set(key, seq)
@@ -172,7 +172,7 @@ export function withoutOverwrittenKeys(progress: ScrubProgress, entries: Iterabl
 export const findRefusedRange = (ranges: readonly RefusedRange[], key: Key): RefusedRange | undefined =>
   ranges.find(({ first, last }) => first <= key && key <= last)
 
-/** Whether a server has a sound row that may be the right one, and that no other witness has. */
+/** Whether a server has an undamaged row that may be the right one, and that no other witness has. */
 export const isOnlyHolder = (
   { witnesses = [], holders = [] }: ScrubDifference | RefusedRange,
   server: ServerId,

@@ -3,7 +3,7 @@
  * entry.
  */
 const INSERTIONS_MIN = 4096
-/** A large map also waits for this many insertions for each entry that the copy would move. */
+/** A large map is copied less often: only after this many insertions for each of its entries. */
 const INSERTIONS_PER_ENTRY_MIN = 4
 
 /**

@@ -8,8 +8,8 @@ const SHARED_BYTES_MAX = SLAB_BYTES / 8
 
 /**
  * Puts small values into shared buffers, because an ArrayBuffer for each would cost more than all the other
- * work of reading or writing the value. Values that are kept for long need an allocator of their own. Among
- * short-lived ones, each would keep a whole buffer in memory.
+ * work of reading or writing the value. Values that are kept for long need an allocator of their own. If they
+ * were mixed with short-lived values, each of them would keep a whole buffer in memory.
  */
 export class SlabAllocator {
   #slab = new ArrayBuffer(SLAB_BYTES)
@@ -28,7 +28,7 @@ export class SlabAllocator {
     return new Uint8Array(this.#slab, this.#used - length, length)
   }
 
-  /** Copies a value of at most 1 KiB. A loop is faster for it than a view and `set`. */
+  /** Copies a value of at most `SHARED_BYTES_MAX` bytes. At that size, a loop is faster than `set`. */
   copySmall(source: DataView, at: number, length: number): Uint8Array {
     const value = this.allocate(length)
     const view = this.#view

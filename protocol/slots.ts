@@ -63,7 +63,7 @@ export function subtractRanges(ranges: readonly SlotRange[], others: readonly Sl
   return mergeRanges(remaining)
 }
 
-/** Sorts ranges, and joins those that touch or overlap. */
+/** Sorts ranges, and joins those that are adjacent or overlap. */
 export function mergeRanges(ranges: readonly SlotRange[]): SlotRange[] {
   const result: SlotRange[] = []
   for (const [first, last] of [...ranges].sort(([a], [b]) => a - b)) {

@@ -37,9 +37,9 @@ export function encodeTreeNodeId(id: number): string {
 }
 
 /**
- * Yields the members of a stored sorted set, the least first.
+ * Yields the members of a stored sorted set, in ascending order.
  *
- * @param readPart - reads the part whose key is that of `collectionPartKeyPrefix` followed by `suffix`.
+ * @param readPart - returns the part whose key is `collectionPartKeyPrefix(key, born)` and then `suffix`.
  */
 export function iterateSortedSetMembers(
   root: CollectionRoot,

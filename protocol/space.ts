@@ -9,8 +9,8 @@ import { countSchema, lenientRecordSchema, type Schema } from './json.ts'
 /**
  * How much a replica's store can still grow before it reaches the reserve of its disk, from best to worst.
  * - `ample`: by at least the size of the reserve.
- * - `enough`: by at least a quarter of that.
- * - `low`: by less.
+ * - `enough`: by at least a quarter of the reserve.
+ * - `low`: by less than a quarter of the reserve.
  * - `full`: not at all. The head refuses writes that grow the store.
  * - `exhausted`: half of the reserve is gone, too. The head refuses writes unless they shrink the store.
  */
@@ -27,7 +27,7 @@ export const AMPLE_MEMBERS_TO_LEAVE = 2
 export interface MemberSpaceLimit {
   readonly server: ServerId
   readonly level: SpaceLevel
-  /** The head takes no write while this many bytes are uncommitted, because the member must log them all. */
+  /** The head accepts no write while this many bytes are uncommitted, because the member must log them. */
   readonly windowBytes: number
 }
 

@@ -6,7 +6,7 @@
  */
 
 import * as v from 'valibot'
-import { chainConfigSchema, joinerSchema, memberSchema } from './chain-config.ts'
+import { chainConfigSchema, memberSchema, serverIncarnationSchema } from './chain-config.ts'
 import { clusterOptionsSchema, DURABILITY_MODES } from './cluster.ts'
 import { healthReportSchema } from './health.ts'
 import { chainIdSchema, incarnationSchema, portSchema, type SchemaOutput, serverIdSchema } from './json.ts'
@@ -80,7 +80,7 @@ const replicaStatusSchema = v.object({
   leaseMs: optional(number),
 
   // Only for chain replication and for primary/backup replication.
-  joining: optional(v.nullable(joinerSchema)),
+  joining: optional(v.nullable(serverIncarnationSchema)),
   leaving: optional(flag),
   upstreamDurable: optional(number),
   /** The replica's successor. `lag` is the number of entries that it is not yet known to have. */
@@ -88,10 +88,9 @@ const replicaStatusSchema = v.object({
   predecessor: optional(v.nullable(v.object({ server: serverIdSchema, linked: flag }))),
   /** The predecessor or successor with which replication has stalled, or null. */
   suspects: optional(v.nullable(serverIdSchema)),
-  /**
-   * Number of rows that wait for their repair, and of those among them of which no member has a sound copy.
-   */
+  /** Number of rows that wait for their repair. */
   damagedRows: optional(number),
+  /** Number of damaged rows of which no member has an undamaged copy. */
   lostRows: optional(number),
   /** Number of keys that this replica refuses because the members differ in them. Absent if there are none. */
   refusedKeys: optional(number),
@@ -133,10 +132,11 @@ const scrubStatusSchema = v.object({
   /** The id of the operator's order for which the scrub began, or null. */
   order: v.nullable(text),
   isRunning: flag,
-  /** The number of rows that the scrub has read, and about how much of it is done, from 0 to 1. */
+  /** The number of rows that the scrub has read. */
   rows: number,
+  /** An estimate of the scrub's progress, from 0 to 1. */
   share: number,
-  /** How much of the store's file it has read from the device. */
+  /** How much of the store's file the scrub has read from the device. */
   deviceBytes: optional(number),
   beganAtWallMs: number,
   /** When the last whole scrub ended, or 0 if none has. */
@@ -159,7 +159,7 @@ const hostedReplicaSchema = v.object({
   heldEpoch: number,
   /** Size of the changes that are not in the file of the store yet. */
   storeBacklogBytes: number,
-  /** A simulated server has no files. */
+  /** The store's file. It is absent on a simulated server. */
   file: optional(storeFileSchema),
   /** Null if the replica knows of no scrub yet. */
   scrub: optional(v.nullable(scrubStatusSchema)),
@@ -245,9 +245,9 @@ export const dataServerStatusSchema = v.object({
 
   /** True if the cluster's secret was not generated. Otherwise absent. */
   hasGuessableSecret: optional(flag),
-  /** Absent unless the server is part of a node. It counts the logins without TLS since its start. */
+  /** The number of Redis logins without TLS since the start. Absent unless the server is part of a node. */
   node: optional(v.object({ plainRedisLogins: number })),
-  /** The Redis requests that were too large, by user. `isRecent` means that one was in the last hour. */
+  /** The Redis requests that were too large, by user. `isRecent` is true if one came in the last hour. */
   refusedWork: optional(v.array(v.object({ user: text, count: number, isRecent: flag }))),
 
   // The server's session with the coordinators.
@@ -270,7 +270,7 @@ export const dataServerStatusSchema = v.object({
   leaseMarginMs: number,
   leaseExpiries: number,
 
-  /** The time of the server's wall clock, by which keys expire while it is their head. */
+  /** The time on the server's wall clock. Keys expire by the clock of their chain's head. */
   wallMs: optional(number),
 
   // The server's disk.
@@ -290,8 +290,8 @@ export const dataServerStatusSchema = v.object({
   /** The users who have kept writes waiting, so that their new connections may not cache for now. */
   usersWithoutCache: optional(v.array(text)),
   /**
-   * The worst of the clients that get no delegations because they were late. Its prefixes are left out, because
-   * every user may read the status.
+   * The client that was most often late to give a delegation back, among those that now get none for that
+   * reason. Its prefixes are left out, because every user may read the status.
    */
   lateHolder: optional(
     v.nullable(v.object({ name: text, user: text, address: text, lateCount: number, longestWaitMs: number })),

@@ -1,10 +1,10 @@
 /**
  * Notices that the machine was suspended. A suspension stops the monotonic clock, so a lease that is measured
  * on it would last too long. The wall clock runs on, and so it gains on the monotonic clock. A process that
- * holds a lease gives it up when that has happened (docs/internals/leases.md).
+ * holds a lease gives it up after a suspension (docs/internals/leases.md).
  *
- * Setting the wall clock forward is mistaken for a suspension, which costs one renewal. The monotonic time is
- * never corrected by the gain: that would cut short the waits for the leases of others.
+ * Setting the wall clock forward is mistaken for a suspension, which costs one renewal of the lease. The gain
+ * is never added to the monotonic time, because that would shorten the waits for other processes' leases.
  */
 
 /** The two clocks of a machine, in milliseconds. */
@@ -43,7 +43,7 @@ export class SuspendDetector {
    */
   nowMs(): number {
     let nowMs = this.#read()
-    // A process that is preempted between the two clocks also sees a gain, but does not see it twice.
+    // Preemption between the two readings also looks like a gain. Unlike a real one, it is gone on a retry.
     if (this.#hasGained(nowMs)) nowMs = this.#read()
     if (!this.#hasGained(nowMs)) return nowMs
     this.#wokeAtMs = this.#clocks.monotonicMs()
@@ -56,7 +56,7 @@ export class SuspendDetector {
     return this.#wallMs
   }
 
-  /** The monotonic time at which `nowMs` last noticed a suspension. A lease asked for until then is void. */
+  /** The monotonic time at which `nowMs` last noticed a suspension. Leases requested by then are void. */
   get wokeAtMs(): number {
     return this.#wokeAtMs
   }

@@ -1,4 +1,7 @@
-/** The interface of the transports that carry payloads between nodes. Their sockets are in transport/. */
+/**
+ * The interface of the transports, which are implemented in transport/. Here, a *node* is any named endpoint,
+ * also a client. A *link* is the path between two nodes.
+ */
 
 import type { Principal } from './access.ts'
 import { StoreError } from './errors.ts'
@@ -52,11 +55,11 @@ export interface Transport {
    */
   waitingBytes(to: string): number
   /**
-   * Returns how many bytes have arrived over the present connection from a peer that has dialled us,
+   * Returns how many bytes have arrived over the current link from a peer that has dialled us,
    * including those of an incomplete payload. Absent if the transport cannot tell.
    */
   receivedBytes?(from: string): number
-  /** Notes that long work keeps a peer from answering, so that its link is not taken for a dead one. */
+  /** Notes that long work keeps a peer from answering, so that its link does not count as dead. */
   excuseSilence?(peer: string): void
   /**
    * Returns the protocol version agreed with a peer. Until the peer's versions are known, it is the oldest
@@ -66,7 +69,7 @@ export interface Transport {
   /** Pauses or resumes reading from a peer that has dialled us. Absent if the transport cannot pause. */
   setPaused?(peer: string, isPaused: boolean): void
   /**
-   * Closes the connection from a peer that has sent a malformed payload. Use it if the error is found after
+   * Closes the link from a peer that has sent a malformed payload. Use it if the error is found after
    * `onPayload` has returned. Unlike the other methods, this one may call the event handlers
    * (`onProtocolError`, `onDown`) before it returns.
    */
@@ -97,8 +100,8 @@ export interface PeerOrigin {
 export type HandshakeRefusal = 'UNAUTHENTICATED' | 'INCOMPATIBLE_VERSION'
 
 /**
- * Events of a transport. Of its own methods, only `refuse` may emit one before it returns, so a handler may use
- * all the others freely.
+ * The events of a transport. Only the method `refuse` may emit an event before it returns, so a handler may
+ * call all other methods freely.
  */
 export interface TransportEvents {
   /**
@@ -121,7 +124,7 @@ export interface TransportEvents {
    * for the peer cannot be sent.
    *
    * `isRefused` is true if nobody listens at the peer's address or subject. Its process has then most likely
-   * ended. That is evidence, and no proof: a firewall may refuse connections, too.
+   * ended. This is not certain, because a firewall may refuse connections, too.
    */
   onDown(peer: string, reason: string, isRefused?: boolean): void
   /** A link to or from this peer is up. `origin` is given if the peer has dialled us over tcp. */
@@ -130,8 +133,8 @@ export interface TransportEvents {
    * A link to this peer was refused, and `onDown` follows. A retry succeeds only after a change of
    * configuration or version.
    *
-   * `isProved` is true if the peer has first shown a certificate of the cluster's own CA. Otherwise it may be
-   * anybody, and its refusal says nothing about the other peers.
+   * `isProved` is true if the peer has first shown a certificate of the cluster's own CA. Otherwise the peer
+   * may be anybody, and its refusal says nothing about the other peers.
    */
   onRefused?(peer: string, reason: string, code: HandshakeRefusal, isProved?: boolean): void
   /**
@@ -140,7 +143,7 @@ export interface TransportEvents {
    */
   onLoginRefused?(peer: string, reason: string): void
   /**
-   * A peer has sent malformed bytes, or bytes meant for another node. The connection was closed, so the
+   * A peer has sent malformed bytes, or bytes meant for another node. The link was closed, so the
    * handler only needs to log it.
    */
   onProtocolError?(remote: string, reason: string): void

@@ -17,9 +17,7 @@ export interface ProtocolVersionRange {
   readonly newest: number
 }
 
-/**
- * The first protocol version from which a cluster can roll to the next. Every chain runs at least this one.
- */
+/** The first protocol version that supports rolling upgrades. It is assumed where no version is stated. */
 export const FIRST_UPGRADABLE_PROTOCOL_VERSION = 9
 
 /**

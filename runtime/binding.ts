@@ -1,7 +1,8 @@
 /**
  * A process advertises the host and the ports that others dial. Behind NAT, `docker -p` or a tunnel, it
- * listens somewhere else. Only the code that opens a listener knows where.
+ * listens at another address, which only the code that opens a listener needs to know.
  */
+import { PORT_MAX } from '../protocol/address.ts'
 import type { Address } from '../protocol/transport.ts'
 
 export interface Binding {
@@ -43,5 +44,5 @@ const REPLICA_PORT_OFFSET = 10_000
 /** Returns the default for the second Redis port, given the first. Port 0 means a free port for both. */
 export const replicaPortFor = (port: number): number => {
   if (port === 0) return 0
-  return port + REPLICA_PORT_OFFSET <= 0xffff ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET
+  return port + REPLICA_PORT_OFFSET <= PORT_MAX ? port + REPLICA_PORT_OFFSET : port - REPLICA_PORT_OFFSET
 }

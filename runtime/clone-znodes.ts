@@ -1,7 +1,7 @@
 /**
  * The znodes by which a server finds out that it is a clone: another server runs with a copy of its data
  * directory (docs/internals/nodes.md). A registration alone does not show that, because it outlives a
- * killed server. So the newcomer writes a challenge, which only a running server answers.
+ * killed server. So a starting server writes a challenge, which only a running server answers.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import * as v from 'valibot'
@@ -15,7 +15,7 @@ import { CLUSTER_ZNODE_PATHS, serverRegistrationFromJson, serverRegistrationPath
 
 type Challenge = SchemaOutput<typeof challengeSchema>
 const challengeSchema = v.object({
-  /** The host of the newcomer. */
+  /** The host of the starting server, which may be a clone. */
   host: v.string(),
   /** The `copyId` of the registered server. */
   original: v.string(),
@@ -43,11 +43,11 @@ export async function findRunningOriginal(
   const path = challengePath(server)
   // `challengedCopyId` is empty until we have written a challenge.
   for (let challengedCopyId = ''; ; await sleep(POLL_MS)) {
-    const znode = await readIfThere(client, serverRegistrationPath(server))
+    const znode = await readIfExists(client, serverRegistrationPath(server))
     const registered = znode && serverRegistrationFromJson(decoder.decode(znode.data))
     if (registered?.copyId === undefined || registered.copyId === copyId) return null
     // Read the challenge only after we have written it, so that an answer to an old one does not count.
-    const challengeZnode = challengedCopyId === registered.copyId ? await readIfThere(client, path) : null
+    const challengeZnode = challengedCopyId === registered.copyId ? await readIfExists(client, path) : null
     const pending = challengeZnode && parseChallenge(challengeZnode.data)
     if (pending?.original === registered.copyId) {
       if (pending.isAnswered) return registered
@@ -77,8 +77,8 @@ export function answerCloneChallenges(
         return onClone(challenge.host)
       } catch (error) {
         if (!isCoordinatorError(error)) throw error
-        // Only a lost connection is worth a retry. If the znode has changed, the watch calls us again, and if
-        // the session has ended, so has the registration that the newcomer has challenged.
+        // Only a lost connection is worth a retry. If the znode has changed, the watch calls us again. If the
+        // session has ended, the challenged registration is gone, too.
         if (error.code !== 'CONNECTION_LOSS') return
       }
     }
@@ -101,7 +101,7 @@ export async function readRefusedClones(client: CoordinatorClient): Promise<Refu
   if ((await client.exists(CLUSTER_ZNODE_PATHS.clones)) === null) return []
   const clones: RefusedClone[] = []
   for (const server of await client.getChildren(CLUSTER_ZNODE_PATHS.clones)) {
-    const znode = await readIfThere(client, challengePath(server))
+    const znode = await readIfExists(client, challengePath(server))
     const challenge = znode && parseChallenge(znode.data)
     if (znode && challenge?.isAnswered)
       clones.push({ server, host: challenge.host, original: challenge.original, atWallMs: znode.stat.mtime })
@@ -109,4 +109,4 @@ export async function readRefusedClones(client: CoordinatorClient): Promise<Refu
   return clones
 }
 
-const readIfThere = (client: CoordinatorClient, path: string) => nullIfNoNode(client.getData(path))
+const readIfExists = (client: CoordinatorClient, path: string) => nullIfNoNode(client.getData(path))

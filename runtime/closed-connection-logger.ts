@@ -4,8 +4,8 @@ const LINES_PER_SECOND = 100
 
 /**
  * Logs why connections were closed or refused. The rate of lines is limited, so that unauthenticated clients
- * cannot fill the disk. Of the lines over the limit, the last is logged when the second is over. Its field
- * `suppressedLines` counts the others.
+ * cannot fill the disk. If lines exceed the limit, only the last of them is logged, when the second ends.
+ * Its field `suppressedLines` counts the lines that were dropped.
  *
  * @example
  * const onProtocolError = createClosedConnectionLogger(logger, 'connection closed: wrong protocol')

@@ -12,7 +12,7 @@ import { formatAddress } from '../protocol/address.ts'
 import { CLUSTER_ZNODE_PATHS, clusterIdInZnodeData } from './cluster-znodes.ts'
 
 /**
- * Opens a session with the coordinators. Before it uses a coordinator, it reads the cluster's id from its tree.
+ * Opens a session with the coordinators. The session checks each coordinator's cluster id before using it.
  *
  * @param refusalOf - returns why the coordinator at `address` must be skipped, or null. `clusterId` is null
  * if the tree has no id, or if we may not read it (`isForbidden`).
@@ -44,10 +44,7 @@ export function foreignCoordinatorRefusal(own: string | null, theirs: string | n
     : `it serves another cluster, "${theirs}"`
 }
 
-/**
- * Waits for a request.
- * @returns null if its znode does not exist.
- */
+/** Returns the answer to a request, or null if the request fails because its znode does not exist. */
 export const nullIfNoNode = <Answer>(request: Promise<Answer>): Promise<Answer | null> =>
   request.catch((error) => {
     if (isCoordinatorError(error, 'NO_NODE')) return null

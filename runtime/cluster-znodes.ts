@@ -9,7 +9,7 @@
  * - The challenges to clones are in clone-znodes.ts.
  * - The record of an unfinished restore is in server/data/backup/format.ts, because backups hold it, too.
  * - The roster of nodes is in server/node/roster.ts.
- * - A user is in security/user-znode.ts. The simulator and the page run this file, and they have no `Buffer`.
+ * - A user is in security/user-znode.ts. That code needs `Buffer`, and this file also runs in browsers.
  */
 
 import * as v from 'valibot'
@@ -125,13 +125,13 @@ export const isClusterOwnedZnodePath = (path: string): boolean =>
 const REASON_LENGTH_MAX = 500
 
 /** Schemas for ids that are only compared with other ids, so that any string is acceptable. */
-const anyServer = v.pipe(v.string(), v.transform(asServerId))
-const anyChain = v.pipe(v.string(), v.transform(asChainId))
+const anyServerIdSchema = v.pipe(v.string(), v.transform(asServerId))
+const anyChainIdSchema = v.pipe(v.string(), v.transform(asChainId))
 
 /**
  * Parses `/catenary/chains/<chain>`. Returns null if it is not a configuration of that chain. A configuration
  * without a serving member also gives null, unless the chain is marked as removed. The manager never writes
- * one, and obeying it would stop the chain permanently (docs/internals/failover.md).
+ * such a configuration, and obeying it would stop the chain permanently (docs/internals/failover.md).
  */
 export function chainConfigFromJson(chain: ChainId, json: string): ChainConfig | null {
   const config = parseChainConfigJson(json)
@@ -144,9 +144,7 @@ const annotationsSchema = lenientObjectSchema({
   reason: optionalIfValid(v.string()),
 })
 
-/**
- * Returns the id of the cluster for which a configuration was written, or null if it names none.
- */
+/** Returns the id of the cluster for which a configuration was written, or null if it names none. */
 export const clusterIdFromConfigJson = (json: string): string | null =>
   parseJsonWithSchema(annotationsSchema, json)?.clusterId ?? null
 
@@ -155,7 +153,7 @@ export const changeReasonFromConfigJson = (json: string): string | null =>
   parseJsonWithSchema(annotationsSchema, json)?.reason?.slice(0, REASON_LENGTH_MAX) ?? null
 
 const damageSchema = v.fallback(v.string(), 'unknown')
-const openPort = v.pipe(portSchema, v.minValue(1))
+const nonZeroPortSchema = v.pipe(portSchema, v.minValue(1))
 /**
  * Validates a server's list of the chains that it has on disk. An incomplete entry is dropped instead of
  * guessed, because the manager uses these entries to decide which server may restore a chain.
@@ -182,9 +180,9 @@ const registrationSchema: Schema<ServerRegistration> = lenientObjectSchema({
   host: v.pipe(v.string(), v.nonEmpty()),
   port: portSchema,
   httpPort: v.fallback(countSchema, 0),
-  redisPort: optionalIfValid(openPort),
+  redisPort: optionalIfValid(nonZeroPortSchema),
   isRedisProxy: optionalIfValid(v.boolean()),
-  redisReplicaPort: optionalIfValid(openPort),
+  redisReplicaPort: optionalIfValid(nonZeroPortSchema),
   zone: v.fallback(v.string(), ''),
   site: optionalIfValid(v.pipe(v.string(), v.check(isValidNodeId))),
   dataId: v.fallback(v.string(), ''),
@@ -207,7 +205,7 @@ export const serverRegistrationFromJson = (json: string): ServerRegistration | n
 
 const leaseSchema = v.object({ ms: v.pipe(countSchema, v.maxValue(LEASE_MS_MAX)) })
 
-/** Parses `/catenary/leases/<server>`. If it states no valid length, the result is the longest one. */
+/** Parses `/catenary/leases/<server>`. If it states no valid length, the result is `LEASE_MS_MAX`. */
 export const leaseMsFromJson = (json: string): number =>
   parseJsonWithSchema(leaseSchema, json)?.ms ?? LEASE_MS_MAX
 
@@ -229,11 +227,11 @@ export const clusterIdInZnodeData = (data: Uint8Array | null): string | null =>
   (data && clusterOptionsFromJson(new TextDecoder().decode(data))?.clusterId) ?? null
 
 const reportSchema: Schema<ReplicaReport> = lenientObjectSchema({
-  server: anyServer,
+  server: anyServerIdSchema,
   incarnation: incarnationSchema,
   epoch: epochSchema,
   state: v.picklist(['member', 'synced', 'serving', 'left', 'yielded', 'failed']),
-  suspects: v.fallback(v.nullable(anyServer), null),
+  suspects: v.fallback(v.nullable(anyServerIdSchema), null),
   damage: optionalIfValid(v.string()),
   hasLostRow: optionalIfValid(v.literal(true)),
   isJoinerBehind: optionalIfValid(v.literal(true)),
@@ -279,7 +277,7 @@ export const drainOrderFromZnodeData = (data: string): ServerDrainMode =>
   data === FORCE ? 'at-once' : 'once-replaced'
 
 const resetSchema = v.object({
-  server: anyServer,
+  server: anyServerIdSchema,
   incarnation: v.fallback(v.nullable(incarnationSchema), null),
 })
 
@@ -302,28 +300,29 @@ export function slotMoveOrderFromJson(name: string, json: string): SlotMoveOrder
   return order === null ? null : { name, to: order.to, slots: mergeRanges(order.slots) }
 }
 
-/**
- * Maximum number of the manager's notes about waiting chains, because they must all fit into the znode
- * `/catenary/notes`.
- */
-const NOTES_MAX = 1000
+/** The most notes, or probations, that the manager stores. Each of the two lists must fit into one znode. */
+const LIST_ITEMS_MAX = 1000
 
 export const chainStatusNotesToJson = (notes: readonly ChainStatusNote[]): string =>
   JSON.stringify(
-    notes.slice(0, NOTES_MAX).map(({ chain, reason, isProgress }) => ({ chain, reason, isProgress })),
+    notes.slice(0, LIST_ITEMS_MAX).map(({ chain, reason, isProgress }) => ({ chain, reason, isProgress })),
   )
 
 const notesSchema = lenientArraySchema(
-  lenientObjectSchema({ chain: anyChain, reason: v.string(), isProgress: optionalIfValid(v.boolean()) }),
+  lenientObjectSchema({
+    chain: anyChainIdSchema,
+    reason: v.string(),
+    isProgress: optionalIfValid(v.boolean()),
+  }),
 )
 
 /** Parses `/catenary/notes`, the leading manager's notes about chains. Invalid notes are skipped. */
 export const chainStatusNotesFromJson = (json: string): ChainStatusNote[] =>
   parseJsonWithSchema(notesSchema, json) ?? []
 
-/** Encodes `/catenary/probations`. Like the notes, they must fit into one znode. */
+/** Encodes `/catenary/probations`. If there are too many, the last ones are kept. */
 export const serverProbationsToJson = (probations: readonly ServerDemotionRecord[]): string =>
-  JSON.stringify(probations.slice(-NOTES_MAX))
+  JSON.stringify(probations.slice(-LIST_ITEMS_MAX))
 
 const probationsSchema = lenientArraySchema(serverDemotionRecordSchema)
 

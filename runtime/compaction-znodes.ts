@@ -3,7 +3,7 @@
  *
  * - An *order* asks one server to compact its store of one chain. `catenary compact` creates it, and deletes
  *   it at the end or to cancel. The server writes its `CompactionReport` into it.
- * - The *lock* of a chain names the one server that compacts its store of that chain now.
+ * - The *lock* of a chain names the one server that may compact its store of that chain now.
  */
 import * as v from 'valibot'
 import { asChainId, type ChainId } from '../protocol/ids.ts'
@@ -35,6 +35,6 @@ export const compactionOrderPathPrefix = (store: { readonly server: string; read
 
 /** Returns the chain that the order with this name is about, or null if it is not for this server. */
 export function chainOfCompactionOrder(name: string, server: string): ChainId | null {
-  const [to, chain] = name.split(':')
-  return to === server && chain !== undefined ? asChainId(chain) : null
+  const [addressee, chain] = name.split(':')
+  return addressee === server && chain !== undefined ? asChainId(chain) : null
 }

@@ -1,9 +1,9 @@
-/** Shows keys, values, changes and errors in JSON, as the commands, HTTP and the NATS gateway do. */
+/** The JSON forms of keys, values, changes and errors, for the command line, HTTP and the NATS gateway. */
 import { isUtf8 } from 'node:buffer'
 import type { Change, StoredValue, WriteOutcome } from '../client/index.ts'
 import { ERRORS, type ErrorCode, type StoreError } from '../protocol/errors.ts'
 
-/** `{ [name]: text }`, or `{ [name]Base64: ... }` if the bytes are not UTF-8. */
+/** Returns `{ [name]: text }`, or `{ [name]Base64: ... }` if the bytes are not UTF-8. */
 export function bytesToJsonField(name: string, bytes: Uint8Array): Record<string, string> {
   const { buffer, byteOffset, byteLength } = bytes
   const view = Buffer.from(buffer, byteOffset, byteLength)

@@ -91,7 +91,7 @@ export class LatencyHistogram extends LatencyStats {
     return this.maxMs
   }
 
-  /** Returns, for each bound, the number of samples at or below it. The bounds must be in ascending order. */
+  /** Returns, for each bound, the number of samples known to be at or below it. The bounds must ascend. */
   countsAtMost(boundsMs: readonly number[]): number[] {
     const counts: number[] = []
     let count = 0

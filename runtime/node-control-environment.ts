@@ -19,16 +19,17 @@ export type CoordinatorSecurityOptions = Pick<CoordinatorOptions, 'auth' | 'acl'
 export interface CoordinatorSource {
   addresses(): readonly string[]
   /**
-   * Returns why the coordinator at `address` must be skipped, given the id in its tree; or null. A source may
+   * Returns why the coordinator at `address` must be skipped, or null if it may be used. A source may
    * remember each call, so the same arguments can get another answer later.
+   * @param clusterId - the cluster id in that coordinator's tree.
    */
   refusalOf(clusterId: string | null, address: string): string | null
 }
 
 /**
- * Returns the source for a process whose coordinators an option names. Once the process knows its cluster, it
- * skips a foreign coordinator like a dead one. If all are foreign, the session opens, so that the process
- * itself can report that, and can follow an operator's recovery.
+ * Returns the source for a process with a fixed list of coordinators. Once the process knows its cluster, it
+ * skips a coordinator of another cluster (a foreign one) as if it were dead. If all are foreign, the session
+ * opens anyway, so that the process can report the problem, and can follow an operator's recovery.
  */
 export function ownClusterSource(
   addresses: readonly string[],
@@ -41,8 +42,8 @@ export function ownClusterSource(
   const reported = new Set<string>()
   return {
     addresses: () => addresses,
-    refusalOf(theirs, address) {
-      const refusal = foreignCoordinatorRefusal(ownClusterId(), theirs)
+    refusalOf(clusterId, address) {
+      const refusal = foreignCoordinatorRefusal(ownClusterId(), clusterId)
       if (refusal === null) {
         foreignInARow.clear()
         return null
@@ -58,20 +59,21 @@ export function ownClusterSource(
 }
 
 /**
- * The `ControlPlaneEnvironment` of a real Node.js process. All its sessions are opened with `access`.
+ * The `ControlPlaneEnvironment` of a real Node.js process. All its sessions are opened with `security`.
  * @param source - replaces the addresses of each session.
- * @param dial - opens the connections to those addresses, and is ignored without `source`. Default: sockets of this thread.
+ * @param dial - opens the connections to those addresses, and is ignored without `source`. Default: sockets
+ * of this thread.
  */
 export const nodeControlPlaneEnvironment = (
   logger: Logger,
-  access: CoordinatorSecurityOptions = {},
+  security: CoordinatorSecurityOptions = {},
   source?: CoordinatorSource,
   dial?: SessionPlatform['dial'],
 ): ControlPlaneEnvironment => ({
   openSession: (options) =>
     source === undefined
-      ? coordinator({ ...access, ...options })
-      : openClusterSession({ ...access, ...options, servers: source.addresses }, source.refusalOf, dial),
+      ? coordinator({ ...security, ...options })
+      : openClusterSession({ ...security, ...options, servers: source.addresses }, source.refusalOf, dial),
   timers: nodeTimers,
   logger,
   onBug: crashOnBug,

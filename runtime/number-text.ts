@@ -20,6 +20,10 @@ export function formatMicroseconds(us: number): string {
   return us >= 100 ? `${Math.round(us)} µs` : `${us.toFixed(1)} µs`
 }
 
+/** Formats a count with a noun that has a regular plural: `1 key`, `2 keys`. */
+export const formatCount = (count: number, noun: string): string =>
+  `${count} ${noun}${count === 1 ? '' : 's'}`
+
 /** Formats a ratio, such as `3.40×`. */
 export function formatFactor(ratio: number): string {
   return `${threeDigits(ratio)}×`

@@ -17,13 +17,14 @@ export function packageVersion(): string {
 export const packageDirectory = (): string | null => findPackage()?.directory ?? null
 
 function findPackage(): { readonly directory: string; readonly version: string } | null {
+  // The first path is right for the sources, and the second for dist.
   for (const path of ['../package.json', '../../package.json']) {
     try {
       const file = fileURLToPath(new URL(path, import.meta.url))
       const { name, version } = JSON.parse(readFileSync(file, 'utf8'))
       if (name === 'catenary') return { directory: dirname(file), version }
     } catch {
-      // the file is not at this path, so try the other one
+      // The file is not at this path, so try the other one.
     }
   }
   return null

@@ -8,7 +8,7 @@ export function residentBytes(): number {
   try {
     lastBytes = process.memoryUsage.rss()
   } catch {
-    // The descriptors have run out.
+    // The process has run out of file descriptors.
   }
   return lastBytes
 }

@@ -29,7 +29,8 @@ export class LossyOutput {
     // Remove the listener that ends a command when its reader is gone. The callback of `write` handles
     // errors.
     stream.removeAllListeners('error').on('error', () => {})
-    // Node.js writes to a terminal synchronously, and has no public way to change that. Ctrl-S would stop us.
+    // Node.js writes to a terminal synchronously, so Ctrl-S would block the server. Only a private method can
+    // change that.
     if (stream.isTTY)
       (stream as { _handle?: { setBlocking?(isBlocking: boolean): void } })._handle?.setBlocking?.(false)
   }

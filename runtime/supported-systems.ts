@@ -2,8 +2,8 @@
 export const isWindows = (): boolean => process.platform === 'win32'
 
 /**
- * Throws on Windows, where the store can neither lock nor sync a directory. Whatever starts a store calls this
- * before it touches a file. The client, and the commands that only connect, must not call it.
+ * Throws on Windows, where the store can neither lock nor sync a directory. Code that starts a store calls
+ * this before it opens a file. The client, and the commands that only connect, must not call it.
  */
 export function refuseStoreOnWindows(): void {
   if (isWindows())

@@ -1,7 +1,7 @@
 /**
- * The files that damage leaves in a data directory. `damaged/<chain>` is the mark of a chain, and holds the
- * reason. `aside/<time>.<cause>.<chain>/` holds a store that was replaced, and `aside/<time>.log/` a damaged
- * write-ahead log.
+ * The files that damage leaves in a data directory. `damaged/<chain>` is the *mark* that a chain is damaged,
+ * and holds the reason. `aside/<time>.<cause>.<chain>/` holds a store that was replaced, and
+ * `aside/<time>.log/` a damaged write-ahead log.
  */
 import { toBase64 } from '../protocol/base64.ts'
 import type { Entry } from '../protocol/entry.ts'
@@ -18,7 +18,7 @@ import {
 import type { DiskSpace } from './files/disk-space.ts'
 import type { FileSystem, StorageEnvironment } from './files/storage-environment.ts'
 
-/** A server ends its own marks with this line. A mark without it is a decision of the operator. */
+/** A server ends its own marks with this line. A mark without it was made by the operator. */
 export const OWN_MARK_SUFFIX = '\n(found by the server)'
 
 const MARKS_FOLDER = 'damaged'
@@ -53,9 +53,9 @@ export interface DamageStorage {
   /** Deletes the logs that were set aside. */
   deleteLogs(): void
   /**
-   * Replaces a chain's store, open or not, by an empty one, and keeps it aside with `entries`.
+   * Replaces a chain's store, open or not, by an empty one, and sets the old one aside with `entries`.
    *
-   * @returns where it is kept, or null if it is not kept.
+   * @returns the folder of the old store, or null if that store was not set aside.
    */
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[]): string | null
   listAside(): FilesSetAside[]
@@ -123,13 +123,13 @@ export class DamageFiles implements DamageStorage {
     const { environment, path, stores, disk } = this.#options
     const lines = entries.map(entryAsLine).join('')
     const { freeBytes, reserveBytes } = disk()
-    // Moving a file needs no room. The snapshot that follows does, and is about as large.
+    // Moving the store needs no room. But the snapshot that follows needs about as much as the store.
     const hasRoom = freeBytes - reserveBytes >= stores.bytes(chain) + lines.length
     if (!hasRoom && cause === 'diverged') return null
     // If a crash has interrupted a rebuild, the present store holds only a part of a snapshot. So keep the
     // store that was set aside first.
     const isKeptAlready = this.listAside().some(
-      (files) => files.chain === chain && files.cause !== 'diverged',
+      (aside) => aside.chain === chain && aside.cause !== 'diverged',
     )
     const shouldKeep = cause !== 'damaged' || (hasRoom && !isKeptAlready)
     const folder = shouldKeep ? createAsideFolder(environment, path, `${cause}.${chain}`) : null
@@ -162,16 +162,16 @@ export class DamageFiles implements DamageStorage {
 /**
  * Creates a new folder under `aside/`, durably, and returns its path.
  *
- * @param what - `log`, or `<cause>.<chain>`.
+ * @param suffix - `log`, or `<cause>.<chain>`.
  */
 export function createAsideFolder(
   { files, wallMs, timeInName }: StorageEnvironment,
   dataPath: string,
-  what: string,
+  suffix: string,
 ): string {
   const parent = createFolder(files, dataPath, ASIDE_FOLDER)
   for (let atMs = wallMs(); ; atMs++) {
-    const name = `${timeInName(atMs)}.${what}`
+    const name = `${timeInName(atMs)}.${suffix}`
     if (files.size(joinPath(parent, name)) === null) return createFolder(files, parent, name)
   }
 }
@@ -182,7 +182,7 @@ function createFolder(files: FileSystem, parent: string, name: string): string {
   return path
 }
 
-/** Keys and values are in base64, because they are bytes. A null value is a deletion. */
+/** Formats an entry as a line of JSON. Keys and values are in base64, and a null value is a deletion. */
 function entryAsLine({ epoch, seq, writes }: Entry): string {
   const changes = writes.map(({ key, value, expiresAtWallMs }) => ({
     key: toBase64(Uint8Array.from(key, (byte) => byte.charCodeAt(0))),

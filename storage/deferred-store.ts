@@ -43,7 +43,7 @@ export class DeferredStore implements DurableStore {
    */
   #isUsed = false
 
-  /** @param onWork - called with the units of work of each read (`health/work-signs.ts`). */
+  /** @param onWork - called with the units of work of each read (see `WorkSigns`). */
   constructor(store: DurableStore, onWork: (units: number) => void = () => {}) {
     this.#store = store
     this.#onWork = onWork
@@ -213,7 +213,7 @@ export class DeferredStore implements DurableStore {
     return this.#store.waitingBatchCount
   }
 
-  /** The size of all changes that are not in the file yet, those of the deferred entries included. */
+  /** The size of all changes that are not in the file yet, including the deferred entries. */
   get unwrittenBytes(): number {
     return this.#deferredBytes + this.#store.overlayBytes
   }

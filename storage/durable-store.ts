@@ -25,7 +25,7 @@ export interface DurableStore extends CleanStore {
 export interface StoreSnapshot {
   readonly applied: LogPosition
   readonly keyCount: number
-  /** @throws as `items` does. */
+  /** @throws in the same cases as `items`. */
   get(key: Key): StoredItem | null
   /**
    * Yields the items in byte order. It yields null for a key that was created later, so that the caller can
@@ -33,8 +33,8 @@ export interface StoreSnapshot {
    *
    * @param prefix - only keys that begin with it are yielded. Default: all keys, whose number is then
    * checked.
-   * @throws if the store was closed or emptied, if the disk has no room for the snapshot, or a
-   * `DamagedRowError`.
+   * @throws if the store was closed or emptied, or if the disk has no room for the snapshot.
+   * @throws {DamagedRowError} if a row is damaged.
    */
   items(prefix?: Key): Generator<StoredItem | null, void>
   close(): void
@@ -81,7 +81,7 @@ export interface DeviceScrub {
 }
 
 export interface DeviceScrubProgress {
-  /** It is also true before the pass has begun. */
+  /** True until the pass has ended, even before it has begun. */
   readonly isRunning: boolean
   readonly readBytes: number
   /** When the last pass ended, or 0 if none has. */
@@ -92,7 +92,7 @@ export interface StoreFileUsage {
   readonly fileBytes: number
   /** Size of the pages that hold data. The rest of the file is free. */
   readonly usedBytes: number
-  /** The greatest `usedBytes` of this file. After a restart it is not known, and is the size of the file. */
+  /** The greatest `usedBytes` of this file. After a restart, the size of the file stands in for it. */
   readonly peakUsedBytes: number
 }
 

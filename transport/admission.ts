@@ -21,11 +21,11 @@ export const ADMISSION_LIMITS = {
   handshakesMax: 16,
   /** A handshake that takes longer no longer counts, so that a slow or silent caller does not block others. */
   slowHandshakeMs: 250,
-  /** One of this many handshakes goes to the caller that has waited longest. */
+  /** One handshake in this many goes to the caller that has waited longest, so that nobody starves. */
   oldestEvery: 4,
   /** While connections arrive without a break, handshakes are put off for at most this many iterations. */
   deferralsMax: 32,
-  /** They are also put off for at most this long, because the iterations of a busy process are long. */
+  /** Handshakes are also put off for at most this long, because a busy process has long iterations. */
   deferralMsMax: 250,
   /** The time for beginning handshakes, as a share of the time for which other work has just run. */
   timeShare: 1 / 8,
@@ -35,7 +35,7 @@ type Loop = Pick<EventLoop, 'timers' | 'nextIteration'>
 
 export class AdmissionQueue {
   readonly #loop: Loop
-  /** The callers of this iteration. If one has hung up already, we learn that only in the next iteration. */
+  /** New callers. They wait for one iteration, because only then do we learn if they have hung up already. */
   readonly #arrived = new Set<Caller>()
   /** The callers that may begin, oldest first. */
   readonly #waiting = new Set<Caller>()
@@ -49,7 +49,7 @@ export class AdmissionQueue {
     this.#loop = loop
   }
 
-  /** Notes that a port has accepted a connection, so that more may wait in the kernel. */
+  /** Notes that a port has accepted a connection, which suggests that more are waiting in the kernel. */
   onAccepted(): void {
     this.#hasAccepted = true
   }
@@ -82,7 +82,7 @@ export class AdmissionQueue {
     const { deferralsMax, deferralMsMax, timeShare } = ADMISSION_LIMITS
     const nowMs = this.#loop.timers.nowMs()
     // Node.js accepts one connection of a port in each iteration. With a handshake in each iteration too,
-    // the callers would wait in the kernel, which serves the oldest first and knows no members.
+    // the callers would wait in the kernel, which serves the oldest first and cannot prefer members.
     const defers = this.#hasAccepted && deferrals < deferralsMax && nowMs - sinceMs < deferralMsMax
     this.#hasAccepted = false
     if (!defers) return this.#beginUntil(nowMs + timeShare * (nowMs - sinceMs))
@@ -125,6 +125,6 @@ export class AdmissionQueue {
   }
 }
 
-/** The claim counts for more than the address, which clients may share with a member. */
+/** Ranks a caller. Its claim weighs more than its address, because clients may share a member's address. */
 const priorityOf = ({ claimsToBeMember, isAtMemberAddress }: Caller): number =>
   (claimsToBeMember ? 2 : 0) + (isAtMemberAddress ? 1 : 0)

@@ -44,7 +44,7 @@ const TRY_AGAIN_LATER: ScramRefusalCode = 'other-error'
 const FAILURES_PER_NETWORK_MAX = 16
 /**
  * The part of that limit that one user name may take. Proofs of the same wrong password all look different, so
- * a fleet with an outdated password would otherwise lock out the other users at its address.
+ * many clients with one outdated password would otherwise lock out the other users at their address.
  */
 const FAILURES_PER_USER_MAX = 12
 /** Longest user name that we repeat in the log. */
@@ -108,7 +108,7 @@ export class ScramAuthenticator {
     return this.#options.users.isComplete?.() ?? true
   }
 
-  /** Whether this address or network has reached its limit of failed logins, in all or for this user name. */
+  /** Whether this address or network has reached its limit of failed logins, in total or for this user. */
   isThrottled({ network, user }: LoginOrigin): boolean {
     const names = this.#delayedRefusals.get(network) ?? []
     return (
@@ -159,6 +159,7 @@ export class InboundConnectionLogin {
   }
 
   /**
+   * Handles the peer's next SCRAM message.
    * @returns null until the peer is authenticated.
    * @throws {FrameError} the frame is not a valid SCRAM message.
    */
@@ -176,7 +177,7 @@ export class InboundConnectionLogin {
     if (this.#waitsFor === 'first') {
       this.#waitsFor = 'final'
       this.#wereUsersLoaded = this.#authenticator.areUsersLoaded
-      connection.sendProof(this.#scram.onFirst(text))
+      connection.sendLoginMessage(this.#scram.onFirst(text))
       return null
     }
     this.#waitsFor = 'nothing'
@@ -189,10 +190,10 @@ export class InboundConnectionLogin {
     // From a throttled address, only the cluster's secret and generated passwords are accepted.
     const onlyGenerated = isThrottled && this.#scram.user !== CLUSTER_MEMBER_PRINCIPAL.name
     const verdict = this.#scram.onFinal(text, { onlyGenerated })
-    // A wrong proof for an exempt user gets the same answer, or it would show that the user exists.
+    // A wrong proof for an exempt user gets this answer too. Another answer would show that the user exists.
     if (isThrottled && verdict.type === 'refused') {
       this.#authenticator.count('busy')
-      connection.sendProof(loginRefusalMessage(TRY_AGAIN_LATER))
+      connection.sendLoginMessage(loginRefusalMessage(TRY_AGAIN_LATER))
       throw new FrameError('too many wrong logins have come from its address')
     }
     if (verdict.type === 'refused') {
@@ -205,7 +206,7 @@ export class InboundConnectionLogin {
       return null
     }
     this.#authenticator.count('accepted')
-    return { principal: verdict.principal, welcome: () => connection.sendProof(verdict.text) }
+    return { principal: verdict.principal, welcome: () => connection.sendLoginMessage(verdict.text) }
   }
 
   get #origin(): LoginOrigin {
@@ -217,7 +218,7 @@ export class InboundConnectionLogin {
     const reason = `user ${JSON.stringify(this.#scram.user.slice(0, QUOTED_NAME_LENGTH_MAX))} ${why}`
     onFailed(reason)
     this.#authenticator.delayRefusal(this.#origin, () => {
-      connection.sendProof(loginRefusalMessage(this.#wereUsersLoaded ? code : TRY_AGAIN_LATER))
+      connection.sendLoginMessage(loginRefusalMessage(this.#wereUsersLoaded ? code : TRY_AGAIN_LATER))
       connection.closeGracefully(reason)
     })
   }

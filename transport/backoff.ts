@@ -20,7 +20,7 @@ const REFUSED_LOGIN_MS_MIN = 1000
 const REFUSED_LOGIN_MS_MAX = 30_000
 
 /**
- * Returns the delay in ms after a server has refused a user's password this often. Only an operator can mend
+ * Returns the delay in ms after a server has refused a password `refusals` times. Only an operator can fix
  * that, and each attempt costs the server a handshake and counts as a guess. So these delays are far longer.
  */
 export const refusedLoginBackoffMs = (refusals: number, random: number): number =>

@@ -31,7 +31,7 @@ export class BufferMemoryLimit {
    * most.
    */
   measure(connection: BufferingConnection): void {
-    this.#note(connection)
+    this.#updateTotal(connection)
     if (this.#total > this.#bytesMax) this.#closeLargest()
   }
 
@@ -40,17 +40,17 @@ export class BufferMemoryLimit {
     this.#bytesByConnection.delete(connection)
   }
 
-  #note(connection: BufferingConnection): void {
+  #updateTotal(connection: BufferingConnection): void {
     const before = this.#bytesByConnection.get(connection) ?? 0
-    const now = connection.heldBytes
-    if (now === before) return
-    this.#total += now - before
-    if (now === 0) this.#bytesByConnection.delete(connection)
-    else this.#bytesByConnection.set(connection, now)
+    const after = connection.heldBytes
+    if (after === before) return
+    this.#total += after - before
+    if (after === 0) this.#bytesByConnection.delete(connection)
+    else this.#bytesByConnection.set(connection, after)
   }
 
   #closeLargest(): void {
-    for (const connection of [...this.#bytesByConnection.keys()]) this.#note(connection)
+    for (const connection of [...this.#bytesByConnection.keys()]) this.#updateTotal(connection)
     const bytesOf = (connection: BufferingConnection) => this.#bytesByConnection.get(connection) ?? 0
     while (this.#total > this.#bytesMax) {
       const largest = [...this.#bytesByConnection.keys()].reduce((a, b) => (bytesOf(b) > bytesOf(a) ? b : a))

@@ -1,6 +1,6 @@
 /**
  * Recognises a cluster's own CA by a hash of its public key. The CA's certificate may be signed anew, but its
- * key stays as long as the secret does. Every server sends that certificate after its own.
+ * key changes only with the cluster's secret. Every server sends the CA's certificate after its own.
  */
 import { createHash, X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
@@ -34,15 +34,16 @@ export function clusterCaFingerprint(certificate: string | Uint8Array): string |
 }
 
 /**
- * Returns the fingerprint of the cluster's CA that has signed a server's certificate. Returns null if no such
- * CA has, or the certificate has expired. Only a holder of the secret can sign, so no host name is checked.
+ * Returns the fingerprint of the cluster's CA that has signed a server's certificate. Returns null if the
+ * certificate has another signer, or has expired. No host name is checked, because only a holder of the
+ * secret can sign.
  */
 export function signingClusterCaOf(socket: TLSSocket): string | null {
   try {
     const { raw, issuerCertificate: issuer } = socket.getPeerCertificate(true)
-    const own = new X509Certificate(raw)
+    const server = new X509Certificate(raw)
     const isValid =
-      own.verify(new X509Certificate(issuer.raw).publicKey) && Date.parse(own.validTo) >= Date.now()
+      server.verify(new X509Certificate(issuer.raw).publicKey) && Date.parse(server.validTo) >= Date.now()
     return isValid ? clusterCaFingerprint(issuer.raw) : null
   } catch {
     return null // the server has sent no CA, or a certificate that cannot be read

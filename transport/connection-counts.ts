@@ -25,7 +25,7 @@ const counts = new Map<ListenerName, ConnectionCounts>()
 export const connectionCountsByListener: ReadonlyMap<ListenerName, ConnectionCounts> = counts
 
 export function connectionCountsOf(listener: ListenerName): ConnectionCounts {
-  const own = counts.get(listener) ?? new ConnectionCounts()
-  counts.set(listener, own)
-  return own
+  const found = counts.get(listener) ?? new ConnectionCounts()
+  counts.set(listener, found)
+  return found
 }

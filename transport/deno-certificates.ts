@@ -1,6 +1,6 @@
 /**
  * Checks a server's certificate a second time under Deno. A login cannot be bound to the connection there, so
- * it rests on the certificate alone (docs/operating/SECURITY.md).
+ * its safety depends on the certificate alone (docs/operating/SECURITY.md).
  */
 import { X509Certificate } from 'node:crypto'
 import type { TLSSocket } from 'node:tls'
@@ -10,7 +10,7 @@ import type { TlsOptions } from './tls-options.ts'
 
 export const isDeno = (): boolean => 'deno' in process.versions
 
-/** Destroys the socket unless a certificate in `ca` has itself signed that of the server. */
+/** Destroys the socket unless a certificate in `ca` has directly signed the server's certificate. */
 export function requireIssuerInCa(socket: TLSSocket, { ca }: TlsOptions): void {
   if (ca === undefined) socket.destroy(new WrongCaError(DENO_NEEDS_CA))
   else if (!isSignedByOneOf(socket, Buffer.from(ca).toString().match(PEM_CERTIFICATE) ?? []))
@@ -19,11 +19,12 @@ export function requireIssuerInCa(socket: TLSSocket, { ca }: TlsOptions): void {
 
 function isSignedByOneOf(socket: TLSSocket, issuers: readonly string[]): boolean {
   try {
-    const own = new X509Certificate(socket.getPeerCertificate().raw)
-    if (!own.subjectAltName || !(Date.parse(own.validTo) >= Date.now())) return false
+    const server = new X509Certificate(socket.getPeerCertificate().raw)
+    const isUnexpired = Date.parse(server.validTo) >= Date.now()
+    if (!server.subjectAltName || !isUnexpired) return false
     return issuers
       .map((pem) => new X509Certificate(pem))
-      .some((issuer) => issuer.subject === own.issuer && own.verify(issuer.publicKey))
+      .some((issuer) => issuer.subject === server.issuer && server.verify(issuer.publicKey))
   } catch {
     return false // a certificate cannot be read
   }

@@ -28,7 +28,7 @@ function readLimit(): number | null {
 /** Counts a client's connection until it closes. Returns false if no descriptor is left for clients. */
 export function takeClientDescriptor(socket: Socket): boolean {
   if (clientDescriptorsLeft < 1) return false
-  if (socket.closed) return true
+  if (socket.closed) return true // no `close` event would give the descriptor back
   clientDescriptorsLeft -= 1
   socket.once('close', () => {
     clientDescriptorsLeft += 1

@@ -55,7 +55,7 @@ export const dialRoute: { open?: (address: Address) => Duplex | undefined } = {}
  * @param options.acceptsUnverified - whether a certificate that cannot be verified is let through. The caller
  * must then send no credential until the server has proved itself in another way. Deno lets none through.
  * @param options.borrowsChunks - whether the chunk of a `data` event may be overwritten after the event. The
- * caller must then listen at once, and may still get some chunks after `pause`.
+ * caller must then add its `data` handler at once, and may still get some chunks after `pause`.
  */
 export function dialSocket(
   { host, port }: Address,
@@ -75,7 +75,7 @@ function dialTls(target: Address & TcpSocketConnectOpts, tls: TlsSource, accepts
   const servername = options.servername ?? (isIP(host) === 0 ? host : undefined)
   const secureContext = cachedTlsContext(options)
   const { fingerprint, ca } = options
-  // With a fingerprint and no `ca`, Node.js cannot verify the server. The listener below does that instead.
+  // With a fingerprint and no `ca`, Node.js cannot verify the server. The handler below does that instead.
   const rejectUnauthorized = fingerprint === undefined ? !acceptsUnverified : ca !== undefined
   const socket = tlsConnect({
     ...target,
@@ -88,7 +88,7 @@ function dialTls(target: Address & TcpSocketConnectOpts, tls: TlsSource, accepts
     // A proxy that ends TLS may refuse a caller that offers no protocol which it knows.
     ...(options.isMember && { ALPNProtocols: [MEMBER_ALPN_PROTOCOL, 'http/1.1'] }),
   })
-  // This listener is the first. It runs in the same call as Node's own check, before buffered data is sent.
+  // This handler is the first. It runs in the same call as Node's own check, before buffered data is sent.
   if (fingerprint !== undefined)
     socket.once('secureConnect', () => {
       if (signingClusterCaOf(socket) !== fingerprint.toLowerCase()) socket.destroy(new WrongCaError())
@@ -132,12 +132,12 @@ export const isProvedByClusterCa = (socket: Socket, tls: TlsOptions | null): boo
 /** Whether this runtime can bind a login to a TLS connection. Deno 2.9 cannot. No peer can influence this. */
 export const canBindToTls = (): boolean => typeof TLSSocket.prototype.exportKeyingMaterial === 'function'
 
-/** Whether a login over this socket of `dialSocket` must be bound to the TLS connection, or else not be sent. */
+/** Whether a login may be sent over this socket only if the login is bound to the TLS connection. */
 export function needsTlsBinding(socket: Socket, tls: TlsOptions | null): boolean {
   if (tls?.isPinned === true && tls.ca !== undefined) return true
   // A verified server needs no binding, so a proxy with a trusted certificate may end TLS for it.
   if (!isUnverified(socket)) return false
-  // A fingerprint identifies the CA as well as its file does. The binding is then only a second protection.
+  // A fingerprint identifies the CA as safely as the CA's file does. So the binding is optional then.
   return canBindToTls() || !isProvedByClusterCa(socket, tls)
 }
 

@@ -1,4 +1,4 @@
-/** Makes one GET request at an http listener, over TLS if the cluster uses it. */
+/** Makes one GET request to an http listener, over TLS if the cluster uses it. */
 
 import { type ClientRequest, get, type IncomingMessage } from 'node:http'
 import type { Address } from '../protocol/transport.ts'
@@ -11,9 +11,9 @@ const NOT_HTTP_CODE = 'HPE_INVALID_CONSTANT'
 
 interface HttpRequest extends Address {
   readonly path: string
-  /** The `Authorization` header; null: none is sent. */
+  /** The `Authorization` header, or null to send none. */
   readonly authorization: string | null
-  /** Null: no TLS. */
+  /** The TLS options, or null for a connection without TLS. */
   readonly tls: TlsOptions | null
 }
 

@@ -15,8 +15,8 @@ import { connectionTlsOf } from './dial-socket.ts'
 import type { IterationFlusher } from './iteration-flusher.ts'
 import { TcpConnection } from './tcp-connection.ts'
 
-/** Events that the listener handles. */
-interface InboundEvents {
+/** The calls that a connection makes to its listener. */
+interface InboundHandlers {
   /**
    * Checks the peer's hello, its first frame. Returns why the connection must be refused, or null to accept
    * the hello.
@@ -51,7 +51,7 @@ interface InboundOptions {
    * both are null, every client is accepted.
    */
   readonly certificates: CertificateAuthenticator | null
-  readonly events: InboundEvents
+  readonly handlers: InboundHandlers
   readonly receiver: Pick<TransportEvents, 'onPayload'>
 }
 
@@ -66,7 +66,8 @@ export class InboundConnection {
   #login: InboundConnectionLogin | null = null
 
   constructor(options: InboundOptions) {
-    const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, memoryLimit, events, receiver } = options
+    const { socket, limits, flusher, helloTimeoutMs, frameTimeoutMs, memoryLimit, handlers, receiver } =
+      options
     this.#options = options
     this.connection = new TcpConnection(socket, {
       limits,
@@ -77,16 +78,14 @@ export class InboundConnection {
       receiver,
       events: {
         onHello: (hello) => this.#onHello(hello),
-        onProof: (payload) => this.#onProof(payload),
-        onProtocolError: (reason) => events.onProtocolError(reason),
-        onClosed: (reason) => events.onClosed(this, reason),
+        onLoginMessage: (payload) => this.#onLoginMessage(payload),
+        onProtocolError: (reason) => handlers.onProtocolError(reason),
+        onClosed: (reason) => handlers.onClosed(this, reason),
       },
     })
   }
 
-  /**
-   * The name that the peer has announced in its hello, or '' until that frame has arrived.
-   */
+  /** The name that the peer has announced in its hello, or '' until that frame has arrived. */
   get peer(): string {
     return this.connection.hello?.from ?? ''
   }
@@ -106,13 +105,13 @@ export class InboundConnection {
   }
 
   #onHello(hello: Hello): void {
-    const { self, cluster, versions, authenticator, socket, events } = this.#options
+    const { self, cluster, versions, authenticator, socket, handlers } = this.#options
     const to = isValidNodeId(hello.from) ? hello.from : ''
     const auth = authenticator === null ? 'none' : 'scram'
     const own: Hello = { from: self, to, cluster, listens: true, versions, auth }
     // Send our hello even if we then refuse the peer, so that it can log our name and protocol versions.
     this.connection.sendHello(own)
-    const refusal = events.refusalOf(hello) ?? mismatchOf(hello, own)
+    const refusal = handlers.refusalOf(hello) ?? mismatchOf(hello, own)
     if (refusal !== null) return this.connection.refuse(refusal)
     if (authenticator === null) return this.#acceptWithoutPassword()
     this.#login = authenticator.beginLogin({
@@ -120,11 +119,11 @@ export class InboundConnection {
       hellos: { dialler: hello, listener: own },
       tls: connectionTlsOf(socket),
       address: socket.remoteAddress ?? '',
-      onFailed: (reason) => events.onProtocolError(reason),
+      onFailed: (reason) => handlers.onProtocolError(reason),
     })
   }
 
-  #onProof(payload: Uint8Array): void {
+  #onLoginMessage(payload: Uint8Array): void {
     const proved = this.#login?.onFrame(payload) ?? null
     if (proved !== null) this.#accept(proved.principal, proved.welcome)
   }
@@ -139,13 +138,13 @@ export class InboundConnection {
 
   #accept(principal: Principal, welcome: () => void = () => {}): void {
     this.#principal = principal
-    const { events } = this.#options
-    const refusal = events.admitOrRefuse(this)
+    const { handlers } = this.#options
+    const refusal = handlers.admitOrRefuse(this)
     if (refusal !== null) return this.connection.refuse(refusal)
     this.#login = null
     welcome()
     this.connection.acceptAsListener(this.peer, principal)
-    events.onAccepted(this)
+    handlers.onAccepted(this)
   }
 }
 

@@ -8,7 +8,7 @@ import type { EventLoop, TimerHandle } from '../protocol/timers.ts'
 
 type Loop = Pick<EventLoop, 'timers' | 'nextIteration'>
 
-/** Observes the traffic at one end of a connection. The connection calls it once the handshake is over. */
+/** Observes the traffic at one end of a connection. The calls begin after the handshake. */
 export interface LinkActivityObserver {
   onSent(): void
   onReceived(): void
@@ -25,12 +25,12 @@ const EXCUSED_MS_MAX = 30_000
 /** Returns how long a connection may stay silent. Its handshake has taken at least two round trips. */
 export const silenceLimitMs = (handshakeMs: number): number => Math.round(SILENCE_MS_MIN + 2 * handshakeMs)
 
-/** Detects silence at the dialler. Any byte counts as an answer, so a slow link is not taken for silent. */
+/** Detects silence at the dialler. Any byte counts as an answer, so a slow connection stays open. */
 export class SilenceDetector implements LinkActivityObserver {
   readonly #loop: Loop
   readonly #limitMs: number
   readonly #onSilent: () => void
-  /** The time of the oldest write since which nothing has arrived, or null. */
+  /** The time of the first write after the last bytes arrived, or null if there was no such write. */
   #unansweredSinceMs: number | null = null
   #excusedAtMs = Number.NEGATIVE_INFINITY
   #timer: TimerHandle | null = null
@@ -61,7 +61,7 @@ export class SilenceDetector implements LinkActivityObserver {
   }
 
   #checkAfter(ms: number): void {
-    // Let the event loop read the socket first. If this process has stood still, the answer may wait there.
+    // Let the event loop read the socket first. If this process was paused, the answer may wait there.
     this.#timer = this.#loop.timers.after(ms, () => this.#loop.nextIteration(() => this.#check()))
     this.#timer.unref?.()
   }
@@ -108,7 +108,7 @@ export class SignOfLifeSender implements LinkActivityObserver {
     this.#timer = null
     if (this.#owesAnswer) this.#connection.sendSignOfLife()
     this.#owesAnswer = false
-    // While we do not read, we cannot know whether bytes have arrived.
+    // A paused connection does not read, so assume that more bytes have arrived.
     if (this.#connection.isPaused) this.onReceived()
   }
 }

@@ -4,7 +4,7 @@
  * most two lookups at a time. So two dead names would be enough to stop all dialling. Three rules prevent
  * that:
  * 1. A name has one lookup in flight.
- * 2. If that is slow, or the name server fails, callers get the name's last good addresses.
+ * 2. If that lookup is slow, or the name server fails, callers get the name's last good addresses.
  * 3. This process runs one lookup at a time. While that one hangs, each other one runs in a child process.
  */
 import { execFile } from 'node:child_process'
@@ -112,7 +112,7 @@ type ChildAnswer = { readonly found: Addresses } | { readonly code: string }
 const CHILD_SCRIPT = `const [host, hints] = JSON.parse(process.argv[1])
 dns.lookup(host, { all: true, hints }, (error, found) => console.log(JSON.stringify(error ? { code: error.code } : { found })))`
 
-/** Returns null if no child can do it, for example in a program that embeds Node.js. */
+/** Looks a name up in a child process. Returns null if none can run, as in a program that embeds Node.js. */
 async function lookUpInChild(host: string, hints: number): Promise<Addresses | null> {
   if (!/^node(js)?[\d.]*(\.exe)?$/.test(basename(process.execPath))) return null
   const answer = await new Promise<string>((resolve) => {

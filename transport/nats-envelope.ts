@@ -33,7 +33,7 @@ export interface Envelope {
 }
 
 /** The fields that all fragments of a message have in common. */
-type Head = Pick<Envelope, 'from' | 'versions' | 'incarnation' | 'id'>
+type MessageHeader = Pick<Envelope, 'from' | 'versions' | 'incarnation' | 'id'>
 
 /** The offsets of the fixed fields, which are big-endian. The sender's name and the fragment follow them. */
 const OFFSETS = {
@@ -53,20 +53,24 @@ const FIXED_BYTES = 28
 const FRAGMENTS_MAX = 65_536
 const NO_BYTES = new Uint8Array(0)
 
-/** Splits a payload into envelopes of at most `payloadBytesMax` bytes each, header included. */
-export function splitIntoEnvelopes(head: Head, payload: Uint8Array, payloadBytesMax: number): Uint8Array[] {
-  const room = Math.max(1, payloadBytesMax - FIXED_BYTES - head.from.length)
+/** Splits a payload into envelopes of at most `envelopeBytesMax` bytes each, header included. */
+export function splitIntoEnvelopes(
+  header: MessageHeader,
+  payload: Uint8Array,
+  envelopeBytesMax: number,
+): Uint8Array[] {
+  const room = Math.max(1, envelopeBytesMax - FIXED_BYTES - header.from.length)
   const count = Math.max(1, Math.ceil(payload.length / room))
   const envelopes: Uint8Array[] = []
   for (let index = 0; index < count; index++) {
     const fragment = payload.subarray(index * room, (index + 1) * room)
-    envelopes.push(encodeEnvelope({ index, count, bye: false, fragment, ...head }))
+    envelopes.push(encodeEnvelope({ index, count, bye: false, fragment, ...header }))
   }
   return envelopes
 }
 
-export const encodeByeEnvelope = (head: Head) =>
-  encodeEnvelope({ ...head, index: 0, count: 1, bye: true, fragment: NO_BYTES })
+export const encodeByeEnvelope = (header: MessageHeader) =>
+  encodeEnvelope({ ...header, index: 0, count: 1, bye: true, fragment: NO_BYTES })
 
 function encodeEnvelope(envelope: Envelope): Uint8Array {
   const { from, fragment } = envelope

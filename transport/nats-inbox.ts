@@ -9,9 +9,9 @@ import { decodeEnvelope, type Envelope } from './nats-envelope.ts'
  */
 const RETIRED_MAX = 8
 /** A sender that has been silent for this long is forgotten. */
-const FORGET_MS = 10 * 60_000
+const FORGET_AFTER_MS = 10 * 60_000
 /** An incomplete message is dropped if its next fragment has not arrived within this time. */
-const PARTIAL_MS = 30_000
+const FRAGMENT_TIMEOUT_MS = 30_000
 /** All incomplete messages together may use as much memory as this many frames of the largest size. */
 const PARTIAL_FRAMES_MAX = 4
 
@@ -27,7 +27,6 @@ interface InboxEvents {
 
 interface PartialMessage {
   readonly id: number
-  readonly count: number
   readonly fragments: Uint8Array[]
   bytes: number
 }
@@ -39,10 +38,10 @@ interface Sender {
   /** The sender's earlier incarnations, the oldest first. */
   readonly retired: number[]
   /** The number of the next message that we expect. */
-  next: number
+  nextId: number
   /**
-   * Whether a break in this sender's messages has already been reported with `onDown`. If so, its next
-   * message is accepted whatever its sequence number.
+   * Whether a break in this sender's messages has already been reported with `onDown`. If so, a gap
+   * before its next message is not reported again.
    */
   interrupted: boolean
   partial: PartialMessage | null
@@ -94,12 +93,12 @@ export class NatsInbox {
 
   #addSender({ from, incarnation }: Envelope, version: number): Sender {
     checkSender(from)
-    // We expect the start of the sender's stream. If we have missed that, `#noteLoss` reports the gap.
+    // We expect the start of the sender's stream. If we have missed that, `#checkForLoss` reports the gap.
     const sender: Sender = {
       incarnation,
       version,
       retired: [],
-      next: 0,
+      nextId: 0,
       interrupted: false,
       partial: null,
       heardMs: 0,
@@ -113,15 +112,15 @@ export class NatsInbox {
     const { from, incarnation, id } = envelope
     // Drop a late message from an earlier stream of this sender, which has since started a new one.
     if (incarnation !== sender.incarnation && sender.retired.includes(incarnation)) return
-    if (incarnation === sender.incarnation && id < sender.next) return // a late or duplicate message
+    if (incarnation === sender.incarnation && id < sender.nextId) return // a late or duplicate message
     if (envelope.bye) {
       this.#forget(from, sender)
       this.#events.onDown(from, 'it has left', true)
       return
     }
     sender.version = version // the sender may have restarted with another release
-    this.#noteLoss(sender, envelope)
-    sender.next = id + 1
+    this.#checkForLoss(sender, envelope)
+    sender.nextId = id + 1
     if (envelope.count === 1) this.#deliver(from, envelope.fragment)
     else this.#startMessage(sender, envelope)
   }
@@ -130,9 +129,9 @@ export class NatsInbox {
    * Checks for a gap before this message, and reports it once with `onDown`. If the sender has restarted its
    * stream under a new incarnation, this also switches to the new stream.
    */
-  #noteLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
+  #checkForLoss(sender: Sender, { from, incarnation, id }: Envelope): void {
     const restarted = incarnation !== sender.incarnation
-    const lost = restarted || id !== sender.next || sender.partial !== null
+    const lost = restarted || id !== sender.nextId || sender.partial !== null
     if (sender.partial !== null) this.#dropPartial(sender)
     if (restarted) {
       sender.retired.push(sender.incarnation)
@@ -144,8 +143,8 @@ export class NatsInbox {
     sender.interrupted = false
   }
 
-  #startMessage(sender: Sender, { from, id, count, fragment }: Envelope): void {
-    sender.partial = { id, count, fragments: [], bytes: 0 }
+  #startMessage(sender: Sender, { from, id, fragment }: Envelope): void {
+    sender.partial = { id, fragments: [], bytes: 0 }
     this.#addFragment(sender, sender.partial, from, fragment)
   }
 
@@ -232,8 +231,8 @@ export class NatsInbox {
    */
   sweep(nowMs: number): void {
     for (const [from, sender] of this.#senders) {
-      if (nowMs - sender.heardMs > FORGET_MS) this.#forget(from, sender)
-      else if (sender.partial !== null && nowMs - sender.heardMs > PARTIAL_MS) {
+      if (nowMs - sender.heardMs > FORGET_AFTER_MS) this.#forget(from, sender)
+      else if (sender.partial !== null && nowMs - sender.heardMs > FRAGMENT_TIMEOUT_MS) {
         this.#loseMessage(from, sender, 'the rest of a message did not come')
       }
     }

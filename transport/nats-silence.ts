@@ -1,6 +1,6 @@
 /**
  * Finds a connection to a NATS broker that has gone silent, and makes the library dial again. A node that only
- * listens needs its connection, too, so it pings the broker also while it is idle.
+ * listens needs its connection, too, so it pings the broker even while it is idle.
  */
 import type { Socket } from 'node:net'
 import type { NatsConnection } from 'nats'
@@ -13,8 +13,8 @@ const BYTES_PER_MS_MIN = 16
 const QUEUE_MS_MAX = 20_000
 
 /**
- * Returns the library's socket, which is not part of its interface. Its `reconnect()` and its own pings cannot
- * end a silent connection that has unsent bytes, because they first wait until those have left.
+ * Returns the library's socket, which is not public. We need it because the library's `reconnect()` and pings
+ * cannot end a silent connection that has unsent bytes: they first wait until those bytes have left.
  */
 const socketOf = (connection: NatsConnection): Socket | undefined =>
   (connection as { protocol?: { transport?: { socket?: Socket } } }).protocol?.transport?.socket
@@ -30,8 +30,8 @@ export function redialWhenSilent(connection: NatsConnection, limitMs: number): v
   let confirmedBytes = 0
   let bytesPerMs = BYTES_PER_MS_MIN
   /**
-   * The ping in flight. Its times are counted in ticks, so that a pause of this process does not count as
-   * silence.
+   * The ping in flight. Its times grow by `PING_EVERY_MS` at each tick and do not follow the clock, so that a
+   * pause of this process does not count as silence.
    */
   let ping: { readonly sentBytes: number; ageMs: number; silentMs: number } | null = null
 

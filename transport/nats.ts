@@ -57,7 +57,7 @@ const IDLE_MS = 10 * 60_000
 /** Invalid messages that the broker delivers to this node cause at most one log line in this interval. */
 const ERROR_REPORT_MS = 1000
 /** The limit on a message that we assume until the broker has announced its own. */
-const DEFAULT_PAYLOAD_BYTES = 1024 * 1024
+const DEFAULT_ENVELOPE_BYTES_MAX = 1024 * 1024
 
 /** The sequence of messages from this node to one peer. */
 interface Stream {
@@ -73,7 +73,7 @@ const drawIncarnation = () => Math.floor(Math.random() * Number.MAX_SAFE_INTEGER
  * Throws an error from the event loop, outside any callback of the NATS library. That library swallows the
  * errors of its callbacks, but an invariant violation must stop the process.
  */
-const rethrow = (error: unknown) =>
+const throwFromEventLoop = (error: unknown) =>
   setImmediate(() => {
     throw error
   })
@@ -126,28 +126,28 @@ class NatsTransport implements Transport {
       onIncompatible: (envelope) => this.#onIncompatible(envelope),
     })
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_MS)
-    void this.#watch().catch(rethrow)
+    void this.#watchConnection().catch(throwFromEventLoop)
   }
 
   async subscribe(): Promise<void> {
     this.#connection.subscribe(this.#subjectOf(this.self), {
-      callback: (error, message) => this.#guard(() => this.#onMessage(error, message)),
+      callback: (error, message) => this.#runCallback(() => this.#onMessage(error, message)),
     })
     this.#connection.subscribe(this.#noRespondersSubject('*'), {
-      callback: (_, message) => this.#guard(() => this.#onNoResponders(message)),
+      callback: (_, message) => this.#runCallback(() => this.#onNoResponders(message)),
     })
     await this.#connection.flush() // from here on, messages of peers reach us
   }
 
-  get #payloadBytesMax(): number {
-    return this.#connection.info?.max_payload ?? DEFAULT_PAYLOAD_BYTES
+  get #envelopeBytesMax(): number {
+    return this.#connection.info?.max_payload ?? DEFAULT_ENVELOPE_BYTES_MAX
   }
 
-  #guard(run: () => void): void {
+  #runCallback(run: () => void): void {
     try {
       if (!this.#closed) run()
     } catch (error) {
-      rethrow(error)
+      throwFromEventLoop(error)
     }
   }
 
@@ -179,8 +179,8 @@ class NatsTransport implements Transport {
     const reason = describeVersionMismatch(this.#versions, from, versions)
     this.#onProtocolError(reason)
     if (!bye) {
-      const head = { from: this.self, versions: this.#versions, incarnation: 0, id: 0 }
-      return this.#connection.publish(this.#subjectOf(from), encodeByeEnvelope(head))
+      const header = { from: this.self, versions: this.#versions, incarnation: 0, id: 0 }
+      return this.#connection.publish(this.#subjectOf(from), encodeByeEnvelope(header))
     }
     this.#endStream(from)
     this.#options.events.onRefused?.(from, reason, 'INCOMPATIBLE_VERSION')
@@ -191,7 +191,7 @@ class NatsTransport implements Transport {
     return `catenary.${this.#options.cluster}.node.${node}`
   }
 
-  /** Returns the reply subject of a stream's messages, at which the broker says that nobody has got them. */
+  /** Returns the reply subject of a stream's messages, to which the broker sends "no responders". */
   #noRespondersSubject(incarnation: number | '*'): string {
     return `catenary.${this.#options.cluster}.gone.${this.self}.${incarnation}`
   }
@@ -275,13 +275,13 @@ class NatsTransport implements Transport {
 
   #publish(stream: Stream, payload: Uint8Array): void {
     const reply = this.#noRespondersSubject(stream.incarnation)
-    const head = {
+    const header = {
       from: this.self,
       versions: this.#versions,
       incarnation: stream.incarnation,
       id: stream.nextId++,
     }
-    for (const envelope of splitIntoEnvelopes(head, payload, this.#payloadBytesMax)) {
+    for (const envelope of splitIntoEnvelopes(header, payload, this.#envelopeBytesMax)) {
       this.#unconfirmedBytes += envelope.length
       this.#connection.publish(stream.subject, envelope, { reply })
     }
@@ -309,7 +309,7 @@ class NatsTransport implements Transport {
     )
   }
 
-  async #watch(): Promise<void> {
+  async #watchConnection(): Promise<void> {
     for await (const { type, data } of this.#connection.status()) {
       if (this.#closed) return
       if (type === 'reconnecting' || type === 'reconnect') this.#reportUnreachable()
@@ -366,15 +366,14 @@ class NatsTransport implements Transport {
     this.flush()
     this.#closed = true
     clearInterval(this.#sweeper)
-    this.#flusher.flush()
     if (this.#connected && !this.#connection.isClosed()) await this.#sayBye()
     await this.#connection.close()
   }
 
   async #sayBye(): Promise<void> {
     for (const { subject, incarnation, nextId } of this.#streams.values()) {
-      const head = { from: this.self, versions: this.#versions, incarnation, id: nextId }
-      this.#connection.publish(subject, encodeByeEnvelope(head))
+      const header = { from: this.self, versions: this.#versions, incarnation, id: nextId }
+      this.#connection.publish(subject, encodeByeEnvelope(header))
     }
     let timer: NodeJS.Timeout | undefined
     const grace = new Promise<void>((resolve) => {

@@ -21,7 +21,7 @@ export const NODE_SCRAM_CRYPTO: ScramCrypto = {
 
 /** PBKDF2 runs in the thread pool, so that it does not block the event loop. */
 const derive = promisify(pbkdf2)
-const KEY_BYTES = 32
+const SHA256_BYTES = 32
 
 /** The name and password with which a process proves who it is. */
 export interface PasswordCredentials {
@@ -30,8 +30,8 @@ export interface PasswordCredentials {
 }
 
 /**
- * Holds credentials, and derives SCRAM's key from the password. The last key is cached, so that only the
- * first connection pays for PBKDF2. Neither password nor key appears in logs or JSON.
+ * Holds credentials, and derives SCRAM's salted password from them. The last result is cached, so that only
+ * the first connection pays for PBKDF2. Neither password nor salted password appears in logs or JSON.
  */
 export class ScramCredentials {
   readonly user: string
@@ -50,7 +50,7 @@ export class ScramCredentials {
     this.#password = password
   }
 
-  /** Returns an instance as it is, so that several transports can share its key. */
+  /** Wraps plain credentials. An instance is returned as it is, so that transports can share its cache. */
   static from(credentials: PasswordCredentials | ScramCredentials): ScramCredentials {
     return credentials instanceof ScramCredentials ? credentials : new ScramCredentials(credentials)
   }
@@ -58,7 +58,7 @@ export class ScramCredentials {
   salted({ salt, iterations }: Pick<ScramPasswordRecord, 'salt' | 'iterations'>): Promise<Uint8Array> {
     const challenge = `${iterations} ${Buffer.from(salt).toString('base64')}`
     if (this.#cached?.challenge !== challenge)
-      this.#cached = { challenge, salted: derive(this.#password, salt, iterations, KEY_BYTES, 'sha256') }
+      this.#cached = { challenge, salted: derive(this.#password, salt, iterations, SHA256_BYTES, 'sha256') }
     return this.#cached.salted
   }
 

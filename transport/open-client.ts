@@ -13,9 +13,7 @@ export interface OpenTransportOptions {
   readonly cluster: string
   readonly events: TransportEvents
   readonly limits?: Partial<TransportLimits>
-  /**
-   * Authenticates this node over tcp. Over nats, the broker's accounts do that. Default: no authentication.
-   */
+  /** Authenticates this process over tcp. Over nats, the broker's accounts do that. Default: none. */
   readonly credentials?: PasswordCredentials | ScramCredentials
   /** TLS for tcp connections. Over nats, the broker's URL configures TLS. Default: none. */
   readonly tls?: TlsSource
@@ -26,10 +24,7 @@ export interface OpenTransportOptions {
    * peer named `@host:port`, whose id is not known yet) gets the longest timeout at once. Default: false.
    */
   readonly isPatientWithAliases?: boolean
-  /**
-   * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
-   * build.
-   */
+  /** The protocol versions that this process supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`. */
   readonly versions?: ProtocolVersionRange
 }
 

@@ -18,8 +18,8 @@ interface OpenServerTransportOptions extends OpenTransportOptions {
    */
   readonly secure?: ListenerTlsCertificates | null
   /**
-   * Authenticates tcp clients by their TLS certificates, if there is no `authenticator`. Default:
-   * null, every client is accepted.
+   * Authenticates tcp clients by their TLS certificates, if there is no `authenticator`. By default, every
+   * client is accepted.
    */
   readonly certificates?: CertificateAuthenticator | null
 }

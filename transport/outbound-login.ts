@@ -4,15 +4,15 @@ import type { ConnectionTls } from './dial-socket.ts'
 import { NODE_SCRAM_CRYPTO, type ScramCredentials } from './node-scram.ts'
 import type { TcpConnection } from './tcp-connection.ts'
 
-/** The two hellos: the first frame that each side of a connection sends, before authentication. */
+/** The two hellos: the first frame that each side of a connection sends, before the login. */
 export interface HandshakeHelloFrames {
   readonly dialler: Hello
   readonly listener: Hello
 }
 
 /**
- * Returns the hash of both hellos. The SCRAM login covers this hash, so it
- * fails if an attacker has changed a hello in transit.
+ * Returns the hash of both hellos. The SCRAM login covers this hash, so the login fails if an attacker has
+ * changed a hello in transit.
  */
 export function computeScramChannelBinding({ dialler, listener }: HandshakeHelloFrames): Uint8Array {
   return NODE_SCRAM_CRYPTO.sha256(Buffer.concat([encodeHello(dialler), encodeHello(listener)]))
@@ -20,17 +20,17 @@ export function computeScramChannelBinding({ dialler, listener }: HandshakeHello
 
 interface OutboundLoginEvents {
   onProved(): void
-  /** Authentication has failed, and a retry would fail too. */
+  /** The login has failed, and a retry would fail too. */
   onRefused(reason: string): void
 }
 
-/** Runs SCRAM authentication for the side that opened the connection. This side sends the first message. */
+/** Runs the SCRAM login for the side that opened the connection. This side sends the first message. */
 export class OutboundConnectionLogin {
   readonly #scramCredentials: ScramCredentials
   readonly #connection: TcpConnection
   readonly #events: OutboundLoginEvents
   readonly #scram: ScramClient
-  #waitsFor: 'challenge' | 'key' | 'verdict' = 'challenge'
+  #waitsFor: 'challenge' | 'salted-password' | 'verdict' = 'challenge'
 
   constructor(options: {
     readonly scramCredentials: ScramCredentials
@@ -51,7 +51,7 @@ export class OutboundConnectionLogin {
       binding,
       ...options.tls,
     })
-    this.#connection.sendProof(this.#scram.first)
+    this.#connection.sendLoginMessage(this.#scram.first)
   }
 
   /** @throws {FrameError} the frame is not a valid SCRAM message. */
@@ -70,15 +70,16 @@ export class OutboundConnectionLogin {
       this.#scram.onVerdict(text)
       return this.#events.onProved()
     }
-    if (this.#waitsFor === 'key') throw new FrameError('sent an unexpected message during the login')
+    if (this.#waitsFor === 'salted-password')
+      throw new FrameError('sent an unexpected message during the login')
     const challenge = this.#scram.onChallenge(text)
-    this.#waitsFor = 'key'
+    this.#waitsFor = 'salted-password'
     // This promise has no error handler on purpose. No input from the network can make it fail, so a failure
     // is a bug and should end the process.
     void this.#scramCredentials.salted(challenge).then((salted) => {
       this.#waitsFor = 'verdict'
       this.#connection.restartHandshakeTimer() // the verdict takes another round trip
-      this.#connection.sendProof(this.#scram.proof(salted))
+      this.#connection.sendLoginMessage(this.#scram.proof(salted))
     })
   }
 }

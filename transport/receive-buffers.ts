@@ -6,7 +6,7 @@ import type { OnReadOpts } from 'node:net'
 import type { FrameBufferPool } from '../protocol/frame.ts'
 import { isDeno } from './deno-certificates.ts'
 
-/** Node.js reads this much at once by default, too. */
+/** The size of one read. It equals the default of Node.js. */
 const READ_BYTES = 64 * 1024
 const FREE_BUFFERS_MAX = 8
 

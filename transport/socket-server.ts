@@ -8,15 +8,16 @@ import { type ConnectionCounts, connectionCountsOf, type ListenerName } from './
 import { unidentifiedConnectionsMax } from './descriptor-limits.ts'
 import { isAddressOfHost } from './name-lookup.ts'
 import { nodeEventLoop } from './node-timers.ts'
+import { TLS_ALERT, TLS_HANDSHAKE } from './tls-mistakes.ts'
 import { type ListenerTlsCertificates, MEMBER_ALPN_PROTOCOL } from './tls-options.ts'
 
 interface SocketServerOptions {
   readonly listener: ListenerName
-  /** Null: no TLS. */
+  /** The certificates of the port, or null if it has no TLS. */
   readonly tls: ListenerTlsCertificates | null
   /** Whether a port with TLS now also serves clients without it. Default: never. */
   readonly takesPlain?: () => boolean
-  /** The text for a client without TLS that is not served. Default: an alert of TLS. */
+  /** The text that is sent to a client which is refused because it has no TLS. Default: a TLS alert. */
   readonly plainRefusal?: string
   /**
    * Decides whether to accept a connection. It is called before anything is read, so that connection limits
@@ -24,11 +25,11 @@ interface SocketServerOptions {
    */
   readonly admits?: (socket: Socket) => boolean
   /**
-   * Text that is sent to a refused connection before it is closed. A port that takes only TLS does not send
-   * it, because it refuses before the handshake. Default: none.
+   * The text that is sent to a connection which `admits` has refused. A port that takes only TLS sends no
+   * text, because the handshake has not happened yet. Default: none.
    */
-  readonly farewell?: string
-  /** Replaces `WAITING_CONNECTIONS_MAX`. */
+  readonly limitRefusal?: string
+  /** The most connections that may wait for their handshake. Default: up to `WAITING_CONNECTIONS_MAX`. */
   readonly waitingMax?: number
   /** Returns the hosts of the cluster's other processes. Their handshakes come first at all our ports. */
   readonly memberHosts?: () => readonly string[]
@@ -36,26 +37,25 @@ interface SocketServerOptions {
   readonly onSocket: (socket: Socket) => void
 }
 
-/** A connection to a port with TLS that its listener has not got yet. */
+/** A connection to a port with TLS that has not been passed to its listener yet. */
 interface WaitingConnection {
   readonly socket: Socket
   readonly remote: string
-  /** Null until it asks for a handshake. */
+  /** The connection's entry in the admission queue. Null until its first bytes ask for a handshake. */
   caller: Caller | null
 }
 
 /**
- * `HANDSHAKE` is the first byte of every TLS handshake. `ALERT` is the TLS alert (RFC 8446 §6) that we send
- * to a client that starts with any other byte. Our own clients recognise the alert, and report that the
- * server needs TLS.
+ * The TLS alert (RFC 8446 §6) that we send to a client that does not begin with a handshake. Our own clients
+ * recognise the alert, and report that the server needs TLS. The numbers mean: TLS 1.0, length 2, fatal,
+ * `protocol_version`.
  */
-const HANDSHAKE = 0x16
-const ALERT = Uint8Array.of(0x15, 3, 1, 0, 2, 2, 70) // alert, TLS 1.0, length 2, fatal, protocol_version
+const NEEDS_TLS_ALERT = Uint8Array.of(TLS_ALERT, 3, 1, 0, 2, 2, 70)
 /** A connection that sends nothing is closed after this long. The handshake has its own timeout. */
 const FIRST_BYTE_TIMEOUT_MS = 10_000
-/** Most connections of a port that have not finished their handshake. A further one closes the oldest. */
+/** The most connections of a port with an unfinished handshake. A further one closes the oldest. */
 const WAITING_CONNECTIONS_MAX = 4096
-/** A caller that sends more than this before our first answer is closed. It is the size of a TLS record. */
+/** A connection that sends more than this, one TLS record, before our first answer is closed. */
 const CLIENT_HELLO_BYTES_MAX = 16 * 1024
 
 const queue = new AdmissionQueue(nodeEventLoop)
@@ -65,8 +65,8 @@ const isMemberAddress = (address: string): boolean =>
   [...memberHostSources].some((hosts) => hosts().some((host) => isAddressOfHost({ address, host })))
 
 /**
- * Creates a server, on which the caller then calls `listen`. Its `close` also closes the connections that
- * have not finished their TLS handshake. The caller closes the established ones.
+ * Creates a server that does not listen yet. Its `close` also closes the connections that have not finished
+ * their TLS handshake. The listener must close those that it got through `onSocket`.
  */
 export function createSocketServer(options: SocketServerOptions): Server {
   return new SocketServer(new PortAdmission(options))
@@ -124,10 +124,10 @@ export class PortAdmission {
   }
 
   #refuse(socket: Socket): void {
-    const { tls, takesPlain, farewell } = this.#options
+    const { tls, takesPlain, limitRefusal } = this.#options
     this.#counts.refused.limit++
-    if (farewell !== undefined && (tls === null || takesPlain?.()))
-      socket.end(farewell, () => socket.destroy())
+    if (limitRefusal !== undefined && (tls === null || takesPlain?.()))
+      socket.end(limitRefusal, () => socket.destroy())
     else socket.destroy()
   }
 
@@ -139,7 +139,7 @@ export class PortAdmission {
     const closeIfSilent = () => {
       if (socket.bytesRead === 0) this.#close(connection, 'silent')
     }
-    // Let the event loop read the socket first. If this process has stood still, the bytes may wait there.
+    // Let the event loop read the socket first. If this process was stalled, the bytes may wait there.
     const { timers, nextIteration } = nodeEventLoop
     const timer = timers.after(FIRST_BYTE_TIMEOUT_MS, () => nextIteration(closeIfSilent))
     const onEnd = () => socket.destroy()
@@ -150,7 +150,7 @@ export class PortAdmission {
     socket.once('data', (first: Buffer) => {
       timer.cancel()
       socket.off('end', onEnd)
-      if (first[0] === HANDSHAKE) this.#awaitHandshake(connection, first)
+      if (first[0] === TLS_HANDSHAKE) this.#awaitHandshake(connection, first)
       else this.#onPlainBytes(connection, first)
     })
   }
@@ -165,7 +165,7 @@ export class PortAdmission {
 
   /** A connection without TLS needs no handshake, so it does not wait. */
   #onPlainBytes(connection: WaitingConnection, first: Buffer): void {
-    const { takesPlain, plainRefusal = ALERT, onSocket } = this.#options
+    const { takesPlain, plainRefusal = NEEDS_TLS_ALERT, onSocket } = this.#options
     const { socket } = connection
     if (!takesPlain?.()) {
       socket.write(plainRefusal)
@@ -177,7 +177,7 @@ export class PortAdmission {
     socket.resume()
   }
 
-  /** Queues a connection, and goes on reading it, because only that shows whether the caller hangs up. */
+  /** Queues a connection, and goes on reading it, because only that shows whether the peer hangs up. */
   #awaitHandshake(connection: WaitingConnection, first: Buffer): void {
     const { socket } = connection
     let received: Buffer = Buffer.alloc(0)

@@ -80,12 +80,12 @@ function keepStaging(bytes: number): void {
 export interface TcpConnectionEvents {
   /**
    * The peer's first frame, the hello, has arrived. Until the connection is accepted, later frames count as
-   * login messages and go to `onProof`.
+   * login messages and go to `onLoginMessage`.
    */
   onHello(hello: Hello): void
   /** A login message has arrived. Its bytes are valid only during this call. */
-  onProof(payload: Uint8Array): void
-  /** The remote broke the protocol. `onClosed` follows. */
+  onLoginMessage(payload: Uint8Array): void
+  /** The peer broke the protocol. `onClosed` follows. */
   onProtocolError(reason: string): void
   /**
    * The connection has closed. Called once, and as the last event, unless this side called `drop` or `close`.
@@ -94,9 +94,9 @@ export interface TcpConnectionEvents {
 }
 
 /**
- * One socket that carries length-prefixed frames: first a hello, then the login if one is
- * required, then payloads. All payloads of one iteration of the event loop are sent in one write. This class
- * never reconnects: its owner does.
+ * One socket that carries length-prefixed frames: first a hello, then the login if one is required, then
+ * payloads. All payloads of one iteration of the event loop are sent in one write. This class never
+ * reconnects: its owner does.
  */
 export class TcpConnection {
   readonly #socket: Socket
@@ -165,8 +165,8 @@ export class TcpConnection {
     this.#memoryLimit = options.memoryLimit ?? null
     this.#helloTimeoutMs = options.helloTimeoutMs
     this.restartHandshakeTimer(socket.connecting ? options.connectTimeoutMs : options.helloTimeoutMs)
-    // Each step of dialling takes a round trip, so each has the whole time. Otherwise a far peer is never
-    // reached.
+    // Each step of dialling takes a round trip, so each step gets the whole timeout. Otherwise a distant peer
+    // could never be reached.
     for (const step of ['connect', 'secureConnect']) socket.once(step, () => this.restartHandshakeTimer())
     socket.setNoDelay(true)
     socket.setKeepAlive(true, KEEP_ALIVE_MS)
@@ -190,7 +190,7 @@ export class TcpConnection {
   }
 
   /** Sends a login (SCRAM) message immediately, without queueing it. */
-  sendProof(text: string): void {
+  sendLoginMessage(text: string): void {
     if (!this.#isClosed) this.#socket.write(encodeFrame(new TextEncoder().encode(text)))
   }
 
@@ -212,18 +212,18 @@ export class TcpConnection {
       if (this.#handshakeTimer === timer && this.#peer === null)
         this.#fail(`no ${this.#hello === null ? 'hello' : 'proof'} within ${ms} ms`)
     }
-    // Let the event loop read the socket first. If this process has stood still, the answer may wait there.
+    // Let the event loop read the socket first. If this process was stalled, the answer may wait there.
     const timer: NodeJS.Timeout = setTimeout(() => setImmediate(failIfStuck), ms)
     // The socket decides whether the process stays alive.
     this.#handshakeTimer = timer.unref()
   }
 
-  /** Ends the handshake at the listener, which from now on answers all bytes, if only with a sign of life. */
+  /** Ends the handshake at the listener. From now on, it sends a sign of life if it has no other answer. */
   acceptAsListener(peer: string, principal: Principal): void {
     this.#accept(peer, principal, new SignOfLifeSender(nodeEventLoop, this))
   }
 
-  /** Ends the handshake at the dialler, which closes the connection if a write has no answer for `silenceMs`. */
+  /** Ends the handshake at the dialler. A write that gets no answer for `silenceMs` closes the connection. */
   acceptAsDialler(peer: string, principal: Principal, silenceMs: number): void {
     const onSilent = () => this.#fail(`silent for ${silenceMs} ms`)
     this.#accept(peer, principal, new SilenceDetector(nodeEventLoop, silenceMs, onSilent))
@@ -345,8 +345,8 @@ export class TcpConnection {
   }
 
   /**
-   * Writes what is queued, for at most `graceMs`, then closes. No event follows. Resolves when the handle is
-   * gone.
+   * Writes what is queued, for at most `graceMs`, then closes. No event follows. Resolves when the socket is
+   * closed.
    */
   close(graceMs: number): Promise<void> {
     this.flush()
@@ -375,7 +375,7 @@ export class TcpConnection {
       for (let payload = this.#splitter.next(); payload !== null; payload = this.#splitter.next()) {
         payloads++
         if (this.#peer !== null) this.#receiver.onPayload(this.#peer, payload, this.#principal)
-        else if (this.#hello !== null) this.#events.onProof(payload)
+        else if (this.#hello !== null) this.#events.onLoginMessage(payload)
         else this.#onHello(decodeHello(payload))
         if (this.#isClosed) return // the handler may have closed this connection
       }
@@ -393,7 +393,8 @@ export class TcpConnection {
     this.#readBytes += bytes
     this.#readMs += tookMs
     if (this.#readBytes < READ_ITERATION_BYTES) return
-    if (this.#hello?.listens === true && this.#readMs < SERVER_ITERATION_MS) return
+    const isPeerServer = this.#hello?.listens === true
+    if (isPeerServer && this.#readMs < SERVER_ITERATION_MS) return
     this.#readBytes = 0
     this.#readMs = 0
     this.#socket.pause()
@@ -412,7 +413,7 @@ export class TcpConnection {
     this.#isPaused = isPaused
     if (isPaused) {
       this.#socket.pause()
-      // Bytes may now arrive unseen. Their sender needs signs of life, or it would take us for silent.
+      // We no longer see bytes arrive. Act as if some had, so that their sender still gets signs of life.
       this.#activity?.onReceived()
     } else this.#socket.resume()
     this.#updateFrameTimer(false)
@@ -423,7 +424,7 @@ export class TcpConnection {
    * an incomplete frame in our memory forever.
    */
   #updateFrameTimer(hasFrameEnded: boolean): void {
-    if (this.#peer === null) return // hello and authentication have their own timeout
+    if (this.#peer === null) return // the hello and the login have their own timeout
     if (!this.#splitter.hasPartialFrame || this.#isPaused) {
       if (this.#frameTimer !== null) clearTimeout(this.#frameTimer)
       this.#frameTimer = null

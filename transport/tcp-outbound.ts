@@ -54,29 +54,26 @@ export interface TcpTransportOptions {
   /** True: a login at an alias (see `isAlias`) gets the longest timeout at once. Default: false. */
   readonly isPatientWithAliases?: boolean
   /**
-   * Authenticates this node to the peers that it dials. They must in turn prove that they belong to the
+   * Authenticates this process to the peers that it dials. They must in turn prove that they belong to the
    * cluster. Default: no authentication.
    */
   readonly credentials?: PasswordCredentials | ScramCredentials
-  /** TLS for the connections that this node dials. Default: none. */
+  /** TLS for the connections that this process dials. Default: none. */
   readonly tls?: TlsSource
-  /** True: the process may exit while connections that this node has dialled are open. Default: false. */
+  /** True: the process may exit while connections that this process has dialled are open. Default: false. */
   readonly unref?: boolean
-  /**
-   * The protocol versions that this node supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`, those of this
-   * build.
-   */
+  /** The protocol versions that this process supports. Default: `SUPPORTED_PROTOCOL_VERSIONS`. */
   readonly versions?: ProtocolVersionRange
 }
 
-/** The options and helpers that all links of one node share. */
+/** The options and helpers that all links of one transport share. */
 interface Dialler extends TcpTransportOptions {
-  /** Whether this node also accepts incoming connections, as a server does. */
+  /** Whether this process also accepts incoming connections, as a server does. */
   readonly listens: boolean
   readonly limits: TransportLimits
   readonly versions: ProtocolVersionRange
   readonly flusher: IterationFlusher
-  /** Holds the name and password with which this node logs in at its peers. Null if it does not log in. */
+  /** The name and password with which this process logs in at its peers. Null if it does not log in. */
   readonly scramCredentials: ScramCredentials | null
   readonly links: ReadonlyMap<string, TcpLink>
 }
@@ -90,7 +87,7 @@ interface DialledConnection {
 
 const CONNECT_TIMEOUT_MS = 2000
 const NODE_ID_LENGTH_MAX = 64
-/** The timeout of a login doubles at most this often. A server needs less, because it is admitted first. */
+/** The most doublings of a login's timeout. A server needs fewer, because it is admitted before clients. */
 const LOGIN_DOUBLINGS_MAX = { client: 2, server: 1 }
 /** When a connection fails after it was up for this long, the backoff is reset. */
 const STABLE_MS = 1000
@@ -135,14 +132,14 @@ export class OutboundTcpTransport implements Transport {
   }
 
   versionOf(peer: string): number {
-    return this.agreedWith(this.links.get(peer)?.versions ?? null)
+    return this.agreedVersion(this.links.get(peer)?.versions ?? null)
   }
 
   /**
    * Returns the protocol version to use with a peer.
    * @param theirs - null until the peer's hello has arrived.
    */
-  protected agreedWith(theirs: ProtocolVersionRange | null): number {
+  protected agreedVersion(theirs: ProtocolVersionRange | null): number {
     const ours = this.dialler.versions
     return (theirs === null ? null : newestCommonProtocolVersion(ours, theirs)) ?? ours.oldest
   }
@@ -157,7 +154,7 @@ export class OutboundTcpTransport implements Transport {
     if (old !== undefined && address !== null && sameAddress(old.address, address)) return
     if (!isAlias(peer)) checkClusterNodeOrSiteName('node', peer)
     if (old !== undefined) {
-      if (old.busy)
+      if (old.isBusy)
         this.#reportDown(peer, address === null ? 'its address was removed' : 'its address changed')
       old.drop()
       this.links.delete(peer)
@@ -191,7 +188,7 @@ const sameAddress = (a: Address, b: Address) => a.host === b.host && a.port === 
  *
  * @param options.self - the client's id, unique in the cluster: a second connection under one id replaces the
  * first.
- * @throws {StoreError} `BAD_ARGUMENT`: a name that some transport could not carry.
+ * @throws {StoreError} `BAD_ARGUMENT`: the name of the cluster or of `self` is invalid.
  *
  * @example
  * const transport = openTcpClientTransport({ self: 'client-7f3a', cluster: 'main', events })
@@ -203,15 +200,15 @@ export function openTcpClientTransport(options: TcpTransportOptions): Transport 
 }
 
 /**
- * Whether this peer name, such as `@host:7001`, stands for whichever node listens at the address. A client
+ * Whether this peer name, such as `@host:7001`, stands for whichever peer listens at the address. A client
  * uses such names before it knows the servers' ids.
  */
 const isAlias = (peer: string) => peer.startsWith('@')
 
 /**
- * Returns a new id for one connection to an alias. A server keeps one connection for each id. So the client's
- * own id would close the connection that it may have to that server already, with the requests in flight.
- * The new id begins like the client's, because a prefix marks a tunnel.
+ * Returns a new id for one connection to an alias. A server keeps one connection for each id. With the
+ * client's own id, the server would close an existing connection of that client, and lose its requests in
+ * flight. The new id begins with the client's id, so that it keeps a `TUNNEL_ID_PREFIX`.
  */
 function idForAlias(self: string): string {
   const suffix = `-${randomBytes(4).toString('hex')}`
@@ -219,9 +216,10 @@ function idForAlias(self: string): string {
 }
 
 /**
- * The outgoing connection to one peer. It dials when there is a payload to send, and queues payloads until
- * the peer's hello has arrived. When dialling fails or the connection breaks, all queued payloads are dropped
- * and `onDown` is called once. So a payload from before a break never arrives after the break.
+ * A link is the outgoing path to one peer. It has at most one connection at a time. It dials when there is a
+ * payload to send, and queues payloads until the handshake has ended. When dialling fails or the connection
+ * breaks, all queued payloads are dropped and `onDown` is called once. So a payload from before a break never
+ * arrives after the break.
  */
 class TcpLink {
   readonly address: Address
@@ -229,7 +227,7 @@ class TcpLink {
   readonly #dialler: Dialler
   #connection: TcpConnection | null = null
   #login: OutboundConnectionLogin | null = null
-  /** Whether the peer's hello has arrived and, if required, authentication has succeeded. */
+  /** Whether the peer's hello has arrived and, if required, the login has succeeded. */
   #isUp = false
   #dialledMs = 0
   #upSinceMs = 0
@@ -240,13 +238,13 @@ class TcpLink {
   #dialTimer: NodeJS.Timeout | null = null
   #waiting: Uint8Array[] = []
   #waitingBytes = 0
-  #closed = false
+  #isClosed = false
   /** Whether the peer has refused a user's password, and no server has accepted that password since. */
   #isPasswordRefused = false
   /** The number of failed attempts by which the long backoff after a refused password has grown. */
   #failuresSinceRefusal = 0
 
-  /** @param peer - a node's id, or `@...` for any node that answers at the address. */
+  /** @param peer - the peer's id, or an alias (see `isAlias`). */
   constructor(peer: string, address: Address, dialler: Dialler) {
     this.#peer = peer
     this.address = address
@@ -254,7 +252,7 @@ class TcpLink {
   }
 
   /** Whether the link has a connection or queued payloads. */
-  get busy(): boolean {
+  get isBusy(): boolean {
     return this.#connection !== null || this.#waiting.length > 0
   }
 
@@ -336,8 +334,8 @@ class TcpLink {
         events.onRefused?.(peer, `${remote}: ${outboundTlsFailureText(error)}`, 'UNAUTHENTICATED')
     })
     socket.once('data', (chunk: Uint8Array) => {
-      const mistake = adviceIfPeerUsesTls(chunk)
-      if (mistake !== null) events.onRefused?.(peer, `${remote}: ${mistake}`, 'UNAUTHENTICATED')
+      const advice = adviceIfPeerUsesTls(chunk)
+      if (advice !== null) events.onRefused?.(peer, `${remote}: ${advice}`, 'UNAUTHENTICATED')
     })
     const connection = new TcpConnection(socket, {
       limits,
@@ -346,7 +344,7 @@ class TcpLink {
       receiver: events,
       events: {
         onHello: (hello) => this.#onHello({ connection, socket, tlsOptions }, own, hello),
-        onProof: (payload) => this.#login?.onFrame(payload),
+        onLoginMessage: (payload) => this.#login?.onFrame(payload),
         onProtocolError: (reason) => events.onProtocolError?.(remote, reason),
         onClosed: (reason) => this.#fail(`${remote}: ${reason}`, isNobodyListening),
       },
@@ -380,7 +378,7 @@ class TcpLink {
     }
     const refuseLogin = (reason: string) =>
       this.#refuse(connection, reason, 'UNAUTHENTICATED', isProvedByClusterCa(socket, tlsOptions))
-    if (hello.auth !== own.auth) return refuseLogin(authMismatch(hello))
+    if (hello.auth !== own.auth) return refuseLogin(describeAuthMismatch(hello))
     if (scramCredentials === null) return this.#accept(connection)
     const needsBinding = needsTlsBinding(socket, tlsOptions)
     const tls = { ...connectionTlsOf(socket), ...(!needsBinding && { tlsBinding: null }) }
@@ -448,7 +446,7 @@ class TcpLink {
     this.#dial()
   }
 
-  /** Lengthens the backoff after a refused password. It grows only while no other server accepts that password. */
+  /** Sets the long backoff after a refused password. It grows only while no server accepts that password. */
   #backOffIfPasswordRefused(): void {
     if (!this.#isPasswordRefused) return
     const isAcceptedElsewhere = [...this.#dialler.links.values()].some((link) => link.#isUp)
@@ -468,7 +466,7 @@ class TcpLink {
     this.#backOffIfPasswordRefused()
     this.#reset()
     runInMicrotask(() => {
-      if (!this.#closed) this.#dialler.events.onDown(this.#peer, reason, isNobodyListening)
+      if (!this.#isClosed) this.#dialler.events.onDown(this.#peer, reason, isNobodyListening)
     })
   }
 
@@ -485,12 +483,12 @@ class TcpLink {
 
   /** Closes the link and drops the queued payloads. No event follows. */
   drop(): void {
-    this.#closed = true
+    this.#isClosed = true
     this.#reset()
   }
 
   async close(graceMs: number): Promise<void> {
-    this.#closed = true
+    this.#isClosed = true
     const connection = this.#connection
     this.#connection = null
     this.#reset()
@@ -498,7 +496,7 @@ class TcpLink {
   }
 }
 
-const authMismatch = ({ auth, from }: Hello): string =>
+const describeAuthMismatch = ({ auth, from }: Hello): string =>
   auth === 'scram'
     ? `"${from}" requires a login: give a user and a password (catenary://user:password@host), or the secret of the cluster`
     : `"${from}" requires no login, so it cannot prove its identity: start it with the secret of the cluster, or connect without credentials`

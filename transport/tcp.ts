@@ -28,16 +28,15 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   /** A frame must be complete this long after its first byte. Default: 60,000. */
   readonly frameTimeoutMs?: number
   /**
-   * The most incoming connections. If authentication is required, the cluster's own processes are not
-   * counted, and `UserQuotas` divides the connections among the users. Default:
-   * 10,000.
+   * The most incoming connections. If a login is required, the cluster's own processes are not
+   * counted, and `UserQuotas` divides the connections among the users. Default: 10,000.
    */
   readonly connectionsMax?: number
-  /** Most connections from one address. Default: nine tenths of `connectionsMax`. */
+  /** The most connections from one address. Default: nine tenths of `connectionsMax`. */
   readonly connectionsPerAddressMax?: number
   /**
-   * Most connections that have not finished hello and authentication. When another one arrives, the oldest is
-   * closed. Default: 1000.
+   * The most connections that have not finished their hello and login. When another one arrives, the oldest
+   * is closed. Default: 1000.
    */
   readonly unauthenticatedMax?: number
   /**
@@ -50,15 +49,15 @@ export interface TcpServerTransportOptions extends TcpTransportOptions {
   /** TLS for incoming connections, and also for outgoing ones unless `tls` is set. Default: none. */
   readonly secure?: ListenerTlsCertificates | null
   /**
-   * Authenticates clients by their TLS certificates, if there is no `authenticator`. Default:
-   * null, every client is accepted.
+   * Authenticates clients by their TLS certificates, if there is no `authenticator`. By default, every
+   * client is accepted.
    */
   readonly certificates?: CertificateAuthenticator | null
 }
 
 /** A transport that also accepts incoming connections, as a server's does. */
 export interface ListeningTransport extends Transport {
-  /** Where this node listens. */
+  /** Where this process listens. */
   readonly address: Address
 }
 
@@ -84,7 +83,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
   readonly #unauthenticated = new Set<InboundConnection>()
   readonly #addresses: PerAddressConnectionLimiter
   readonly #userQuotas: UserQuotas
-  /** Whether everybody must authenticate. */
+  /** Whether every peer must log in, with a password or a certificate. */
   readonly #requiresLogin: boolean
   readonly #memoryLimit: BufferMemoryLimit
 
@@ -99,7 +98,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       listener,
       tls: secure,
       memberHosts: () => [...this.links.values()].map(({ address }) => address.host),
-      // If authentication is required, do not apply the connection limit yet. Connections that have not
+      // If a login is required, do not apply the connection limit yet. Connections that have not
       // logged in have their own limit, and a user's connections are counted after the login. So clients
       // cannot use up the connections that the cluster's servers need.
       admits: (socket) => this.#requiresLogin || this.#admits(socket),
@@ -147,7 +146,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
 
   override versionOf(peer: string): number {
     if (this.links.has(peer)) return super.versionOf(peer)
-    return this.agreedWith(this.#inbound.get(peer)?.connection.hello?.versions ?? null)
+    return this.agreedVersion(this.#inbound.get(peer)?.connection.hello?.versions ?? null)
   }
 
   setPaused(peer: string, isPaused: boolean): void {
@@ -168,7 +167,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
     const remote = formatRemoteAddress(socket)
     const { cluster, events, frameTimeoutMs, helloTimeoutMs = HELLO_TIMEOUT_MS } = this.#options
     const { certificates = null } = this.#options
-    const newcomer = new InboundConnection({
+    const incoming = new InboundConnection({
       socket,
       self: this.self,
       cluster,
@@ -181,7 +180,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
       authenticator: this.#authenticator,
       certificates,
       receiver: events,
-      events: {
+      handlers: {
         refusalOf: (hello) => this.#refusalOf(hello),
         admitOrRefuse: (inbound) => this.#admitOrRefuse(inbound),
         onAccepted: (inbound) => this.#onAccepted(inbound),
@@ -189,7 +188,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
         onClosed: (inbound, reason) => this.#onClosed(inbound, reason),
       },
     })
-    this.#unauthenticated.add(newcomer)
+    this.#unauthenticated.add(incoming)
     const [oldest] = this.#unauthenticated
     const limit = this.#options.unauthenticatedMax ?? unidentifiedConnectionsMax(UNAUTHENTICATED_MAX)
     if (this.#unauthenticated.size > limit && oldest !== undefined)
@@ -220,7 +219,7 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
    * announces the name of a server or of another user's client.
    */
   #admitOrRefuse({ peer, listens, principal, socket }: InboundConnection): string | null {
-    // Without authentication, everybody has the rights of a member. A server then differs only by listening.
+    // Without logins, every peer has the rights of a member. Then only `listens` marks a peer as a server.
     const isClusterProcess = principal.member && (this.#requiresLogin || listens)
     if (!isClusterProcess && !takeClientDescriptor(socket))
       return this.#countRefusal(
@@ -284,11 +283,11 @@ class TcpTransport extends OutboundTcpTransport implements ListeningTransport {
 }
 
 /**
- * Opens the transport of a server. It listens, dials the peers whose address it is told, and answers those
- * that cannot be dialled.
+ * Opens the transport of a server. It listens, dials the peers whose address it is told, and answers clients
+ * over their own connections.
  *
- * @throws {StoreError} `BAD_ARGUMENT`: a name that some transport could not carry. Rejects as `listen` does
- * (`EADDRINUSE`, `EACCES`).
+ * @throws {StoreError} `BAD_ARGUMENT`: the name of the cluster or of `self` is invalid. It also throws the
+ * errors of `listen` (`EADDRINUSE`, `EACCES`).
  *
  * @example
  * const options = { self: 'n1', cluster: 'main', host: '127.0.0.1', port: 0, events }

@@ -2,8 +2,10 @@
  * Explains TLS configuration errors: only one side uses TLS, or the two sides do not trust each other. The
  * cause is recognised from the first bytes or from the socket's error, and the text says what to change.
  */
-const ALERT = 0x15
-const HANDSHAKE = 0x16
+
+/** The types of TLS records (RFC 8446 §5.1). */
+export const TLS_ALERT = 0x15
+export const TLS_HANDSHAKE = 0x16
 
 /**
  * Every TLS record begins with its type and the byte 3. Our own protocols never do: they begin with a small
@@ -16,14 +18,15 @@ const beginsTlsRecord = (chunk: Uint8Array, type: number) => chunk[0] === type &
  * @returns advice if the peer uses TLS, otherwise null.
  */
 export function adviceIfPeerUsesTls(firstChunk: Uint8Array): string | null {
-  if (beginsTlsRecord(firstChunk, HANDSHAKE))
+  if (beginsTlsRecord(firstChunk, TLS_HANDSHAKE))
     return 'it uses TLS, but this port does not: --tls-cert and --tls-key turn TLS on'
-  if (beginsTlsRecord(firstChunk, ALERT))
+  if (beginsTlsRecord(firstChunk, TLS_ALERT))
     return 'the server speaks TLS: begin the URL with catenarys://, or give --tls-ca'
   return null
 }
 
-// A transport reports why a link is down as text. Those who write and who recognise it share these parts.
+// A transport reports why a link is down only as text. The code that writes such a text, and the code that
+// recognises it, share these constants.
 export const LACKS_UNIT = 'the server’s certificate has no OU='
 export const UNTRUSTED_CA = 'the server’s certificate is not signed by a trusted CA'
 export const WRONG_CA_FINGERPRINT = 'the server’s certificate is not signed by the pinned CA'
@@ -59,13 +62,13 @@ export const isPermanentTlsError = (error: SocketError): boolean =>
 
 /**
  * Explains the handshake error of an incoming connection.
- * @param untrusted - what is wrong with the peer's certificate.
+ * @param certificateProblem - what is wrong with the peer's certificate, if anything.
  */
 export function inboundTlsFailureText(
   error: SocketError,
-  untrusted: Error | string | null | undefined,
+  certificateProblem: Error | string | null | undefined,
 ): string {
-  if (untrusted) return `its certificate is not accepted: ${String(untrusted)}`
+  if (certificateProblem) return `its certificate is not accepted: ${String(certificateProblem)}`
   return withAdvice(error, INBOUND_MISTAKES)
 }
 

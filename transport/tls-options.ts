@@ -7,8 +7,8 @@ export interface TlsOptions {
    */
   readonly ca?: string | Uint8Array
   /**
-   * The fingerprint of the cluster's own CA, which `catenary login` prints. It replaces `ca`: a server gets
-   * nothing unless that CA has signed its certificate, for whichever name. Default: none.
+   * The fingerprint of the cluster's own CA, which `catenary login` prints. It replaces `ca`. Nothing is sent
+   * to a server unless that CA has signed its certificate. The name in it is not checked. Default: none.
    */
   readonly fingerprint?: string
   /** Our own certificate, for servers that ask for one. It needs `key`. */
@@ -38,8 +38,9 @@ export interface TlsOptions {
 }
 
 /**
- * A member offers this protocol name (ALPN, RFC 7301), which a listener can read before any cryptography. It
- * earns an earlier handshake, and no trust. No listener selects it.
+ * A process of the cluster offers this protocol name (ALPN, RFC 7301), which a listener can read before any
+ * cryptography. The name only moves the handshake forward in the queue, and grants no rights. No listener
+ * selects it.
  * @internal
  */
 export const MEMBER_ALPN_PROTOCOL = 'catenary-member'

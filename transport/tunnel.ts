@@ -1,6 +1,6 @@
 /**
- * One end of a byte stream that passes through a link of a transport. A command reaches all processes of a
- * cluster in this way, if only one port is forwarded to it (docs/internals/wire.md).
+ * One end of a byte stream that passes through a link of a transport. With tunnels, a `catenary` command
+ * reaches all processes of a cluster through a single forwarded port (docs/internals/wire.md).
  */
 import { Duplex } from 'node:stream'
 import { FrameError } from '../protocol/frame.ts'
@@ -34,11 +34,11 @@ export class Tunnel extends Duplex {
   /** @throws {FrameError} the payload has an unknown type, is too large, or violates the flow control. */
   onPayload(payload: Uint8Array): void {
     const type = payload[0]
-    const body = Buffer.from(payload.subarray(1))
+    const content = Buffer.from(payload.subarray(1))
     if (this.#hasEnded && type !== TYPES.ack) return
-    if (type === TYPES.data) this.#onData(body)
+    if (type === TYPES.data) this.#onData(content)
     else if (type === TYPES.ack) this.#onAck()
-    else if (type === TYPES.end) this.#onEnd(body)
+    else if (type === TYPES.end) this.#onEnd(content)
     else throw new FrameError(INVALID_PAYLOAD)
   }
 

@@ -3,6 +3,8 @@ import { NON_USER_SESSION_OWNER } from '../protocol/access.ts'
 /** The share of a port's connections that one address, or a user with most of the connections, may have. */
 export const MAIN_CONNECTION_SHARE = 9 / 10
 
+const DEFAULT_SHARE = 1 / 2
+
 /**
  * Divides a limited resource of a process, such as connections, among users. A user's quota is half of the
  * limit after the amounts of all other users are subtracted. For example, if the limit is 100 and the others
@@ -16,24 +18,23 @@ export class UserQuotas {
   #total = 0
 
   /**
-   * @param mainShare - the share for a user who has at least as much as all other users together, such as the
-   * only one. Default: half, as for the others.
+   * @param mainShare - the share for a user who has at least as much as all other users together. A sole user
+   * always does. Default: half, as for the others.
    */
-  constructor(max: number, mainShare = 1 / 2) {
+  constructor(max: number, mainShare = DEFAULT_SHARE) {
     this.#max = max
     this.#mainShare = mainShare
   }
 
   /**
-   * Reserves `amount` of the resource for `owner`, a name from `sessionOwnerName`, until `leave` is
-   * called.
-   * @returns false, and reserves nothing, if that exceeds the user's share.
+   * Reserves `amount` of the resource for `owner`, a name from `sessionOwnerName`, until `leave` is called.
+   * @returns false, and reserves nothing, if that exceeds the user's quota.
    */
   take(owner: string, amount = 1): boolean {
     const own = this.#taken.get(owner) ?? 0
     const available = this.#max - (this.#total - own)
-    const ofOtherUsers = this.#total - own - (this.#taken.get(NON_USER_SESSION_OWNER) ?? 0)
-    const userShare = own >= ofOtherUsers ? this.#mainShare : 1 / 2
+    const takenByOtherUsers = this.#total - own - (this.#taken.get(NON_USER_SESSION_OWNER) ?? 0)
+    const userShare = own >= takenByOtherUsers ? this.#mainShare : DEFAULT_SHARE
     const share = owner === NON_USER_SESSION_OWNER ? 1 : userShare
     // Half is rounded up, so that a user can take the last unit.
     const quota = Math.max(Math.ceil(available / 2), Math.floor(share * available))

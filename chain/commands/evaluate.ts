@@ -49,7 +49,7 @@ export interface EvaluationContext {
 
 /**
  * Runs one command at the head against the newest versions (CRAQ §4.1). Departs: a condition may see a dirty
- * version.
+ * version, where the paper rejects the write. That is safe, because this entry commits after that version.
  */
 export function evaluateWriteCommand(command: WriteCommand, context: EvaluationContext): CommandOutcome {
   switch (command.type) {
@@ -99,7 +99,7 @@ const refused = (code: (WriteResult & { type: 'refused' })['code'], message: str
   result: { type: 'refused', code, message },
 })
 
-/** Refuses a command that needs a plain value if the key holds a collection. */
+/** Refuses a command if its key holds a collection. It is called for commands that need a plain value. */
 function refuseCollection(
   { type, key }: { type: string; key: Key },
   context: EvaluationContext,

@@ -47,8 +47,8 @@ export function validateWriteFields(command: WriteCommand, limits: ChainLimits):
 }
 
 function validatePuts(writes: readonly Mutation[]): Failure | null {
-  const refused = writes.some((write) => write.type === 'put' && isCollectionRoot(write.value))
-  return refused ? RESERVED_VALUE : null
+  const hasReservedValue = writes.some((write) => write.type === 'put' && isCollectionRoot(write.value))
+  return hasReservedValue ? RESERVED_VALUE : null
 }
 
 const RESERVED_VALUE = newFailure(
@@ -74,8 +74,8 @@ export function validateReadFields(command: ReadCommand, limits: ChainLimits): F
 }
 
 /**
- * The most bytes that an entry may write besides its values: roots, chunks of lists, nodes of sorted sets,
- * and members that only move.
+ * The most bytes that an entry may write for the layout of collections, in addition to its values: roots,
+ * chunks of lists, nodes of sorted sets, and unchanged members that are stored in a new place.
  */
 const LAYOUT_BYTES_MAX = 16 * 1024 * 1024
 
@@ -123,7 +123,10 @@ function validateLargeEntry(writes: readonly Mutation[], bytes: number, bytesMax
   return newFailure('TOO_LARGE', message)
 }
 
-/** Returns the size of the plain values and the members that are written, however these are stored. */
+/**
+ * Returns the size of the plain values and of the members of collections that are written. If a part has a
+ * changefeed hint, the hint counts in place of the part.
+ */
 function valueBytesIn(writes: readonly Mutation[]): number {
   const hinted = new Set(
     writes.flatMap(({ key }) => (isChangefeedHintKey(key) ? [targetKeyOfChangefeedHint(key)] : [])),

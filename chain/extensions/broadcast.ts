@@ -1,14 +1,14 @@
 /**
- * Gives the messages that Redis clients publish one order at all servers
- * (docs/internals/pubsub.md). It is chain replication of a short log in memory, along the members of the first chain.
+ * Delivers the messages that Redis clients publish in one order at all servers (docs/internals/pubsub.md).
+ * It is chain replication of a short log in memory, along the members of the first chain.
  *
  * 1. A server submits a batch to the head, which gives it the next seq.
  * 2. The entry passes each member, and commits at the tail. Members in different epochs pass nothing on.
  * 3. The tail tells the other members, and sends the entry to the servers outside the chain.
  * 4. Each server delivers the committed entries in order. The sender of a batch then answers its clients.
  *
- * A *route* names the members in one epoch. With each new route, a server sends `follow` to the server that
- * feeds it, and gets the entries that it lacks. It is then *linked*.
+ * A *route* names the members in one epoch. With each new route, a server sends `follow` to its upstream
+ * server, and gets the entries that it lacks. It is then *linked*.
  *
  * A server whose log cannot be continued reports a *gap*, and begins anew. Nothing is sent until the first
  * batch is submitted. This core knows no client, and does not read the messages.
@@ -30,7 +30,7 @@ const KEPT_BYTES_MAX = 16 * 1024 * 1024
 /** The delay before an unanswered request is repeated. It doubles with each retry. */
 const RETRY_MS_MIN = 250
 const RETRY_MS_MAX = 2000
-/** A large batch gets more time before it is repeated, as if the links carried only this much. */
+/** The assumed speed of a link. A large batch gets the time for its transfer before it is repeated. */
 const BYTES_PER_MS = 4000
 /** The estimated memory of a message, in addition to its bytes. */
 const MESSAGE_OVERHEAD_BYTES = 100
@@ -51,7 +51,7 @@ export class BroadcastChain {
   readonly #out: BroadcastOutbox
   #incarnation: Incarnation
   #route: BroadcastRoute | null = null
-  /** Consecutive entries. The first is committed, and only its position counts. */
+  /** Consecutive entries. The first one is committed, and only its position is used. */
   #log: BroadcastEntry[] = []
   #committedSeq = 0
   #logBytes = 0
@@ -59,7 +59,7 @@ export class BroadcastChain {
   #isWanted = false
   /** Whether the whole log is known to be a prefix of the head's in this epoch, with all earlier commits. */
   #isLinked = false
-  /** Whether this server was linked as a member, and has been one since. Then it has every commit. */
+  /** Whether this server was linked as a member, and has stayed a member. It then has every commit. */
   #hasAllCommits = false
   /** Whether a `follow` is unanswered. Further entries that do not fit the log then cause no second one. */
   #isFollowPending = false
@@ -97,7 +97,7 @@ export class BroadcastChain {
     this.#incarnation = incarnation
   }
 
-  /** Call it with every configuration of the first chain that this server obeys. */
+  /** Adopts a newer route. Call it for each configuration of the first chain that this server accepts. */
   onRoute(route: BroadcastRoute): void {
     if (this.#route !== null && compareRoutes(route, this.#route) <= 0) return
     const wasMember = this.isMember
@@ -157,7 +157,7 @@ export class BroadcastChain {
     this.#retryMs = RETRY_MS_MIN
   }
 
-  /** Begins to match this log with the upstream server's. The head has none, and is linked at once. */
+  /** Begins to match this log with the upstream server's. The head has no upstream, and links at once. */
   #link(): void {
     this.#isWanted = true
     if (this.#route === null || this.#isLinked) return
@@ -198,7 +198,8 @@ export class BroadcastChain {
     // If this log does not reach back to `after`, an earlier copy of the batch may have been forgotten.
     // Mutant: broadcast-twice
     const isNew = this.#has(after) && !this.#entriesAfter(after.seq).some(({ id }) => id === batch.id)
-    // This keeps the log short if the tail's commits do not arrive. `append` passes them on to the others.
+    // The sender has seen `after` commit. Committing it here keeps the log short if the tail's `commit`
+    // messages are lost. The next `append` tells the other members.
     if (this.#has(after)) this.#commit(after.seq)
     if (!isNew) return this.#forward(null)
     const entry = { epoch: this.#route.epoch, seq: this.#lastSeq + 1, id: batch.id, messages: batch.messages }
@@ -227,7 +228,7 @@ export class BroadcastChain {
   }
 
   #onFollow(from: ServerId, { committed, last }: Message<'follow'>): void {
-    // A server that becomes linked tells those below it, and they then ask again if they need to.
+    // Once linked, this server sends an `append` downstream. A server that lacks entries then asks again.
     if (!this.#isLinked) return this.#link()
     const shared = [last, committed].find((position) => position !== null && this.#has(position))
     const at = shared ?? this.#positionAt(this.#committedSeq)
@@ -256,7 +257,7 @@ export class BroadcastChain {
     this.#out.gap(hasLostOwn)
   }
 
-  /** Sends the newest entry, or only the end of the log, down the chain. At its end, the log commits. */
+  /** Sends the newest entry down the chain, or only the log's last position. The tail also commits. */
   #forward(entry: BroadcastEntry | null): void {
     const members = this.#route?.members.map(({ server }) => server) ?? []
     const memberIndex = this.#memberIndex

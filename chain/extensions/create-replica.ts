@@ -275,7 +275,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   waitingReadCount: readCountInExtensions,
 
   abandonReads(replica, reason, out) {
-    replica.longReads.clear() // each comes back from the scheduler, and is refused or begins again
+    replica.longReads.clear() // when the scheduler resumes such a read, it is refused or begins again
     failReads(
       replica,
       [...replica.readsAwaitingCatchUp.splice(0), ...replica.expiry.readsAwaitingVerdict.takeAll()],
@@ -290,7 +290,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   onEvent(replica, event, out) {
     switch (event.type) {
       case 'lease':
-        if (event.untilMs === 0) recallAllCacheDelegations(replica, out) // the server wants to return its lease
+        // A lease that ends at 0 means that the server wants to return it.
+        if (event.untilMs === 0) recallAllCacheDelegations(replica, out)
         return wakeMirrorsWithNews(replica)
       case 'changes':
         try {
@@ -310,7 +311,7 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
         refreshCleanShift(replica) // a snapshot may have replaced the row that has the shift
         return markSlotMoveDurableIfFlushed(replica)
       case 'log-read':
-        replica.changefeed.waiting.isDue = true
+        replica.changefeed.requests.isDue = true
         return
       case 'space':
         return setOwnSpaceLimit(replica, event.limit)
@@ -404,7 +405,8 @@ const HOOKS: ReplicaExtensionHooks<Replica> = {
   isOvertaken: isOvertakenHead,
 
   onConfig(replica, previous, out) {
-    // A new head does not know when a client session sent its last request. It has only the time marks.
+    // A new head does not know when a client session sent its last request. It must rely on the time marks
+    // (`sessions/time-marks.ts`).
     if (!previous.wasHead) {
       replica.clientSessions.lastRequestAt.clear()
       replica.clientSessions.firstSeenAt.clear()

@@ -13,7 +13,7 @@ interface ExtensionLimits {
   readonly delegationsMax: number
   /**
    * How long a client may answer reads of a key from its cache. This is also the longest time that a write of
-   * the key waits for that client. A server with such clients states a lease that is longer by this time.
+   * the key waits for that client. A server with such clients asks for a lease that is longer by this time.
    */
   readonly delegationMs: number
 
@@ -97,7 +97,7 @@ export const CHAIN_LIMITS: ChainLimits = {
 /** The limits for which 0 turns a feature off. */
 const OFF_AT_ZERO: ReadonlySet<string> = new Set<keyof ChainLimits>(['batchIntervalMsMax', 'delegationMs'])
 
-/** Returns the limits after checking them. @throws {RangeError} they contradict each other. */
+/** Returns the limits after checking them. @throws {RangeError} one is invalid, or two contradict. */
 export function checkChainLimits(limits: ChainLimits): ChainLimits {
   const problems: string[] = []
   if (limits.heartbeatMs >= limits.retryMs) problems.push('heartbeatMs must be below retryMs')

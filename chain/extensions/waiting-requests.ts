@@ -14,7 +14,7 @@ export const readCountInExtensions = (replica: Replica): number =>
   replica.longReads.size +
   replica.parkedReads.length
 
-/** Counts the waiting writes whose reason may also hold an unrelated write. */
+/** Counts the writes that wait for a configuration or for disk space. A new write may have to wait, too. */
 export const blockingWriteCount = ({ waitingWrites }: Replica): number =>
   waitingWrites.count - waitingWrites.usage('conflict').count
 
@@ -23,7 +23,7 @@ export const waitingRequestCount = (replica: Replica): number =>
   waitingReadCount(replica) +
   replica.waitingWrites.count +
   replica.writesAwaitingCommit.length +
-  replica.changefeed.waiting.count
+  replica.changefeed.requests.count
 
 /** Whether a request has waited so long for the next configuration that its client should ask elsewhere. */
 export const isNextConfigLate = ({ nowMs, limits }: Replica, since: Millis): boolean =>

@@ -2,8 +2,8 @@
  * Finds the rows in which two stores differ, so that a snapshot sends only those
  * (docs/internals/repair.md).
  *
- * The receiver describes a range of its rows by a *fingerprint* of eight bytes for each. The sender answers
- * with its own rows in that range whose fingerprints are not among them, and flags the others as *kept*.
+ * The receiver describes a range of its rows by a *fingerprint* of eight bytes for each row. The sender
+ * answers with its own rows in that range that match no fingerprint, and flags the matching ones as *kept*.
  * The receiver deletes its rows that are not kept, and stores the new ones.
  *
  * The two stores are read at different positions, and that is safe. An entry holds the whole row that it
@@ -47,7 +47,7 @@ function hashOfKeyAndVersion({ key, version }: RowChecksum): number {
   return digest.word
 }
 
-/** Reads the receiver's next range, and notes it as open. */
+/** Reads the receiver's next range, and adds it to the open ranges. */
 export function describeNextRange(
   store: CleanStore,
   described: DescribedRanges,
@@ -55,8 +55,8 @@ export function describeNextRange(
 ): Pick<SnapshotRange, 'range' | 'until' | 'fingerprints'> {
   const rows: RowChecksum[] = []
   let until = described.after
-  // The message includes the range's last key. If that key is long, add more rows, so that the overhead per
-  // row stays small.
+  // The message includes the range's last key. Add rows until that key is at most half as long as the
+  // fingerprints, so that the overhead per row stays small.
   do {
     const found = store.checksums({ after: until, ...bounds })
     rows.push(...found)
@@ -138,11 +138,11 @@ function hasRowUpTo(store: CleanStore, after: Key | null, until: Key | null): bo
 function indexFingerprints(fingerprints: Uint8Array): (row: RowChecksum) => number {
   const view = new DataView(fingerprints.buffer, fingerprints.byteOffset, fingerprints.length)
   // If two rows have the same hash, one of them is not found, and is sent although the receiver has it.
-  const fingerprintIndexes = new Map<number, number>()
+  const indexByHash = new Map<number, number>()
   for (let at = 0; at + FINGERPRINT_BYTES <= fingerprints.length; at += FINGERPRINT_BYTES)
-    fingerprintIndexes.set(view.getInt32(at), at / FINGERPRINT_BYTES)
+    indexByHash.set(view.getInt32(at), at / FINGERPRINT_BYTES)
   return (row) => {
-    const index = fingerprintIndexes.get(hashOfKeyAndVersion(row)) ?? NO_MATCH
+    const index = indexByHash.get(hashOfKeyAndVersion(row)) ?? NO_MATCH
     if (index === NO_MATCH) return index
     // Mutant: versions-alone-compared
     const isEqual = view.getInt32(index * FINGERPRINT_BYTES + CHECKSUM_OFFSET) === (row.checksum | 0)

@@ -2,9 +2,9 @@
  * Decides what a replica does when its own data is damaged (docs/internals/damage.md).
  *
  * A store throws `DamagedRowError` instead of returning a damaged row, and tells the server. The server sends
- * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So a reader need not report
- * the error. It catches it where nothing has changed yet: around one request, and around one piece of the
- * replica's own work. Both read first, and only then append or send.
+ * the event `damaged-row` if only a value is damaged, and `damaged` otherwise. So the code that reads need
+ * not report the error. The error is caught where nothing has changed yet: around one request, and around one
+ * piece of the replica's own work. Both read first, and only then append or send.
  */
 import type { Failure, VersionedValue } from '../../protocol/commands.ts'
 import { asMillis, NEVER_EXPIRES, NO_SEQ, type RowId, type ServerId } from '../../protocol/ids.ts'
@@ -99,7 +99,8 @@ export function failureForDamagedRow(replica: Replica, error: unknown): Failure 
       `the members of ${replica.chain} differ in ${what}. See "Scrubs" in docs/operating/DAMAGED-FILES.md`,
     )
   }
-  // The head expires a lost session, so a retry gets an answer then, too.
+  // A retry can succeed if another member has the row. A numeric row id names a session, and then a retry
+  // gets an answer even if every copy is damaged, because the head expires such a session.
   if (typeof error.row === 'number' || !isRowLost(replica, error.row)) return distrustedStoreFailure(replica)
   const others = isOnlyCopy(replica) ? 'no other server has all writes' : 'on every other member'
   // The error's own text stays in the log. It names files, and perhaps a key that this user may not see.
@@ -123,8 +124,8 @@ export function orIfDamaged<Result, Other>(read: () => Result, otherwise: Other)
 }
 
 /**
- * Runs a piece of work that reads the store and that no request waits for. It ends at a damaged row, so that
- * the rest of the step still happens. Timers and retries begin it again.
+ * Runs a piece of work that reads the store and that no request waits for. A damaged row ends only this
+ * work, and the rest of the step still happens. Timers and retries begin the work again.
  */
 export function runUnlessDamaged(
   replica: Replica,

@@ -1,6 +1,6 @@
 /**
- * Says what each member does about the keys that a scrub has listed (docs/internals/scrub.md). It stores the
- * list, so that `GuardedStore` refuses them, and it replaces a stale row by the right one.
+ * Says what each member does about the keys that a scrub has listed (docs/internals/scrub.md). A member
+ * stores the list, so that `GuardedStore` refuses these keys, and replaces a stale row by the right one.
  *
  * The list names the right row by its digest. So a copy may come from any server and at any time: it is right
  * until an entry writes the key, and that entry takes the key off the list.
@@ -23,7 +23,7 @@ import { orIfDamaged, otherServingMembers } from './damage.ts'
 /**
  * Stores the progress of a scrub, without the keys that this replica has overwritten since their comparison.
  *
- * @param known - the keys of which the store has seen every later write. The log is searched for the others.
+ * @param known - the keys that the store already watches for writes. For other keys, the log is searched.
  */
 export function adoptScrubProgress(
   { store, log }: Replica,
@@ -37,16 +37,17 @@ export function adoptScrubProgress(
   if (after < log.commit.seq)
     for (const entries of log.batchesAfter(asSeq(Math.max(after, log.base.seq)), log.commit.seq))
       adopted = withoutOverwrittenKeys(adopted, entries)
-  // An idle member must not write to its disk.
+  // Store only a change, because an idle member must not write to its disk.
   if (JSON.stringify(store.meta.scrub) !== JSON.stringify(adopted)) store.setMeta({ scrub: adopted })
 }
 
-/** Returns the part of a `link-accept` from which a new member learns, before it serves, what it must refuse. */
+/** Returns the part of a `link-accept` that tells a new member which keys it must refuse. */
 // Mutant: joiner-not-told-of-differences
 export function scrubFindingsForLink({ store, self }: Replica): { readonly scrub?: ScrubProgress } {
   const { scrub } = store.meta
   if (scrub === undefined || (scrub.copiesFrom === undefined && scrub.differences.length === 0)) return {}
-  // A joiner that has handed a row over learns here that it has arrived, long before the next comparison.
+  // This replica adds itself as a witness of each right row that it has. A joiner that has offered such a row
+  // thus learns of its arrival long before the next comparison.
   const differences = scrub.differences.map((difference) => {
     const { witnesses = [] } = difference
     return !witnesses.includes(self) && hasRightRow(store, difference)
@@ -80,13 +81,13 @@ export function mayHoldOnlyGoodCopy(
   return differences.some(isOnlyHere) || refusedRanges.some((range) => isOnlyHolder(range, self))
 }
 
-/** Whether a copy of keys that has reached this seq may hold a row that a scrub has since found to differ. */
+/** Whether a copy that is up to date until `seq` may hold a row that a scrub has since found to differ. */
 // Mutant: copies-outlive-differences
 export function mayCopyHoldWrongRow({ store }: Replica, seq: Seq): boolean {
   return seq < (store.meta.scrub?.copiesFrom ?? 0)
 }
 
-/** Asks the other members for the last listed row that is stale here, and that one of them has. */
+/** Requests one row from another member: the last listed row that is stale here and right there. */
 export function requestRightRow(replica: Replica, out: ReplicaOutbox): void {
   const { store, config, serving } = replica
   if (store.refused.size === 0 || config === null || !serving) return
@@ -104,7 +105,7 @@ export function requestRightRow(replica: Replica, out: ReplicaOutbox): void {
 // Mutant: joiner-keeps-newest-row-to-itself
 export function offerRightRows(replica: Replica, { differences }: ScrubProgress, out: ReplicaOutbox): void {
   const { store, config, log } = replica
-  // Release 0.4.0 would take such a row for the reply of a serving member.
+  // Release 0.4.0 would mistake such a row for the reply of a serving member.
   if (config === null || mayGoBackToRelease04(config)) return
   for (const { table, row, rightDigest, witnesses } of differences) {
     const { key } = row

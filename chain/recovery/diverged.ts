@@ -1,7 +1,7 @@
 /**
  * A joiner may have writes that its chain lacks, for example because another member has gone on alone with a
- * log that was cut short. It must not stay out, or the chain would stay short. So it keeps its store and those
- * entries aside for the operator, and then joins by a snapshot (docs/internals/failover.md).
+ * log that was cut short. It must not stay out, or the chain would stay short. So it keeps its store and
+ * those entries aside for the operator, and then joins by a snapshot (docs/internals/failover.md).
  */
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
 import type { Entry } from '../../protocol/entry.ts'

@@ -20,7 +20,7 @@ export const WHOLE_STORE = 'whole store'
 const ROWS_PER_STEP = 512
 const STEPS_PER_TICK = 8
 
-/** Begins the recount of this name anew. The rows that pass `includes` also get a count of their own. */
+/** Begins or restarts the recount with this name. Rows that pass `includes` are also counted separately. */
 export function beginRecount(replica: Replica, name: string, includes?: (key: Key) => boolean): void {
   const part = includes === undefined ? null : { includes, rows: 0 }
   replica.recounts.set(name, { after: null, rows: 0, isComplete: false, part })
@@ -47,7 +47,7 @@ export function continueRecounts(replica: Replica, out: ReplicaOutbox): void {
 
 /**
  * Counts the rows that a scan has just found after the key `after`, if they continue the recount. An empty
- * scan ends it. If rows are missing then, this replica is damaged, and copies its store to nobody.
+ * scan ends the recount. If rows are missing then, this replica is damaged, and no longer sends snapshots.
  */
 export function addScannedRows(
   replica: Replica,

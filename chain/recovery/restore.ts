@@ -32,9 +32,9 @@ interface Replayed {
 
 /**
  * Restores a new replica from the `records` of its log on disk, oldest first. Entries above the last known
- * commit point are restored as dirty, because the tail may have committed them (docs/internals/PROTOCOL.md, trap 10).
- * If the replica joins the chain again, it drops those that its predecessor lacks. If it was the last serving
- * member, it keeps them all.
+ * commit point are restored as dirty, because the tail may have committed them (docs/internals/PROTOCOL.md,
+ * trap 10). If the replica joins the chain again, it drops those that its predecessor lacks. If it was the
+ * last serving member, it keeps them all.
  *
  * If log and store do not match, the replica keeps its rows only to compare them in a snapshot. Such a store
  * never counts as a copy, and neither does one whose snapshot was interrupted. So the manager cannot restart
@@ -79,11 +79,12 @@ export function restoreReplica(
 }
 
 /**
- * Treats a store as damaged if it lacks entries that the log has dropped. The log drops only what the store has
- * synced, so the store was deleted or set back. What is left may be the last copy, and is kept aside.
+ * Treats a store as damaged if it lacks entries that the log has dropped. The log drops only what is
+ * durable in the store, so the store was deleted or rolled back. What is left may be the last copy, and is
+ * set aside.
  *
- * A crash at the beginning of a snapshot leaves such a gap without any damage. The log then has a `reset`, and
- * no membership after it.
+ * A crash at the beginning of a snapshot leaves such a gap without any damage. The log then has a `reset`,
+ * and no membership after it.
  */
 function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: ReplicaOutbox): void {
   const { base, batches, memberEpoch } = replayed
@@ -103,7 +104,7 @@ function setAsideIfStoreLostEntries(replica: Replica, replayed: Replayed, out: R
 /** Empties a damaged replica that is not a member, and that its chain no longer needs. */
 export function discardDamagedData(replica: Replica, out: ReplicaOutbox): void {
   if (mayHoldOnlyGoodCopy(replica, replica.store.meta.scrub, out)) {
-    // Only the operator deletes a store that lies aside for this cause.
+    // A store that is set aside as `diverged` stays on the disk until the operator deletes it.
     if (out.setStoreAside?.('diverged') === false) return
   } else {
     out.note('deletes its damaged data, because other servers have taken its place')
@@ -209,8 +210,9 @@ function fillGap(batches: EntryBatch[], before: Seq): void {
 }
 
 /**
- * Appends to the in-memory log the recovered entries that the store has not applied yet. @returns false if
- * there is a gap between the store and these entries, or if they disagree.
+ * Fills the in-memory log with the replayed entries. Those that the store has applied count as committed.
+ *
+ * @returns false if there is a gap between the store and these entries, or if they disagree.
  */
 function appendReplayed(
   replica: Replica,
@@ -234,7 +236,7 @@ function appendReplayed(
     return true
   }
   const positionBeforeFirst = positionBefore(first, base)
-  // If the position before it is unknown, the first entry becomes the base, unless the store lacks it.
+  // If the position before the first entry is unknown, that entry becomes the base, if the store has it.
   const isAfterStore = (positionBeforeFirst ?? first).seq > applied.seq
   if (isAfterStore && (first.seq !== applied.seq + 1 || first.epoch < applied.epoch)) return false
   log.reset(isAfterStore ? applied : (positionBeforeFirst ?? first))
@@ -244,7 +246,7 @@ function appendReplayed(
   return true
 }
 
-/** Returns the position before the first recovered entry, or null if it is not known. */
+/** Returns the position before the first replayed entry, or null if it is not known. */
 function positionBefore(first: LogPosition, base: LogPosition | null): LogPosition | null {
   if (base !== null && base.seq === first.seq - 1) return base
   return first.seq === 1 ? EMPTY_LOG_POSITION : null

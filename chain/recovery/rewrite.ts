@@ -3,8 +3,8 @@ import type { ReplicaOutbox, WriteAheadLogRecord } from '../events.ts'
 import type { Replica } from '../state.ts'
 
 /**
- * Writes a *rewrite*, which is a `truncate` or `reset` record, to the write-ahead log. The replica then ignores
- * the end of any disk sync that does not include this record, because such a sync describes the old log.
+ * Writes a *rewrite*, which is a `truncate` or `reset` record, to the write-ahead log. The replica then
+ * ignores each `durable` event that does not cover this record, because such an event describes the old log.
  */
 export function persistRewrite(
   replica: Replica,

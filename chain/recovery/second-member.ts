@@ -1,8 +1,9 @@
 /**
  * How a chain that was down as a whole comes back (docs/internals/failover.md). The manager chooses one of
- * its last members, the *restorer*. It *stands by* until a second one has its log and the manager knows that.
- * It takes no write and commits nothing, because a second outage would leave one disk to be trusted. It
- * answers no read either, because it cannot know which of its dirty entries were acknowledged.
+ * its last members, the *restorer*. The restorer *stands by* until the manager knows that a second member has
+ * copied its log. It takes no write and commits nothing, because after a second outage only one disk would
+ * have these writes. It answers no read either, because it cannot know which of its dirty entries were
+ * acknowledged.
  */
 import { awaitsSecondMember } from '../../protocol/chain-config.ts'
 import { asSeq } from '../../protocol/ids.ts'
@@ -23,7 +24,7 @@ export function serveOrStandBy(replica: Replica): void {
  * an old copy could outrank what this member goes on to commit:
  * 1. n1 has entry 8 of epoch 3, and n2 has another entry 8 of epoch 5. Neither has committed.
  * 2. n1 restores the chain with n3. Its entry commits, and n2 drops its own.
- * 3. After the next outage, n2 is set back to an old copy. Its last entry has the higher epoch.
+ * 3. After the next outage, n2's disk is rolled back. Its old entry 8 has the higher epoch, and wins.
  */
 // Mutant: restorer-logs-nothing
 export function logFirstEntryOfRestorer(replica: Replica, out: ReplicaOutbox): void {
@@ -34,6 +35,6 @@ export function logFirstEntryOfRestorer(replica: Replica, out: ReplicaOutbox): v
   if (entry !== null) persistNewEntries(replica, log.push(entry, replica.nowMs), out)
 }
 
-/** Whether a replica may hand off. One that restores its chain must have its empty entry on the disk first. */
+/** Whether a replica may accept a downstream link. A restorer's empty entry must be durable first. */
 export const mayLinkDownstream = (replica: Replica): boolean =>
   replica.serving || (replica.standsBy && replica.walDurable >= replica.log.last)

@@ -22,7 +22,7 @@ import type { IncomingSnapshot, SnapshotPage } from './snapshot-state.ts'
 
 type LinkAccept = Extract<ChainMessage, { type: 'link-accept' }>
 
-/** More than one range per iteration lets the number in flight grow. Many would make the iteration slow. */
+/** With more than one range per iteration, the ranges in flight can grow in number. Many would be slow. */
 const RANGES_PER_ITERATION = 2
 
 /** Returns the state of a snapshot that a restart has interrupted. It goes on with the next link. */
@@ -56,7 +56,7 @@ export const continuesSnapshot = ({ keptRows }: LinkAccept): boolean =>
   keptRows !== undefined && keptRows.rightUpTo !== null
 
 /**
- * Prepares for the pages of a new link. Unless they continue a snapshot, no row counts as right from now on.
+ * Prepares for the pages of a new link. Unless they continue a snapshot, no stored row is trusted any more.
  */
 export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: ReplicaOutbox): void {
   const { upstream, incoming: before, store } = replica
@@ -75,7 +75,7 @@ export function expectSnapshotPages(replica: Replica, accept: LinkAccept, out: R
   replica.recounts.clear()
   replica.lacksRows = false
   if (accept.keptRows === undefined) store.clear()
-  // The metadata changes first, because a batch of the store may end between any two calls.
+  // The metadata changes first, because a crash may keep the store's earlier calls and lose the later ones.
   // Mutant: old-progress-trusted
   const snapshotProgress = null
   store.setMeta({ receivingSnapshot: true, snapshotProgress, memberEpoch: NO_EPOCH, applied: accept.from })
@@ -120,7 +120,7 @@ function storePage({ store, nowMs }: Replica, incoming: IncomingSnapshot, page: 
 
 /**
  * Confirms the pages that are in the store, and describes the next range. Called when an iteration ends. The
- * sender has only a few unconfirmed pages in flight, so it waits for a disk that is slower than itself.
+ * sender has only a few unconfirmed pages in flight, so it waits if the receiver's disk is slow.
  */
 export function askForMorePages(replica: Replica, out: ReplicaOutbox): void {
   const { incoming, upstream, config, store, limits } = replica

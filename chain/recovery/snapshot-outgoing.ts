@@ -24,7 +24,7 @@ type PageContent = Pick<SnapshotPage, 'items' | 'sessions' | 'done' | 'compared'
 export const ROWS_PER_PAGE = 2048
 /** Pages are smaller while clients use the replica, because their requests wait while a page is read. */
 const ROWS_PER_BUSY_PAGE = 512
-/** A receiver without rows describes no range. Its whole store counts as this one. */
+/** A receiver without rows describes no range. The sender compares with this one, which covers all keys. */
 const EMPTY_RANGE = { until: null, fingerprints: new Uint8Array(0) }
 
 export const beginOutgoingSnapshot = (replica: Replica, { keptRows }: LinkAccept): OutgoingSnapshot => ({
@@ -84,7 +84,7 @@ export function sendSnapshotPages(replica: Replica, out: ReplicaOutbox): void {
   }
 }
 
-/** Reads a page, and moves the cursor behind it. If it meets a damaged row, nothing has changed. */
+/** Reads a page, and moves the cursor past it. If a damaged row makes this throw, nothing has changed. */
 function readNextPage({ store, limits }: Replica, snapshot: OutgoingSnapshot): PageContent {
   const { sent: from, ranges } = snapshot
   const bytesMax = limits.snapshotPageBytes
@@ -116,7 +116,7 @@ export function onSnapshotReply(
   if (downstream?.server !== from || downstream.attempt !== message.attempt || !snapshot) return
   downstream.heardAt = replica.nowMs
   if (message.type === 'snapshot-range') {
-    // After a lost range, the pages end. The receiver then links again.
+    // A range was lost, so ignore all later ones. The receiver notices that the pages stop, and links again.
     if (message.range !== snapshot.nextRange) return
     snapshot.nextRange++
     snapshot.ranges?.push(message)

@@ -30,7 +30,7 @@ export function endOfSnapshotPause({ downstream, nowMs }: Replica): Millis | nul
   return asMillis(Math.max(snapshot.pausedUntil, nowMs + 1)) // a timer cannot be shorter
 }
 
-/** A shorter round trip than this cannot be told from the time that a message waits in a busy server. */
+/** The least round trip of a far joiner. A shorter one may be only the waiting time in a busy server. */
 const FAR_MS = 10
 
 /**
@@ -60,7 +60,7 @@ export const handledRequestCount = ({ counters, log }: Replica): number =>
 const PAUSE_MS_MAX = 500
 /** Each client request adds this much pause. So 2,000 requests per second count as a full load. */
 const PAUSE_MS_PER_REQUEST = 0.5
-/** The least cost of a page. A smaller measurement is an error in the distance. */
+/** The least cost of a page. A smaller measurement means that the distance was overestimated. */
 const WORK_MS_MIN = 0.5
 /** The weight of the newest measurement in the moving average of a page's cost. */
 const SAMPLE_WEIGHT = 0.25
@@ -72,7 +72,7 @@ const SAMPLE_WEIGHT = 0.25
  * `owedPauseMs`, because a busy client sends its reads to each replica in bursts.
  *
  * The cost of a page (`workMs`) is estimated from its round trip. That covers this server, the network, and
- * the joiner, which may run on the same machine. For a distant joiner, the network's latency (`distanceMs`)
+ * the joiner, which may run on the same machine. For a far joiner, the network's latency (`distanceMs`)
  * is subtracted, and several pages may be in flight. So it gets as many pages per second as a near one.
  */
 export function updatePaceAfterConfirmation(
@@ -103,7 +103,7 @@ export function updatePaceAfterConfirmation(
   snapshot.pausedUntil = asMillis(Math.min(nextAt, nowMs + PAUSE_MS_MAX))
 }
 
-/** Adds the cost of these confirmed pages to the moving average for a distant joiner. */
+/** Adds the cost of these confirmed pages to the moving average for a far joiner. */
 function updateAverageWorkMs(
   snapshot: OutgoingSnapshot,
   pages: readonly SentSnapshotPage[],

@@ -12,7 +12,7 @@ export const NEEDS_SNAPSHOT = -1
 export const NEEDS_SNAPSHOT_AFTER_RECOUNT = -2
 
 /**
- * How much of the store has been sent: first its keys, then its client sessions, each with its oldest results
+ * How much of the store has been sent: first its keys, then its client sessions, each with its oldest origins
  * first.
  */
 export interface SnapshotCursor {
@@ -21,13 +21,14 @@ export interface SnapshotCursor {
   readonly keysDone: boolean
   /** The last client session that was sent. */
   readonly session: SessionId
-  /** If that session was sent only in part, the seq of its last result that was sent. Otherwise null. */
+  /** If that session was sent only in part, the seq of its last origin that was sent. Otherwise null. */
   readonly partlySentUpTo: Seq | null
 }
 
 /** A snapshot that is being sent over one link. After a break, the receiver says where to go on. */
 export interface OutgoingSnapshot {
   sent: SnapshotCursor
+  /** Whether the last page has been sent. */
   sentLast: boolean
   nextPage: number
   /** The receiver's ranges that are not answered yet, in the order of their keys. Null if it has no rows. */
@@ -50,7 +51,7 @@ export interface OutgoingSnapshot {
   /** The next page is not sent before this time, which leaves time for clients. */
   pausedUntil: Millis
   /**
-   * While the snapshot pauses between two pages, new entries for the receiver are collected until this time,
+   * While the snapshot pauses between two pages, new entries for the receiver are gathered until this time,
    * and are then sent in one message.
    */
   gathersUntil: Millis
@@ -75,7 +76,7 @@ export interface IncomingSnapshot {
   state: 'copying' | 'miscounted' | 'complete' | 'flushing'
   /** Whether the sender's previous snapshot was miscounted, so that it has recounted its rows since. */
   readonly isSecondTry: boolean
-  /** Whether a damaged store was set aside for this snapshot, so that its end clears the mark. */
+  /** Whether a damaged store was set aside for this snapshot, so that its end clears `Replica.damage`. */
   isRebuild: boolean
   /** The ranges of its own rows that this replica has described. Null if the sender sends all rows. */
   readonly described: DescribedRanges | null

@@ -56,7 +56,7 @@ export interface RowChecksum {
   readonly checksum: number
 }
 
-/** The keys that begin with `prefix` and are greater than `after` in byte order. */
+/** Selects the keys that begin with `prefix` and are greater than `after` in byte order. */
 export interface ScanOptions {
   readonly prefix: Key
   readonly after: Key | null
@@ -93,8 +93,8 @@ export interface StoreMeta {
   /** The running or the last scrub. Absent if the store knows of none. */
   readonly scrub?: ScrubProgress
   /**
-   * How many items the running scrub has found so far. The store adjusts the count whenever it adds or deletes
-   * an item among them, so that the count can be compared with `rowCount` at the end.
+   * How many items the running scrub has found so far. The store adjusts the count whenever it adds or
+   * deletes an item among them, so that the count can be compared with `rowCount` at the end.
    */
   readonly countedRows?: CountedRows | null
   /** The rows whose values were found damaged, so that their repair goes on after a restart. */
@@ -133,8 +133,7 @@ export class DamagedRowError extends Error {
  * `storage/lmdb/lmdb-store.ts`). The LMDB and the in-memory implementation pass the same tests.
  *
  * The reads of items, expiries and sessions throw a {@link DamagedRowError} rather than return or skip a
- * damaged row.
- * `apply` and `putSnapshotItem` never throw it: they trust nothing of a damaged row, and overwrite it.
+ * damaged row. `apply` and `putSnapshotItem` never throw that error: they overwrite a damaged row.
  */
 export interface CleanStore {
   get(key: Key): VersionedValue | null
@@ -169,7 +168,7 @@ export interface CleanStore {
   setMeta(meta: Partial<StoreMeta>): void
   readonly meta: StoreMeta
   /**
-   * Returns the keys whose `expiresAtWallMs` is > 0 and <= `wallMs`, soonest first, at most `limit`.
+   * Returns up to `limit` keys that expire at `wallMs` or earlier, soonest first.
    *
    * @param from - the first pair that may be returned. Default: the soonest one.
    */
@@ -177,20 +176,20 @@ export interface CleanStore {
   session(session: SessionId): ClientSessionRecord | null
   /** Returns a live view of a session's results. It is valid only until the next entry is applied. */
   results(session: SessionId): SessionWriteResults | null
-  /** Session ids greater than `after`, ascending, at most `limit`: for snapshots. */
+  /** Returns up to `limit` sessions whose ids are greater than `after`, in ascending order. */
   sessionsAfter(after: SessionId, limit: number): ClientSessionRecord[]
   /**
-   * Checks the file's rows of the sessions from `after` to `upTo`. Other methods read sessions and the position
-   * from memory. If `upTo` is null, it checks all further sessions, and the position.
+   * Checks the file's rows of the sessions from `after` to `upTo`. Other methods read sessions and
+   * `meta.applied` from memory. If `upTo` is null, this checks all further sessions, and `meta.applied`.
    *
-   * @throws {DamagedRowError} unless only the values of sessions are damaged. The store just reports those.
+   * @throws {DamagedRowError} if it finds damage. A session whose value alone is damaged is only reported.
    */
   checkStoredSessions?(range: { after: SessionId; upTo: SessionId | null }): void
   /** Number of keys that clients see. */
   readonly keyCount: number
   /**
-   * Number of all items, also the parts of collections. It is counted as they are written, and kept apart
-   * from them. So it shows whether a copy of the whole store is complete.
+   * Number of all items, including the parts of collections. The count is updated with each write, and stored
+   * separately. So it shows whether a copy of the whole store is complete.
    */
   readonly rowCount: number
   /** The disk space used by keys and values, if the store knows it. */

@@ -10,33 +10,33 @@ export const expiresBefore = (a: ExpiryIndexEntry, b: ExpiryIndexEntry) =>
 
 /** An index in memory of the keys that have a time to live, ordered by their expiry times. */
 export class ExpiryIndex {
-  readonly #current = new Map<Key, ExpiryIndexEntry>()
+  readonly #byKey = new Map<Key, ExpiryIndexEntry>()
   readonly #sorted = new SortedList(expiresBefore)
 
   /** Sets when `key` expires. `NEVER_EXPIRES` removes it from the index. */
   set(key: Key, at: Millis): void {
-    const old = this.#current.get(key)
+    const old = this.#byKey.get(key)
     if (at === (old?.at ?? NEVER_EXPIRES)) return
     if (old !== undefined) this.#sorted.delete(old)
     if (at === NEVER_EXPIRES) {
-      this.#current.delete(key)
+      this.#byKey.delete(key)
       return
     }
-    const due = { key, at }
-    this.#current.set(key, due)
-    this.#sorted.add(due)
+    const entry = { key, at }
+    this.#byKey.set(key, entry)
+    this.#sorted.add(entry)
   }
 
   clear(): void {
-    this.#current.clear()
+    this.#byKey.clear()
     this.#sorted.clear()
   }
 
   /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
   *until(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
-    for (const due of this.#sorted.from(from)) {
-      if (due.at > wallMs) return
-      yield due
+    for (const entry of this.#sorted.from(from)) {
+      if (entry.at > wallMs) return
+      yield entry
     }
   }
 }

@@ -40,7 +40,7 @@ export class DifferingKeyError extends DamagedRowError {
 }
 
 export class GuardedStore implements CleanStore {
-  /** This store refuses nothing. Use it to compare and count rows, and never to answer a request. */
+  /** The wrapped store, which refuses nothing. Use it to compare and count rows, never for a request. */
   readonly unguarded: CleanStore
   #listed: ReadonlyMap<Key, ScrubDifference>
   #refusedRanges: readonly RefusedRange[]

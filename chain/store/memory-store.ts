@@ -195,8 +195,8 @@ export class MemoryStore implements CleanStore {
 }
 
 /**
- * Copies a value if it is a part of a batch or a page, which would otherwise stay in memory for as long as
- * the value.
+ * Copies a value that fills less than half of its buffer. That buffer is a whole batch or page, which would
+ * otherwise stay in memory for as long as the value.
  */
 const ownCopyOf = (value: Uint8Array): Uint8Array =>
   value.buffer.byteLength > 2 * value.length ? new Uint8Array(value) : value

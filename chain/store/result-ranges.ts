@@ -66,7 +66,7 @@ export class ResultRanges {
     else this.#ranges.splice(index, 0, { seq, origin, from, to })
   }
 
-  /** Deletes the results of the requests from `from` up to `to`. */
+  /** Deletes the results of the requests from `from` up to but excluding `to`. */
   delete(from: number, to: number): void {
     const ranges = this.#ranges
     for (let index = this.#indexOf(from); index < ranges.length; ) {
@@ -74,6 +74,7 @@ export class ResultRanges {
       if (range.from >= to) return
       if (range.from >= from) this.#shorten(index, Math.min(to, range.to) - range.from)
       else {
+        // Split off the part before `from`, which stays. The next pass shortens the rest.
         ranges.splice(index++, 0, { ...range, to: from })
         range.from = from
       }

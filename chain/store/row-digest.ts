@@ -4,13 +4,14 @@ import type { Key } from '../../protocol/ids.ts'
 const float = new DataView(new ArrayBuffer(8))
 
 /**
- * A 53-bit hash of a sequence of fields, from two lanes with the rounds of MurmurHash3 and xxHash. It detects
- * accidents, not attacks. Each field includes its length, so bytes cannot move from one field to the next.
+ * A 53-bit hash of a sequence of fields, made of two 32-bit hashes with the rounds of MurmurHash3 and xxHash.
+ * It detects accidents, not attacks. Each field includes its length, so bytes cannot move between fields.
  */
 export class RowDigest {
   #a = 0
   #b = 0
 
+  /** All 32 bits of the first hash, followed by the upper 21 bits of the second. */
   get value(): number {
     return (this.#a >>> 0) * 2 ** 21 + (this.#b >>> 11)
   }
@@ -35,14 +36,14 @@ export class RowDigest {
   addBytes(bytes: Uint8Array): void {
     this.#add(bytes.length)
     const words = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-    // This loop is most of a scrub's CPU time, so it keeps the lanes in local variables.
+    // This loop is most of a scrub's CPU time, so it keeps the two hashes in local variables.
     let a = this.#a
     let b = this.#b
     let i = 0
     for (const end = bytes.length - 4; i <= end; i += 4) {
       const word = words.getInt32(i, true)
-      a = mixFirstLane(a, word)
-      b = mixSecondLane(b, word)
+      a = mixMurmur(a, word)
+      b = mixXxHash(b, word)
     }
     this.#a = a
     this.#b = b
@@ -50,13 +51,14 @@ export class RowDigest {
   }
 
   #add(word: number): void {
-    this.#a = mixFirstLane(this.#a, word)
-    this.#b = mixSecondLane(this.#b, word)
+    this.#a = mixMurmur(this.#a, word)
+    this.#b = mixXxHash(this.#b, word)
   }
 }
 
 /** A row of any table. `content` is the value of an item, or the owner of a session. */
 export interface DigestedRow {
+  /** The time in the expiry index, the id of a session, or 0 for an item. */
   readonly number: number
   readonly key: Key
   readonly version: number
@@ -83,10 +85,10 @@ export const digestOfItem = (key: Key, item: VersionedValue | null): number =>
 
 const rotate = (word: number, bits: number): number => (word << bits) | (word >>> (32 - bits))
 
-function mixFirstLane(lane: number, word: number): number {
+function mixMurmur(hash: number, word: number): number {
   const mixed = Math.imul(rotate(Math.imul(word, 0xcc9e2d51), 15), 0x1b873593)
-  return (Math.imul(rotate(lane ^ mixed, 13), 5) + 0xe6546b64) | 0
+  return (Math.imul(rotate(hash ^ mixed, 13), 5) + 0xe6546b64) | 0
 }
 
-const mixSecondLane = (lane: number, word: number): number =>
-  Math.imul(rotate((lane + Math.imul(word, 0x85ebca77)) | 0, 13), 0x9e3779b1)
+const mixXxHash = (hash: number, word: number): number =>
+  Math.imul(rotate((hash + Math.imul(word, 0x85ebca77)) | 0, 13), 0x9e3779b1)

@@ -49,32 +49,32 @@ export class SessionTable {
   }
 
   /**
-   * Applies the changes to client sessions of a run of `count` entries (see `BatchVisitor`), and calls
-   * `onTouched` for each changed session. A session that came from a snapshot may already include some of the
-   * entries, which are then skipped.
+   * Applies a run of `count` entries (see `BatchVisitor`) to the client sessions, and calls `onChanged` for
+   * each changed session. A session that came from a snapshot may already include some of the entries, which
+   * are then skipped.
    */
   apply(
     { seq, origin, sessions }: EntryHeader,
     count: number,
-    onTouched?: (session: SessionId) => void,
+    onChanged?: (session: SessionId) => void,
   ): void {
     const opened = sessions?.opens === true ? asSessionId(seq) : null
     const isNew = opened !== null && !this.#sessions.has(opened)
     const created = isNew ? this.#open(opened, sessions?.owner) : null
-    if (opened !== null) onTouched?.(opened)
+    if (opened !== null) onChanged?.(opened)
     if (origin !== null) {
       const buffer = this.#sessions.get(origin.session) ?? this.#open(origin.session)
       const before = buffer.memoryBytes
       buffer.apply(seq, origin, count)
       this.#addUsage(buffer.owner, 0, buffer.memoryBytes - before)
-      onTouched?.(origin.session)
+      onChanged?.(origin.session)
     }
-    // Set this only now. The opening entry may have a result too, and `apply` skips entries up to `lastSeq`.
+    // Set this last: the opening entry may have a result, and `buffer.apply` skips entries up to `lastSeq`.
     if (created !== null) created.lastSeq = seq
     if (sessions?.expired === undefined) return
     for (const expired of sessions.expired) {
       this.#delete(expired)
-      onTouched?.(expired)
+      onChanged?.(expired)
     }
   }
 

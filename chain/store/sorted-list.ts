@@ -57,8 +57,8 @@ export class SortedList<Item> {
 }
 
 /**
- * Counts, by binary search, the indexes below `count` for which a condition holds. They must form a prefix of
- * the range.
+ * Counts, by binary search, the indexes below `count` for which a condition holds. These indexes must come
+ * before all others.
  */
 function countWhile(count: number, holds: (index: number) => boolean): number {
   let low = 0

@@ -24,6 +24,8 @@ import {
 import { openImportInput } from '../records/input.ts'
 import { spoolToTempFile } from '../records/temp-file.ts'
 
+const READ_CHUNK_BYTES = 512 * 1024
+
 export interface BackupInput {
   readonly name: string
   /** Null for a pipe, whose size is not known. */
@@ -47,7 +49,7 @@ export async function openBackup(path: string, { isReadTwice = false } = {}): Pr
   }
   if (file === null && !isReadTwice) return { name, bytes: null, read: () => skipBytes(start, chunks) }
   const fd = file?.fd ?? (await spoolToTempFile(chunks))
-  const options = { fd, start, autoClose: false, highWaterMark: 512 * 1024 }
+  const options = { fd, start, autoClose: false, highWaterMark: READ_CHUNK_BYTES }
   return { name, bytes: fstatSync(fd).size, read: () => createReadStream('', options) }
 }
 
@@ -59,13 +61,13 @@ async function* skipBytes(count: number, chunks: AsyncIterable<Buffer>): AsyncGe
   }
 }
 
-/** Says which znodes a backup lacks, or returns null. The text continues a sentence that begins with its name. */
+/** Says which znodes a backup lacks, or returns null. The caller puts the backup's name before the text. */
 export function describeMissingParts({ znodes, znodesLeftOut = 0 }: BackupHeader): string | null {
   if (znodes === undefined) return 'has only keys: it lacks the users, settings and znodes'
   return znodesLeftOut === 0 ? null : `lacks ${znodesLeftOut} znodes that could not be read`
 }
 
-/** Lists why a backup's data may be wrong. Each text continues a sentence that begins with the backup's name. */
+/** Lists why a backup's data may be wrong. The caller puts the backup's name before each text. */
 export function describeBackupWarnings({
   isStale,
   chainsLeftOut = [],
@@ -87,7 +89,7 @@ export function describeBackupWarnings({
   return warnings
 }
 
-/** Whether a backup lacks nothing, and has every write that was acknowledged before it began. */
+/** Whether a backup is *whole*: it lacks nothing, and has every write acknowledged before it began. */
 export const isWholeBackup = (header: BackupHeader): boolean =>
   describeMissingParts(header) === null && describeBackupWarnings(header).length === 0
 
@@ -111,7 +113,7 @@ export interface BackupSummary {
 export const countBackupKeys = (chains: readonly BackupChainHeader[]): number =>
   chains.reduce((sum, { keys }) => sum + keys, 0)
 
-interface BackupVisitor {
+interface BackupReadCallbacks {
   /** Called with the number of bytes that were read. */
   readonly onBytes?: (count: number) => void
   readonly onKeys?: (count: number) => void
@@ -119,19 +121,19 @@ interface BackupVisitor {
 }
 
 /**
- * Reads a whole backup and checks all of it: checksums, counts, the SHA-256, and that nothing is missing.
+ * Reads a backup to its end, and checks its checksums, its counts, its SHA-256, and that nothing is missing.
  * @throws {BackupDamagedError} with a message that says what is wrong, and where.
  */
 export async function readAndVerifyBackup(
   input: BackupInput,
-  { onBytes, onKeys, onBlock }: BackupVisitor = {},
+  { onBytes, onKeys, onBlock }: BackupReadCallbacks = {},
 ): Promise<BackupSummary> {
   const checker = new BlockSequenceChecker()
   const hash = createHash('sha256').update(BACKUP_MAGIC_BYTES)
   let bytes = BACKUP_MAGIC_BYTES.length
   try {
     for await (const block of readBlocks(input.read(), BACKUP_MAGIC_BYTES.length)) {
-      const keys = checker.take(block, () => hash.copy().digest('hex'))
+      const keys = checker.check(block, () => hash.copy().digest('hex'))
       if (keys > 0) onKeys?.(keys)
       hash.update(block.bytes)
       bytes += block.bytes.length
@@ -159,8 +161,8 @@ class BlockSequenceChecker {
   #znodeCount = 0
   #trailer: BackupTrailer | null = null
 
-  /** @returns the number of keys in the block. */
-  take(block: BackupBlock, sha256: () => string): number {
+  /** Checks the next block, and returns the number of keys in it. */
+  check(block: BackupBlock, sha256: () => string): number {
     if (this.#trailer !== null) throw new BackupDamagedError('there is data after its end')
     const expectsHeader = this.#header === null
     if ((block.type === 'head') !== expectsHeader)
@@ -204,8 +206,8 @@ class BlockSequenceChecker {
   }
 
   finish(): Omit<BackupSummary, 'bytes'> {
-    const missing = this.#header?.chains.filter((name) => !this.#chains.some(({ chain }) => chain === name))
-    if (this.#header === null || this.#trailer === null || missing?.length !== 0)
+    const wasRead = (name: string) => this.#chains.some(({ chain }) => chain === name)
+    if (this.#header === null || this.#trailer === null || !this.#header.chains.every(wasRead))
       throw new BackupDamagedError('it has no end: it is incomplete')
     if (this.#znodeCount !== (this.#header.znodes ?? 0))
       throw new BackupDamagedError(

@@ -35,6 +35,7 @@ import {
 import { writeToStdout } from '../output/print.ts'
 import { openTempFile } from '../records/temp-file.ts'
 
+/** The words with which an error message names what could not be written. */
 const CONTENT = 'the backup'
 
 /**
@@ -52,7 +53,7 @@ export const namesDirectory = (path: string): boolean =>
 /** Matches the names that `resolveBackupPath` chooses. They sort by time. */
 export const DATED_BACKUP_NAME = /^catenary-\d{8}T\d{6}Z\.backup$/
 
-/** Whether a delivered backup is in a file. The reader of a pipe may still lose it, and so may a device. */
+/** Whether `path` leads to a regular file. A backup that went to a pipe or a device may not be stored. */
 export const isStoredInFile = (path: string): boolean =>
   (path === '-' ? fstatSync(STDOUT_FD) : statOf(path))?.isFile() === true
 
@@ -70,7 +71,7 @@ export class BackupWriter {
   readonly #destination: Destination
   #hash: Hash = createHash('sha256')
   #offset = 0
-  /** The size of the draft. After `rewind`, it is greater than `#offset`. */
+  /** The size of the draft. After `rewind`, it may be greater than `#offset`. */
   #size = 0
   #items = 0
   /** The point in the file at which the current chain begins (see `rewind`). */
@@ -106,7 +107,7 @@ export class BackupWriter {
   write(bytes: Uint8Array): void {
     const { fd } = this.#destination
     this.#hash.update(bytes)
-    // A disk that fills takes a part of the bytes without an error. Only the next write fails.
+    // If the disk fills up, a write stores only some of the bytes and succeeds. Only the next write fails.
     for (let done = 0; done < bytes.length; )
       done += tryWrite(this.#destination, () =>
         writeSync(fd, bytes, done, bytes.length - done, this.#offset + done),
@@ -131,18 +132,18 @@ export class BackupWriter {
     this.#hash = this.#rewindPoint.hash.copy()
   }
 
-  /** Writes the trailer of the backup, and delivers it. */
+  /** Writes the trailer, and then gives the file its final name or sends the backup into the pipe. */
   async finish(): Promise<BackupTrailer> {
     const { fd } = this.#destination
     const trailer: BackupTrailer = { items: this.#items, sha256: this.#hash.copy().digest('hex') }
     this.write(encodeJsonBlock('end', trailer))
-    // Mounts of object stores cannot truncate, so do not ask for it without need.
+    // A mounted object store cannot truncate files, so truncate only if a rewind has left bytes behind.
     if (this.#size > this.#offset) tryWrite(this.#destination, () => ftruncateSync(fd, this.#offset))
     await this.#destination.finish()
     return trailer
   }
 
-  /** Call this in any case. It removes an incomplete file. */
+  /** Removes the draft if it is incomplete. Call this after a success, too. */
   close(): void {
     this.#destination.close()
   }
@@ -169,6 +170,6 @@ function openStream(path: string): Destination {
       tryWrite(name, () => syncIfPossible(out))
       if (out !== STDOUT_FD) tryWrite(name, () => closeSync(out))
     },
-    close: () => ftruncateSync(fd, 0),
+    close: () => ftruncateSync(fd, 0), // the file has no name, so this frees its disk space
   }
 }

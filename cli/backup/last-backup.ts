@@ -1,6 +1,6 @@
 /**
- * Records the time of the last whole backup in the cluster's options. Every server watches those and keeps
- * them on its disk, and a restore does not copy this field. Release 0.4.0 ignores it.
+ * Records the time of the last whole backup in the cluster's options. Every server watches the options and
+ * keeps them on its disk. A restore does not copy this field, and release 0.4.0 ignores it.
  */
 
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
@@ -10,12 +10,12 @@ import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import { discoverCluster } from '../connection/discover-cluster.ts'
 import type { ClusterTarget } from '../connection/target.ts'
 
-/** An election may break a connection. The record is safe to write twice. */
+/** The write is retried because an election may break the connection. Writing the time twice is safe. */
 const TRIES_MAX = 3
 
 /**
  * Records a whole backup that is durable. It looks for the coordinators anew, because a backup may take hours.
- * @throws if they do not answer within the target's timeout.
+ * @throws if the coordinators do not answer within the target's timeout.
  */
 export async function recordBackup(target: ClusterTarget, header: BackupHeader): Promise<void> {
   for (let tries = 1; ; tries++) {

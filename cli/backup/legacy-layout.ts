@@ -1,7 +1,7 @@
 /**
- * The layout in which earlier builds stored lists and sorted sets: one part for each item of a list, and two
- * for each member of a sorted set. Backups of formats 1 and 2 have this layout, and only `restore` reads it.
- * These constants must not follow changes of `collections.ts`.
+ * The layout in which earlier builds stored collections. A collection has a *root*, which is stored under its
+ * key, and *parts*: two for each member of a sorted set, and one for each member of any other type. Backups
+ * of formats 1 and 2 have this layout, and only `restore` reads it. It must not change with `collections.ts`.
  */
 import { type CollectionType, isCollectionRoot, RESERVED_KEYS_START } from '../../protocol/collections.ts'
 import { asKey, type Key } from '../../protocol/ids.ts'

@@ -16,8 +16,8 @@ interface RestoreCounts {
 /**
  * Stores the keys of a backup, with their expiry times.
  * @param options.prefix - leaves out the keys that do not begin with it.
- * @param options.overwrite - leaves out the keys that have expired, because each would delete a live key of
- * its name. Otherwise they are written, so that only the cluster's clock decides about them.
+ * @param options.overwrite - leaves out the keys that have expired, because writing one would delete a live
+ * key of the same name. Without this option they are written, and the cluster's clock decides if they expire.
  * @throws if a write fails or the file is corrupt. Earlier writes are not undone.
  */
 export async function restoreKeys(
@@ -36,7 +36,7 @@ export async function restoreKeys(
 
   let recordCount = 0
   let keyCount = 0
-  let expired = 0
+  let expiredCount = 0
   // This is decided once for each key, because a collection may have several records.
   let hasExpired = false
   const storeRecords = async (records: readonly ImportExportRecord[]) => {
@@ -46,7 +46,7 @@ export async function restoreKeys(
       if (!continuesCollection) {
         keyCount++
         hasExpired = record.expiresAt !== null && Number(record.expiresAt) <= Date.now()
-        if (hasExpired) expired++
+        if (hasExpired) expiredCount++
       }
       if (hasExpired && overwrite) continue
       recordCount++
@@ -62,6 +62,7 @@ export async function restoreKeys(
       onBlock: async (block) => {
         const { type, payload } = block
         if (type === 'chain') {
+          // Earlier builds wrote no format into the header of a chain.
           const isLegacy = parseJsonBlock(backupChainHeaderSchema, block).format === undefined
           converter = isLegacy ? new LegacyBackupItemConverter() : new BackupItemConverter()
         }
@@ -75,5 +76,5 @@ export async function restoreKeys(
     await importer.drain()
   }
   if (importer.error !== null) throw importer.error
-  return { stored: keyCount - expired, expired }
+  return { stored: keyCount - expiredCount, expired: expiredCount }
 }

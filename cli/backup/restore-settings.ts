@@ -1,15 +1,16 @@
-/** Decides which settings of a backup a cluster takes. */
+/** Decides which settings of a backup are restored into a cluster. */
 
 import type { ClusterOptions } from '../../protocol/cluster.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementMemberCount, placementToText } from '../../protocol/site-placement.ts'
 import { describeWeakerDurability } from '../options/weaker-durability.ts'
 
-/** The facts that decide whether a cluster can meet a setting. */
+/** The facts that decide whether a setting can be applied to a cluster. */
 export interface RestoreTarget {
   readonly options: ClusterOptions
   /** The data servers that may get replicas. */
   readonly servers: readonly { readonly site?: string }[]
+  /** Whether the cluster consists of `catenary node` processes. */
   readonly hasNodes: boolean
   readonly usesTls: boolean
 }
@@ -53,10 +54,10 @@ class DraftPlan implements SettingsPlan {
 const DEFAULT_COORDINATOR_COUNT = 3
 
 /**
- * Returns the changes that give the target cluster the saved settings, as far as it can meet them.
+ * Returns the changes that give the target cluster the saved settings, as far as they can be applied.
  *
- * Only the options that are listed here are ever copied. The others, such as the cluster's id, its generation
- * and its protocol version, belong to the machines, and not to the service.
+ * Only the options that this file names are ever copied. The others, such as the cluster's id, its generation
+ * and its protocol version, describe the old cluster itself, and would be wrong for another one.
  */
 export function planSettings(saved: SavedSettings, target: RestoreTarget): SettingsPlan {
   const old = saved.options
@@ -137,6 +138,7 @@ const replicaCounts = ({ replicationFactor, chainReplicas = {} }: ClusterOptions
   ...Object.values(chainReplicas),
 ]
 
+/** Whether the placement is empty, or places exactly as many members as every chain should have. */
 function placementFits(options: ClusterOptions): boolean {
   const placed = placementMemberCount(options.placement ?? [])
   return placed === 0 || replicaCounts(options).every((count) => count === placed)
@@ -146,13 +148,13 @@ function obstacleToReplicas(
   old: ClusterOptions,
   { options: current, servers }: RestoreTarget,
 ): string | null {
-  const wanted = replicaCounts(old)
-  const present = replicaCounts(current)
-  if (hasFixedMembers(current.replication) && wanted.join() !== present.join())
+  const oldCounts = replicaCounts(old)
+  const currentCounts = replicaCounts(current)
+  if (hasFixedMembers(current.replication) && oldCounts.join() !== currentCounts.join())
     return 'the members of a quorum are fixed'
-  if (Math.max(...wanted) > Math.max(servers.length, ...present))
+  if (Math.max(...oldCounts) > Math.max(servers.length, ...currentCounts))
     return `this cluster has ${servers.length} data servers`
-  if (Math.min(...wanted) < 2 && Math.min(...present) > 1)
+  if (Math.min(...oldCounts) < 2 && Math.min(...currentCounts) > 1)
     return 'it would leave one copy of the data; see `catenary scale --replicas`'
   if (old.chainReplicas !== undefined && old.chainCount !== current.chainCount)
     return 'this cluster has other chains'

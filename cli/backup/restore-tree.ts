@@ -2,7 +2,6 @@
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
-import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { changeClusterOptions } from '../../coordinator/manager-process/cluster-znode.ts'
 import { CLUSTER_QUOTA_PATH } from '../../coordinator/manager-process/quota-guard.ts'
 import { nullIfNoNode } from '../../runtime/cluster-session.ts'
@@ -13,9 +12,10 @@ import {
   userZnodePath,
   zxidFloorFromText,
 } from '../../runtime/cluster-znodes.ts'
+import { formatCount } from '../../runtime/number-text.ts'
 import { hasRotatedPassword, userFromJson } from '../../runtime/security/user-znode.ts'
 import type { BackupHeader, SavedZnode } from '../../server/data/backup/format.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
+import { childrenOf, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { whyRotationMustWait } from '../cluster/users.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { printErrorAndSetExitCode, printToStderr } from '../output/print.ts'
@@ -29,13 +29,16 @@ export interface SavedTree {
 }
 
 /**
- * How often to check whether the zxid was raised. Catenary's coordinators raise it at the leader's next tick.
- * If it has not risen after this many polls, the coordinators do not support that.
+ * Catenary's coordinators raise the zxid at the leader's next tick. If it has not risen after this many
+ * polls, the coordinators cannot raise it.
  */
 const ZXID_POLLS_MAX = 50
 const POLL_MS = 100
 /** This is added to the old cluster's zxid floor if this machine's clock does not give a higher one. */
 const ZXID_MARGIN = 2 ** 32
+const MICROSECONDS_PER_MS = 1000
+/** These znodes exist in every tree, so it is not worth a warning that they are kept. */
+const BUILT_IN_PATHS = ['/zookeeper', '/zookeeper/quota']
 const USER_PATH_PREFIX = `${CLUSTER_ZNODE_PATHS.users}/`
 
 const warn = (text: string) => printToStderr(`warning: ${text}`)
@@ -44,12 +47,12 @@ const findSavedZnode = ({ znodes }: SavedTree, path: string) => znodes.find((zno
 const savedText = (saved: SavedTree, path: string) =>
   Buffer.from(findSavedZnode(saved, path)?.data ?? '', 'base64').toString()
 
-/** Makes later fencing tokens greater than all of the old cluster (coordinator/process/zxid-floor.ts). */
+/** Makes new fencing tokens greater than those of the old cluster (coordinator/process/zxid-floor.ts). */
 export async function raiseFencingTokens(client: CoordinatorClient, saved: SavedTree): Promise<void> {
   const path = CLUSTER_ZNODE_PATHS.zxidFloor
   const oldFloor = zxidFloorFromText(savedText(saved, path)) ?? 0
   // A fencing token is a zxid. The *floor* is the least zxid from now on, and is a time in microseconds.
-  let floor = 1000 * Math.max(Date.now(), Date.parse(saved.header.begunAt) || 0)
+  let floor = MICROSECONDS_PER_MS * Math.max(Date.now(), Date.parse(saved.header.begunAt) || 0)
   if (floor <= oldFloor) {
     warn('the fencing tokens of the old cluster were ahead of the clock of this machine: check that clock')
     floor = oldFloor + ZXID_MARGIN
@@ -82,8 +85,9 @@ export async function restoreApplicationZnodes(
     ({ path }) => !isClusterOwnedZnodePath(path) && !`${path}/`.startsWith(`${CLUSTER_QUOTA_PATH}/`),
   )
   const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, overwrite)
-  const keptOfApplications = kept.filter((path) => path !== '/zookeeper' && path !== '/zookeeper/quota')
-  printToStderr(`restored ${created + replaced} znodes of applications`)
+  const keptOfApplications = kept.filter((path) => !BUILT_IN_PATHS.includes(path))
+  const restored = formatCount(created + replaced, 'znode')
+  printToStderr(`restored ${restored} of applications; the cluster's own znodes are not counted`)
   if (keptOfApplications.length > 0)
     warn(
       `${keptOfApplications.length} znodes exist already and are kept, such as ${keptOfApplications[0]}; --overwrite replaces them`,
@@ -94,7 +98,7 @@ export async function restoreApplicationZnodes(
     )
 }
 
-/** Restores the settings, and names those that this cluster cannot meet. */
+/** Restores the settings, and warns of those that cannot be applied to this cluster. */
 export async function restoreSettings(
   client: CoordinatorClient,
   saved: SavedTree,
@@ -133,11 +137,11 @@ export async function restoreUsers(
   overwrite: boolean,
 ): Promise<void> {
   const users = znodes.filter(({ path }) => path.startsWith(USER_PATH_PREFIX))
-  // A backup without users may be one of a cluster without logins, or of somebody who could not read them.
+  // If the backup has left znodes out, the old cluster may have had users that could not be read.
   if (users.length === 0 && header.znodesLeftOut !== undefined) return
-  const present = await repeatUntilAnswered(() => nullIfNoNode(client.getChildren(CLUSTER_ZNODE_PATHS.users)))
+  const existingNames = await repeatUntilAnswered(() => childrenOf(client, CLUSTER_ZNODE_PATHS.users))
   if (users.length === 0) {
-    if (present?.length) warn(`the backup has no users, so these stay: ${present.join(', ')}`)
+    if (existingNames.length > 0) warn(`the backup has no users, so these stay: ${existingNames.join(', ')}`)
     return
   }
 
@@ -145,15 +149,18 @@ export async function restoreUsers(
   const isOtherUser = (path: string) => ticket === null || path !== userZnodePath(ticket.user)
   await repeatUntilAnswered(() => client.ensurePath(CLUSTER_ZNODE_PATHS.users))
   const others = users.filter(({ path }) => isOtherUser(path))
-  const wanted = (await selectReadableUsers(client, others)).map((user) => ({ ...user, version: 0 }))
+  // Users do not need their old data versions, and raising a version costs one write for each step.
+  const wanted = (await selectRestorableUsers(client, others)).map((user) => ({ ...user, version: 0 }))
   const { created, replaced, kept, refused } = await restoreZnodes(client, wanted, overwrite)
   if (refused.length > 0) throw new Error(`${refused.join(', ')}: only an admin may restore users`)
-  printToStderr(`restored ${created + replaced} users${kept.length > 0 ? `; ${kept.length} existed` : ''}`)
+  const restored = formatCount(created + replaced, 'user')
+  printToStderr(`restored ${restored}${kept.length > 0 ? `; ${kept.length} existed` : ''}`)
   if (!overwrite) return
 
-  const saved = new Set(users.map(({ path }) => path))
-  const isObsolete = (name: string) => !saved.has(userZnodePath(name)) && isOtherUser(userZnodePath(name))
-  for (const name of (present ?? []).filter(isObsolete)) await removeUser(client, name)
+  const savedPaths = new Set(users.map(({ path }) => path))
+  const isObsolete = (name: string) =>
+    !savedPaths.has(userZnodePath(name)) && isOtherUser(userZnodePath(name))
+  for (const name of existingNames.filter(isObsolete)) await removeObsoleteUser(client, name)
   // The closing remark would be wrong if some users could not be restored.
   if (wanted.length < others.length) return
   const remark =
@@ -165,15 +172,13 @@ export async function restoreUsers(
   )
 }
 
-async function removeUser(client: CoordinatorClient, name: string): Promise<void> {
-  await repeatUntilAnswered(() => client.delete(userZnodePath(name))).catch((error: unknown) => {
-    if (!isCoordinatorError(error, 'NO_NODE')) throw error
-  })
+async function removeObsoleteUser(client: CoordinatorClient, name: string): Promise<void> {
+  await repeatUntilAnswered(() => nullIfNoNode(client.delete(userZnodePath(name))))
   printToStderr(`removed the user ${name}, whom the backup does not have`)
 }
 
-/** Leaves out the users with a rotated password if some node cannot read those yet, and reports an error. */
-async function selectReadableUsers(client: CoordinatorClient, users: SavedZnode[]): Promise<SavedZnode[]> {
+/** Leaves out the users with a rotated password while release 0.4.0 may return, and reports an error. */
+async function selectRestorableUsers(client: CoordinatorClient, users: SavedZnode[]): Promise<SavedZnode[]> {
   const rotated = users.filter(({ data }) => {
     const user = userFromJson(Buffer.from(data ?? '', 'base64').toString())
     return user !== null && hasRotatedPassword(user)

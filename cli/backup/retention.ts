@@ -1,4 +1,4 @@
-/** Deletes the old backups of a directory, for `catenary backup --keep`. In doubt, a file stays. */
+/** Deletes the old backups of a directory, for `catenary backup --keep`. If in doubt, it keeps a file. */
 
 import { readdirSync, rmSync } from 'node:fs'
 import { basename, dirname, join } from 'node:path'
@@ -7,16 +7,16 @@ import { isWholeBackup, openBackup, readAndVerifyBackup, readBackupHeader } from
 import { DATED_BACKUP_NAME } from './backup-writer.ts'
 
 /**
- * Keeps `keep` whole backups, counted back from `newest`, and deletes what the same cluster has written before
- * them. That includes the drafts of commands that were killed. `isWholeBackup` says which backups are *whole*.
+ * Keeps `keep` whole backups, counted back from `newest`, and deletes all older backups of the same cluster.
+ * It also deletes the older drafts that killed commands have left. `isWholeBackup` defines *whole*.
  *
  * - A backup counts only after it has been verified, so a damaged file never displaces a good one.
- * - Backups of other clusters stay. After a disaster, the schedule may already run for the new, empty cluster.
+ * - Backups of other clusters stay. After a disaster, a scheduled job may already back up a new, empty one.
  * - Files with a later name than `newest` are ignored, so two commands never delete each other's backups.
  *
  * @param newest - the backup that was just written. Nothing is deleted unless it is whole.
  * @param report - gets one line for each file that is deleted or cannot be read.
- * @param onVerified - runs when `newest` has proved whole, and before any older file is touched.
+ * @param onVerified - runs when `newest` has proved whole, and before any older file is read or deleted.
  * @throws if `newest` is damaged, or a file cannot be deleted.
  */
 export async function deleteOldBackups(
@@ -29,18 +29,18 @@ export async function deleteOldBackups(
   await onVerified()
   let kept = 1
   for (const path of listEarlierFiles(newest)) {
-    const skip = (error: Error) => {
+    const reportUnreadable = (error: Error) => {
       report(`${path} cannot be read, so it is neither counted nor deleted: ${error.message}`)
       return null
     }
-    const header = await readBackupHeader(path).catch(skip)
+    const header = await readBackupHeader(path).catch(reportUnreadable)
     if (header === null || header.clusterId !== newestHeader.clusterId) continue
     const isDraft = !DATED_BACKUP_NAME.test(basename(path))
     if (kept >= keep) {
       rmSync(path, { force: true })
       report(`deleted ${path}`)
     } else if (!isDraft && isWholeBackup(header)) {
-      const verified = await openBackup(path).then(readAndVerifyBackup).catch(skip)
+      const verified = await openBackup(path).then(readAndVerifyBackup).catch(reportUnreadable)
       if (verified !== null) kept++
     }
   }

@@ -31,10 +31,10 @@ export function listStaleSources(statuses: readonly DataServerStatus[], chain: s
       const replica = replicas.find((one) => one.chain === chain)
       if (!replica?.holdsData) return []
       const source = { name: server, host: address?.host ?? '127.0.0.1', httpPort }
-      const marks = damage?.marks.filter((mark) => mark.chain === chain).length ?? 0
-      return { source, marks, epoch: replica.heldEpoch, last: replica.last ?? 0 }
+      const markCount = damage?.marks.filter((mark) => mark.chain === chain).length ?? 0
+      return { source, markCount, epoch: replica.heldEpoch, last: replica.last ?? 0 }
     })
-    .sort((a, b) => b.epoch - a.epoch || b.last - a.last || a.marks - b.marks)
+    .sort((a, b) => b.epoch - a.epoch || b.last - a.last || a.markCount - b.markCount)
     .map(({ source }) => source)
 }
 

@@ -5,6 +5,7 @@
  */
 
 import type { IncomingMessage } from 'node:http'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { isDeepStrictEqual } from 'node:util'
 import { servingMembers } from '../../protocol/chain-config.ts'
 import { mayGoBackToRelease04 } from '../../protocol/release-0-4.ts'
@@ -42,8 +43,8 @@ const CHAIN_TRIES_MAX = 5
 /** Pause before the second try. Each further pause is twice as long. */
 const FIRST_RETRY_PAUSE_MS = 100
 
-/** A backup restarts if the cluster changes meanwhile, but at most this many times. */
-const RESTARTS_MAX = 20
+/** A backup begins anew if the cluster changes meanwhile. It gives up after this many tries. */
+const BACKUP_TRIES_MAX = 20
 
 const HTTP_OK = 200
 const HTTP_FORBIDDEN = 403
@@ -59,7 +60,7 @@ class BusyError extends Error {}
 class BackupRefusedError extends Error {}
 
 export interface TakeOptions {
-  /** The header `authorization` for data servers that ask for one. */
+  /** The value of the HTTP header `authorization`, for data servers that require a login. */
   readonly authorization?: string | null
   /** Default: null, no TLS. */
   readonly tls?: TlsOptions | null
@@ -73,10 +74,8 @@ export interface TakeOptions {
 }
 
 export interface BackupProgressCallbacks {
-  /** Called when the copy of a chain begins, with the number of its keys. */
-  onBegun?(keys: number): void
   onKeys?(count: number): void
-  /** Called when a server fails during the copy. Its chain is then copied again. */
+  /** Called with the reason why a chain, or the entire backup, has to be copied again. */
   onTrouble?(text: string): void
 }
 
@@ -99,6 +98,7 @@ export interface BackupResult {
 }
 
 /**
+ * Copies all chains into one backup.
  * @param path - a new file, a pipe, or `-` for the standard output.
  * @param readCluster - reads the cluster from the coordinators; called again before each try.
  * @throws if a chain could not be copied. No file is left then.
@@ -119,7 +119,7 @@ export async function takeBackup(
         // The first block of the file says whether it is stale, so a stale backup begins anew.
         if (error instanceof UnconfirmedError && options.findSurvivors !== undefined)
           survivors = await options.findSurvivors()
-        else if (!(error instanceof ClusterChangedError) || tries >= RESTARTS_MAX) throw error
+        else if (!(error instanceof ClusterChangedError) || tries >= BACKUP_TRIES_MAX) throw error
         options.callbacks?.onTrouble?.(error.message)
       }
     }
@@ -143,12 +143,12 @@ async function takeOnce(
 ): Promise<Omit<BackupResult, 'path'>> {
   const cluster = await readCluster()
   const isStale = survivors !== null
-  const all = cluster.chains.map(({ chain }) => chain)
-  if (all.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
-  const chains = all.filter((chain) => survivors === null || listStaleSources(survivors, chain).length > 0)
+  const allChains = cluster.chains.map(({ chain }) => chain)
+  if (allChains.length === 0) throw new Error('the cluster has no chains yet: there is nothing to back up')
+  const chains = allChains.filter((chain) => !isStale || listStaleSources(survivors, chain).length > 0)
   if (chains.length === 0)
-    throw new Error(`no server that answers has a complete copy of ${all.join(' or ')}`)
-  const chainsLeftOut = all.filter((chain) => !chains.includes(chain))
+    throw new Error(`no server that answers has a complete copy of ${allChains.join(' or ')}`)
+  const chainsLeftOut = allChains.filter((chain) => !chains.includes(chain))
 
   const restores = await readRestores()
   const { clusterId } = cluster.options
@@ -177,7 +177,7 @@ async function takeOnce(
     chainHeaders,
     chainsLeftOut.flatMap((chain) => assignSlots(cluster.chains).get(chain) ?? []),
   )
-  // The loss of the coordinators at this point must not cost a backup that is complete.
+  // All chains are copied, so ignore a failure of the coordinators rather than discard the backup.
   if (restores.length === 0 && (await readRestores().catch(() => [])).length > 0)
     throw new ClusterChangedError('a restore has begun while the chains were copied')
   const end = await writer.finish()
@@ -186,9 +186,9 @@ async function takeOnce(
 
 /**
  * Marks a backup that has warnings, so that release 0.4.0, which ignores unknown fields, does not treat it as
- * complete. Normally it gets a newer format, which 0.4.0 refuses. But while the cluster may still be
- * downgraded, 0.4.0 must be able to restore it. It then gets `znodesLeftOut`, which 0.4.0 reads as
- * incomplete.
+ * whole. Normally the backup gets a newer format, which 0.4.0 refuses. But while the cluster may still be
+ * downgraded, 0.4.0 must be able to restore the backup. The header then gets `znodesLeftOut` instead, because
+ * 0.4.0 treats a backup with that field as incomplete.
  */
 function guardAgainstOlderReaders({ options }: BackupClusterInfo, header: BackupHeader): BackupHeader {
   if (!header.isStale && header.unfinishedRestores === undefined) return header
@@ -199,6 +199,7 @@ function guardAgainstOlderReaders({ options }: BackupClusterInfo, header: Backup
 
 /** @throws if slots moved between two chains during the backup, so that keys may be missing or duplicated. */
 function checkSlots(chainHeaders: readonly BackupChainHeader[], leftOut: readonly SlotRange[]): void {
+  // Servers of earlier builds do not report their slots.
   if (chainHeaders.some(({ slots }) => slots === undefined)) return
   const all = [...chainHeaders.flatMap(({ slots = [] }) => slots), ...leftOut]
   if (countSlots(all) !== SLOT_COUNT || countSlots(mergeRanges(all)) !== SLOT_COUNT)
@@ -233,11 +234,11 @@ async function copyChain(
     if (outcome.type === 'unavailable' && tries >= unavailableTriesMax)
       throw new UnconfirmedError(outcome.message)
     if (tries === CHAIN_TRIES_MAX) throw new Error(outcome.message)
-    await new Promise((resolve) => setTimeout(resolve, FIRST_RETRY_PAUSE_MS * 2 ** (tries - 1)))
+    await sleep(FIRST_RETRY_PAUSE_MS * 2 ** (tries - 1))
   }
 }
 
-/** Copies one chain of a stale backup. A chain that can still confirm its copy does so. */
+/** Copies one chain of a stale backup. It takes a confirmed copy if a member can still give one. */
 async function copyChainAllowingStale(
   writer: BackupWriter,
   copy: ChainCopyOptions,
@@ -264,7 +265,7 @@ type CopyOutcome =
   | { readonly type: 'failed'; readonly message: string }
 
 /**
- * Asks each source once.
+ * Tries the sources in their order, each once, until one has delivered the chain.
  * @param staleSlots - the slots of a stale copy, or null for a confirmed one.
  */
 async function copyFromAnySource(
@@ -326,7 +327,6 @@ async function copyFromResponse(
       header = parseJsonBlock(backupChainHeaderSchema, block)
       if (header.chain !== chain || header.clusterId !== clusterId)
         throw new BackupDamagedError(`it sent ${header.chain} of the cluster ${header.clusterId}`)
-      callbacks.onBegun?.(header.keys)
     }
     if (block.type === 'items') {
       const count = countItemsAndKeysInBlock(block.payload)

@@ -26,9 +26,10 @@ async function readRecordsByPath(client: CoordinatorClient): Promise<Map<string,
   await client.sync(CLUSTER_ZNODE_PATHS.cluster)
   const records = new Map<string, UnfinishedRestore>()
   for (const name of (await nullIfNoNode(client.getChildren(RESTORES_PATH))) ?? []) {
-    const znode = await nullIfNoNode(client.getData(`${RESTORES_PATH}/${name}`))
+    const path = `${RESTORES_PATH}/${name}`
+    const znode = await nullIfNoNode(client.getData(path))
     const record = znode && parseJsonWithSchema(unfinishedRestoreSchema, Buffer.from(znode.data).toString())
-    if (record !== null) records.set(`${RESTORES_PATH}/${name}`, record)
+    if (record !== null) records.set(path, record)
   }
   return records
 }
@@ -36,8 +37,8 @@ async function readRecordsByPath(client: CoordinatorClient): Promise<Map<string,
 /**
  * Records that a part of a restore begins.
  *
- * @param inherited - the restores that were unfinished in the backup itself. What they lacked is still missing
- * after this one, so they stay on record.
+ * @param inherited - the restores that were unfinished in the backup itself. Their data is incomplete in the
+ * backup, so they are recorded in this cluster, too.
  * @returns a function to call when the part is done. It also deletes the earlier records that the part covers.
  */
 export async function recordRestore(
@@ -68,7 +69,7 @@ async function createRecord(client: CoordinatorClient, restore: UnfinishedRestor
   return path
 }
 
-/** Whether a restore of `outer` writes everything that one of `inner` writes. */
+/** Whether restoring `outer` writes everything that restoring `inner` writes. */
 function covers(outer: RestorePart, inner: RestorePart): boolean {
   if (outer.type === 'tree') return inner.type === 'tree' && (outer.replaces || !inner.replaces)
   return inner.type === 'keys' && (inner.prefix ?? '').startsWith(outer.prefix ?? '')
@@ -88,6 +89,7 @@ export function describeUnfinishedRestores(restores: readonly UnfinishedRestore[
       ({ part, ...other }) => other.takenAt === takenAt && part.type === 'keys' && part.prefix === null,
     )
   const messages = restores
+    // The command that continues a full restore also restores the tree, so that needs no message of its own.
     .filter((restore) => restore.part.type === 'keys' || !hasUnfinishedFullRestore(restore))
     .map(({ backup, takenAt, part }) => {
       const effect =

@@ -1,9 +1,10 @@
-/** The coordinators' znodes in a backup: all except the ephemeral ones, each as it was when it was read. */
+/** Reads and restores the znodes of a backup. The read is not atomic, and skips ephemeral znodes. */
 
 import { setTimeout as sleep } from 'node:timers/promises'
 import type { CoordinatorClient, MultiStep } from '../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { parentPath } from '../../coordinator/znodes/paths.ts'
+import { ENSEMBLE_CONFIG_PATH } from '../../coordinator/znodes/reconfig.ts'
 import { isClusterOwnedZnodePath } from '../../runtime/cluster-znodes.ts'
 import { ITEM_BLOCK_TARGET_BYTES, type SavedZnode } from '../../server/data/backup/format.ts'
 import {
@@ -18,9 +19,7 @@ const RETRY_PAUSE_MS = 200
 /** The number of retries if another client creates a znode between our check and our `create`. */
 const RACES_MAX = 3
 /** Number of znodes that are read at a time. */
-const READ_AT_ONCE = 100
-/** A znode that the coordinators write themselves. */
-const ENSEMBLE_CONFIG_PATH = '/zookeeper/config'
+const CONCURRENT_READS_MAX = 100
 
 export interface ZnodeBackup {
   /** The znodes in blocks of about 64 KiB. */
@@ -36,8 +35,9 @@ export async function readZnodesForBackup(client: CoordinatorClient): Promise<Zn
   const znodes: SavedZnode[] = []
   const savedPaths = new Set(['/'])
   const refused: string[] = []
-  for (let i = 0; i < paths.length; i += READ_AT_ONCE) {
-    const reads = await Promise.all(paths.slice(i, i + READ_AT_ONCE).map((path) => readZnode(client, path)))
+  for (let i = 0; i < paths.length; i += CONCURRENT_READS_MAX) {
+    const batch = paths.slice(i, i + CONCURRENT_READS_MAX)
+    const reads = await Promise.all(batch.map((path) => readZnode(client, path)))
     for (const read of reads) {
       if (read.type === 'refused') refused.push(read.path)
       // A znode cannot be restored without its parent.
@@ -71,7 +71,7 @@ async function listPaths(client: CoordinatorClient, path: string, paths: string[
   })
   for (const name of [...names].sort()) {
     const child = childPath(path, name)
-    if (child === ENSEMBLE_CONFIG_PATH) continue
+    if (child === ENSEMBLE_CONFIG_PATH) continue // the coordinators write this znode themselves
     paths.push(child)
     await listPaths(client, child, paths)
   }
@@ -103,7 +103,7 @@ async function readZnode(client: CoordinatorClient, path: string): Promise<Znode
   }
 }
 
-interface RestoredTree {
+interface ZnodeRestoreResult {
   created: number
   replaced: number
   /** Paths of znodes that existed and were not changed. */
@@ -113,7 +113,7 @@ interface RestoredTree {
 
 /**
  * Repeats `work` until the coordinators have answered it, for example after an election. `work` must be safe
- * to repeat, and must look whether a znode exists before it creates it.
+ * to repeat, and must check whether a znode exists before it creates it.
  */
 export async function repeatUntilAnswered<Result>(work: () => Promise<Result>): Promise<Result> {
   let hasWarned = false
@@ -148,8 +148,8 @@ export async function restoreZnodes(
   client: CoordinatorClient,
   znodes: readonly SavedZnode[],
   overwrite: boolean,
-): Promise<RestoredTree> {
-  const result: RestoredTree = { created: 0, replaced: 0, kept: [], refused: [] }
+): Promise<ZnodeRestoreResult> {
+  const result: ZnodeRestoreResult = { created: 0, replaced: 0, kept: [], refused: [] }
   for (const znode of znodes) {
     try {
       const existed = (await repeatUntilAnswered(() => client.exists(znode.path))) !== null
@@ -159,7 +159,7 @@ export async function restoreZnodes(
         result[existed ? 'replaced' : 'created'] += 1
       }
     } catch (error) {
-      // NO_NODE: the parent was refused.
+      // NO_NODE means that the parent is missing, because its creation was refused.
       if (!isCoordinatorError(error, 'NO_AUTH', 'INVALID_ACL', 'QUOTA_EXCEEDED', 'NO_NODE')) throw error
       result.refused.push(znode.path)
     }
@@ -172,9 +172,9 @@ const STEPS_MAX = 2000
 
 async function restoreZnode(
   client: CoordinatorClient,
-  { path, data: text, acl, version, creates }: SavedZnode,
+  { path, data: base64, acl, version, creates }: SavedZnode,
 ): Promise<void> {
-  const data = Buffer.from(text, 'base64')
+  const data = Buffer.from(base64, 'base64')
   const stat = await client.exists(path)
   // Catenary's own znodes do not get their saved access list (ACL). They get our session's ACL, which is
   // based on the cluster's current secret.

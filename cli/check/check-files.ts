@@ -48,7 +48,7 @@ export async function checkHistoryFiles(
 ): Promise<number> {
   const statuses = new Set<number>()
   for (const file of files) statuses.add(EXIT_STATUS[await checkFile(file, options)])
-  return WORST_FIRST.find((status) => statuses.has(status)) ?? 0
+  return WORST_FIRST.find((status) => statuses.has(status)) ?? EXIT_STATUS.linearizable
 }
 
 async function checkFile(
@@ -112,7 +112,7 @@ function writePage(
 }
 
 /**
- * Refuses to check a history against another consistency model than its file names. The models `key-value`
+ * Refuses to check a history against a model other than the one in its file. The models `key-value`
  * and `transactions` are an exception: each is accepted in place of the other.
  */
 function refuseOtherModel(fileModel: CheckerModelName, requestedModel: CheckerModelName | null): void {

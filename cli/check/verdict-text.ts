@@ -1,3 +1,4 @@
+import { formatCount } from '../../runtime/number-text.ts'
 import { operationLabel } from '../../workbench/sim/checker/explain/labels.ts'
 import { truncateLongWords } from '../../workbench/sim/checker/explain/text.ts'
 import type { ParsedHistory } from '../../workbench/sim/checker/formats/history.ts'
@@ -32,7 +33,7 @@ export function formatVerdictLines(
 ): readonly string[] {
   const { conclusion, model, operations, parts } = verdict
   const size = `${model}, ${formatCount(operations, 'operation')} in ${formatCount(parts.length, 'part')}, ${seconds.toFixed(2)} s`
-  const notChecked = parts.filter(({ reason }) => reason === SKIPPED_PARTITION_REASON).length
+  const skippedCount = parts.filter(({ reason }) => reason === SKIPPED_PARTITION_REASON).length
   const failedOrUnknown = parts.filter(
     (part) => part.conclusion !== 'linearizable' && part.reason !== SKIPPED_PARTITION_REASON,
   )
@@ -47,8 +48,8 @@ export function formatVerdictLines(
     )
   if (failedOrUnknown.length > PARTS_MAX)
     lines.push('', `  and ${failedOrUnknown.length - PARTS_MAX} more like these`)
-  if (notChecked > 0)
-    lines.push('', `  ${formatCount(notChecked, 'other part')}: ${SKIPPED_PARTITION_REASON}`)
+  if (skippedCount > 0)
+    lines.push('', `  ${formatCount(skippedCount, 'other part')}: ${SKIPPED_PARTITION_REASON}`)
   return lines
 }
 
@@ -70,9 +71,9 @@ export function verdictToJson(
 }
 
 function describeNilReads({ count, taken }: NonNullable<ParsedHistory['nilReads']>): string {
-  const other = taken === 'absent' ? 'unknown' : 'absent'
-  const means = taken === 'absent' ? 'the key was absent' : 'the value is unknown'
-  return `${formatCount(count, 'read')} returned nil, taken to mean that ${means}; see --nil ${other}`
+  const otherMeaning = taken === 'absent' ? 'unknown' : 'absent'
+  const meaningText = taken === 'absent' ? 'the key was absent' : 'the value is unknown'
+  return `${formatCount(count, 'read')} returned nil, taken to mean that ${meaningText}; see --nil ${otherMeaning}`
 }
 
 const isViolation = ({ conclusion }: HistoryPartitionVerdict) => conclusion === 'not-linearizable'
@@ -116,4 +117,3 @@ function formatOperationTable(operations: readonly HistoryOperation[]): readonly
 }
 
 const formatTime = (value: number) => String(Math.round(value * 1000) / 1000)
-const formatCount = (count: number, what: string) => `${count} ${what}${count === 1 ? '' : 's'}`

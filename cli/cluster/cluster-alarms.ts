@@ -28,6 +28,7 @@ export function listClusterAlarms(
 }
 
 function readinessAlarms(status: DataServerStatus): string[] {
+  // Without the cluster's options, a server is not reported only because a chain is waiting for it to join.
   const reason = whyServerNotSynced({ ...status, cluster: null })
   if (reason === null) return []
   // The sentence about a server that is cut off already names the server.
@@ -58,8 +59,8 @@ function versionAlarms(running: readonly DataServerStatus[]): string[] {
 }
 
 /**
- * Warns if the coordinators are unreachable. Without them, a dead member is not removed from its chain, so
- * writes to that chain are blocked.
+ * Raises alarms if no server reaches the coordinators. Without them, a dead member is not removed from its
+ * chain, so writes to that chain are blocked.
  */
 function coordinatorOutageAlarms(
   chains: readonly ReportedChain[],

@@ -9,7 +9,7 @@ import { statusesOfAnsweringServers } from './cluster-status.ts'
 import { fetchServerStatuses } from './server-statuses.ts'
 
 /**
- * Returns the addresses of the listeners that answer. Over nats, servers are named by their ids instead.
+ * Returns the addresses of the listeners that answer. A server that is reached over NATS is listed by its id.
  * @throws if no data server answers.
  */
 export async function findReachableHttpAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
@@ -17,18 +17,19 @@ export async function findReachableHttpAddresses(target: DiscoveredClusterTarget
     fetchServerStatuses(target),
     fetchCoordinatorAddresses(target),
   ])
-  const ofServers = statusesOfAnsweringServers(servers).map(({ server, address, httpPort }) =>
+  const serverAddresses = statusesOfAnsweringServers(servers).map(({ server, address, httpPort }) =>
     address === null ? server : formatAddress({ host: address.host, port: httpPort }),
   )
-  const ofCoordinators = await Promise.all(
-    coordinators.map(async (client) => {
-      const port = Number((await fetchCoordinatorEnvironment(client, target.tls)).get('catenary.http.port'))
+  const coordinatorAddresses = await Promise.all(
+    coordinators.map(async (clientAddress) => {
+      const environment = await fetchCoordinatorEnvironment(clientAddress, target.tls)
+      const port = Number(environment.get('catenary.http.port'))
       if (!(port > 0)) return []
-      // A coordinator's http listener is on loopback unless `--http-host` says otherwise.
-      const address = formatAddress({ host: client.host, port })
+      // The coordinator has answered at its client port, but its http port may not be reachable from here.
+      const address = formatAddress({ host: clientAddress.host, port })
       const request = { address, path: '/healthz', timeoutMs: target.timeoutMs, ...toHttpCredentials(target) }
       return (await fetchStatusText(request)).type === 'answered' ? [address] : []
     }),
   )
-  return [...ofServers, ...ofCoordinators.flat()]
+  return [...serverAddresses, ...coordinatorAddresses.flat()]
 }

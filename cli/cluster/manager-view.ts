@@ -1,11 +1,10 @@
 import type { ChainView, ManagerClusterView } from '../../coordinator/manager/view.ts'
-import type { ChainId } from '../../protocol/ids.ts'
-import { asChainId, asMillis, asServerId } from '../../protocol/ids.ts'
+import { asChainId, asMillis, asServerId, type ChainId } from '../../protocol/ids.ts'
 import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 
 /**
- * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what it
- * will do. The view lacks short-lived data, such as the replicas' reports.
+ * Builds the manager's view of the cluster, so that a command can run the manager's rules to predict what the
+ * manager will do. The view lacks short-lived data, such as the replicas' reports.
  */
 export const buildManagerView = ({
   options,

@@ -1,4 +1,4 @@
-/** `catenary rebalance --by`: moves slots until the chains have about equally many bytes, or requests. */
+/** `catenary rebalance --by`: moves slots until all chains have about the same size, or the same load. */
 
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import { planWeighedSlotMoves } from '../../coordinator/manager/slots/weigh-slots.ts'

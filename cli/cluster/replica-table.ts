@@ -36,10 +36,10 @@ export function formatReplicaTable(
   ])
   const shown = new Set(rows.map((row) => row[COLUMNS.indexOf('server')]))
   const others = servers.filter(({ server }) => !shown.has(server))
-  const idle = others.map(({ server, error }) =>
+  const rowsOfOthers = others.map(({ server, error }) =>
     blankRow('', server, error === null ? 'in no chain' : 'does not answer'),
   )
-  return formatTable(COLUMNS, [...rows, ...idle])
+  return formatTable(COLUMNS, [...rows, ...rowsOfOthers])
 }
 
 type TableRow = readonly (string | number)[]
@@ -70,7 +70,8 @@ function replicaRow(
   const remarks = describeReplica(reportedChain, server, replica)
   if (storage !== undefined && storage !== 'ok') remarks.push(`storage: ${storage}`)
   const { chain } = reportedChain
-  const space = file === undefined ? ['', ''] : [formatBinaryBytes(file.bytes), percentText(file.freeShare)]
+  const fileCells =
+    file === undefined ? ['', ''] : [formatBinaryBytes(file.bytes), percentText(file.freeShare)]
   return [
     chain,
     server,
@@ -80,7 +81,7 @@ function replicaRow(
     dirty,
     lag,
     keys,
-    ...space,
+    ...fileCells,
     leaseText(leaseMs, hearsCoordinators),
     remarks.join(', '),
   ]
@@ -108,7 +109,7 @@ function describeReplica(
 
 const percentText = (share: number) => `${Math.floor(100 * share)} %`
 
-/** A server that hears the coordinators gets a lease as soon as a reader needs one. */
+/** Formats the time that a lease has left. `idle` means that the server gets one when a reader needs it. */
 function leaseText(ms: number, hearsCoordinators: boolean): string {
   if (ms > 0) return `${(ms / 1000).toFixed(1)} s`
   return hearsCoordinators ? 'idle' : 'none'

@@ -15,8 +15,7 @@ import { DEFAULT_PACKET_BYTES_MAX } from '../../protocol/zookeeper/packet-splitt
 import { encodeRequest } from '../../protocol/zookeeper/packets.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { slotMoveOrderPath, slotMoveOrderToJson } from '../../runtime/cluster-znodes.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { buildManagerView } from './manager-view.ts'
 
 /**
@@ -42,8 +41,8 @@ export async function requestChainCount(
   try {
     return await submitChainCountOrder(client, count)
   } catch (error) {
-    // Check the size of our request here. The coordinators do not report their size limit, and just close the
-    // connection if a request exceeds it.
+    // The coordinators do not report their size limit, and just close the connection if a request exceeds it.
+    // So after a lost connection, we estimate whether the request was too long.
     const added = count - metadata.chains.length
     const addedMax = addedAtOnceMax(metadata, acl)
     if (!isCoordinatorError(error, 'CONNECTION_LOSS') || added <= addedMax) throw error
@@ -59,24 +58,24 @@ export async function requestChainCount(
  * request to the coordinators.
  */
 function addedAtOnceMax({ options }: ClusterMetadata, acl: readonly Acl[]): number {
-  const longest = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const
-  const order = {
+  const longestOrder = { to: asChainId(`c${SLOT_COUNT}`), slots: [[SLOT_COUNT, SLOT_COUNT]] } as const
+  const request = {
     path: slotMoveOrderPath('order-'),
-    data: Buffer.from(slotMoveOrderToJson(longest)),
+    data: Buffer.from(slotMoveOrderToJson(longestOrder)),
     acl,
     flags: 0,
   }
-  const orderBytes = encodeRequest(0, { type: 'create', ...order }).length
+  const orderBytes = encodeRequest(0, { type: 'create', ...request }).length
   return Math.floor((DEFAULT_PACKET_BYTES_MAX - JSON.stringify(options).length) / orderBytes)
 }
 
 /** @throws if slots cannot be redistributed now. The message says why. */
 export function checkSlotsMayMove(metadata: ClusterMetadata): void {
-  const obstacle = whySlotsCannotMove(buildManagerView(metadata)) ?? workUnderWay(metadata)
+  const obstacle = whySlotsCannotMove(buildManagerView(metadata)) ?? describeWorkUnderWay(metadata)
   if (obstacle !== null) throw new Error(`${obstacle}: nothing was changed`)
 }
 
-function workUnderWay({ options, chains, removed, slotOrders }: ClusterMetadata): string | null {
+function describeWorkUnderWay({ options, chains, removed, slotOrders }: ClusterMetadata): string | null {
   if (slotOrders.length > 0) return 'slots are moving (catenary slots list): wait until they have arrived'
   if (chains.length + removed.length < options.chainCount || chains.some(({ config }) => config === null))
     return 'not all chains have been created yet'
@@ -111,12 +110,12 @@ export function createPendingSlotMovesDescriber(): (metadata: ClusterMetadata) =
     const pending = describePendingChainCountChange(metadata)
     if (pending !== null) return pending
     for (const { to, slots } of orders) {
-      const left = subtractRanges(
+      const missing = subtractRanges(
         slots,
         metadata.chains.find(({ chain }) => chain === to)?.config?.slots ?? [],
       )
-      if (left.length > 0)
-        throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(left)}`)
+      if (missing.length > 0)
+        throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(missing)}`)
     }
     return null
   }

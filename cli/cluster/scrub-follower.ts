@@ -1,4 +1,4 @@
-/** Follows an ordered scrub through the statuses of the servers, for `catenary scrub`. */
+/** Follows the progress of the scrub that `catenary scrub` has requested, through the servers' statuses. */
 import type { ServerStatus } from '../../client/index.ts'
 import type { HostedReplicaStatus } from '../../protocol/status.ts'
 import {
@@ -10,7 +10,7 @@ import {
 import { collectReportedChains, type ReportedChain, statusesOfAnsweringServers } from './cluster-status.ts'
 
 interface ScrubFollowerOptions {
-  /** The id of the order to scrub. Replicas report it, which tells this scrub from earlier ones. */
+  /** The id of the order to scrub. Replicas report it, which distinguishes this scrub from earlier ones. */
   readonly order: string
   readonly chains: readonly string[]
   /** The statuses from before the order. */
@@ -21,8 +21,9 @@ interface ScrubFollowerOptions {
 
 interface ChainScrub {
   readonly chain: string
-  /** The rows that the slowest member has read, and its share of the chain from 0 to 1. */
+  /** The number of rows that the slowest member has read. */
   rows: number
+  /** The share of the chain that the slowest member has read, from 0 to 1. */
   share: number
   /** The sum of the rows and bytes that the replicas have read. Only its changes matter: they show progress. */
   work: number
@@ -73,8 +74,8 @@ export class ScrubFollower {
     this.#noteDamage(servers, reported)
     const configs = statusesOfAnsweringServers(servers).flatMap(({ configurations }) => configurations)
     for (const scrub of this.#scrubs) {
-      const hasEnded = scrub.findings !== null
-      if (hasEnded) continue
+      const isOver = scrub.findings !== null
+      if (isOver) continue
       const isRemoved = configs.some(({ chain, removed }) => chain === scrub.chain && removed)
       const reportedChain = reported.find(({ chain }) => chain === scrub.chain)
       scrub.findings = isRemoved ? [] : this.#follow(scrub, reportedChain, servers, nowMs)
@@ -95,13 +96,13 @@ export class ScrubFollower {
 
     const running = members.filter(isUnfinished).map(({ server }) => server)
     const isServed = reportedChain?.members.some(({ serving }) => serving) === true
-    const hasEnded = isServed && running.length === 0
+    const haveMembersFinished = isServed && running.length === 0
     const isStalled = nowMs - (scrub.progressAtMs ?? nowMs) >= stallTimeoutMs
-    if (!isStalled && (!hasEnded || nonMembers.some(isUnfinished))) return null
+    if (!isStalled && (!haveMembersFinished || nonMembers.some(isUnfinished))) return null
 
     this.#noteSkippedNonMembers(scrub.chain, nonMembers)
     this.#noteSilentServers(servers)
-    if (hasEnded) return describeDifferences(reportedChain)
+    if (haveMembersFinished) return describeDifferences(reportedChain)
     const where = running.length === 0 ? '' : ` at ${running.join(' and ')}`
     return [`the scrub of ${scrub.chain} makes no progress${where}, and did not end: see \`catenary health\``]
   }
@@ -128,8 +129,8 @@ export class ScrubFollower {
       if (lastRepair !== null && lastRepair.atWallMs !== before?.lastRepair?.atWallMs)
         this.#damageFindings.set(replicaKey(server, lastRepair.chain), describeRepair(server, lastRepair))
       this.#damageFindings.delete(damagedRowsKey(server))
-      const rows = describeDamagedRows(status)
-      if (rows.length > 0) this.#damageFindings.set(damagedRowsKey(server), rows.join('. '))
+      const sentences = describeDamagedRows(status)
+      if (sentences.length > 0) this.#damageFindings.set(damagedRowsKey(server), sentences.join('. '))
       for (const mark of marks)
         this.#damageFindings.set(
           replicaKey(server, mark.chain),
@@ -162,9 +163,9 @@ export class ScrubFollower {
   }
 }
 
-/** Names the finding about one replica. The sentences about its damage and its repair replace each other. */
+/** Returns the key of the finding about one replica. Its damage and its repair replace each other there. */
 const replicaKey = (server: string, chain: string): string => `${server} ${chain}`
-/** Names the finding about a server's damaged rows. It is dropped when the server no longer reports any. */
+/** Returns the key of the finding about a server's damaged rows. */
 const damagedRowsKey = (server: string): string => server
 
 const isUnfinished = ({ state }: Participant): boolean => state === null || state.isRunning
@@ -188,10 +189,10 @@ function listParticipants(
   const others = rows
     .filter(({ server, replica }) => replica.holdsData && !serving.includes(server))
     .map(({ server }) => server)
-  const isSound = (server: string) => !damaged.includes(server)
+  const isUndamaged = (server: string) => !damaged.includes(server)
   return {
-    members: serving.filter(isSound).map(toParticipant),
-    nonMembers: others.filter(isSound).map(toParticipant),
+    members: serving.filter(isUndamaged).map(toParticipant),
+    nonMembers: others.filter(isUndamaged).map(toParticipant),
   }
 }
 

@@ -1,4 +1,4 @@
-/** Asks all data servers of a cluster for their status, however little of the cluster works. */
+/** Asks all data servers of a cluster for their status, even if most of the cluster is down. */
 
 import { type ServerStatus, StoreError } from '../../client/index.ts'
 import type { SurveyedServer } from '../../client/survey.ts'
@@ -70,7 +70,7 @@ const registeredAddresses = ({ servers }: ClusterMetadata, { transport }: Cluste
 
 /**
  * Asks each server directly. A normal client fails if no server is serving, for example after a restart
- * without coordinators. If no known server answers, the coordinators may know others, or the reason.
+ * without coordinators. If no known server answers, the coordinators may know other servers, or the cause.
  */
 async function askServersDirectly(target: ClusterTarget, failure: Error): Promise<ServerStatus[]> {
   if (isWrongUsage(failure) || failure instanceof RefusedError) throw failure
@@ -86,7 +86,7 @@ async function askServersDirectly(target: ClusterTarget, failure: Error): Promis
   throw new Error(lines.join('\n'), { cause: failure })
 }
 
-/** Lists each server once, under its id if any server knows that. A server may have several addresses. */
+/** Lists each server once, under its id if that is known. A server may have several addresses. */
 function toServerStatuses(asked: readonly SurveyedServer[]): ServerStatus[] {
   const idsAndAddresses = asked.flatMap(({ map }) => Object.entries(map?.addresses ?? {}))
   const ids = new Map(idsAndAddresses.map(([id, address]) => [formatAddress(address), id]))

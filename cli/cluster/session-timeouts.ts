@@ -8,6 +8,7 @@ export function describeSessionTimeoutMismatches({
   const wantedMs = options.sessionTimeoutMs
   const remarks = [...servers.values()].flatMap(({ server, sessionTimeoutMs, followedTimeoutMs }) => {
     if (sessionTimeoutMs === undefined || sessionTimeoutMs === wantedMs) return []
+    // `followedTimeoutMs` is the cluster's setting as the server took it, or absent if it has its own.
     if (followedTimeoutMs === undefined) return [`${server} keeps its own ${sessionTimeoutMs} ms`]
     if (followedTimeoutMs === wantedMs) return [`${server} was granted ${sessionTimeoutMs} ms`]
     return [`${server} has ${sessionTimeoutMs} ms until its next start`]

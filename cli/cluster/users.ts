@@ -20,6 +20,7 @@ import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.
 import {
   type CoordinatorConnectionArguments,
   chooseCoordinatorLoginAndAcl,
+  hasClusterLogin,
   withCoordinatorSession,
 } from '../connection/connect-coordinators.ts'
 import { discoverCluster } from '../connection/discover-cluster.ts'
@@ -56,8 +57,7 @@ export async function withUserAdminSession<Result>(
   const target = await discoverCluster(
     resolveClusterTarget({ ...args, user: undefined, 'password-file': undefined }),
   )
-  if (chooseCoordinatorLoginAndAcl(target).acl !== undefined)
-    return withCoordinatorSession(target, args, work)
+  if (hasClusterLogin(chooseCoordinatorLoginAndAcl(target))) return withCoordinatorSession(target, args, work)
   if (target.whyNoServerAnswered !== null) throw new Error(target.whyNoServerAnswered)
   if (target.user !== null)
     throw new Error(`the user ${target.user.user} may not see or change users: that needs the grant admin:`)
@@ -179,19 +179,19 @@ export async function whyRotationMustWait(client: CoordinatorClient): Promise<st
 }
 
 /**
- * Gives a user a password, and keeps the present one as the old one. If the user has two passwords, it only
- * chooses which of them is the old one. So the command can be repeated, and a rotation can be turned back.
+ * Gives a user a new password, and keeps the present one as the old one. A user who has two passwords can
+ * only be given one of them, which becomes the new one. So the command can be repeated, and can be undone.
  * @throws if the user would have three passwords, or the same one twice.
  */
 export async function withSecondPassword(user: UserZnode, password: string): Promise<UserZnode> {
   const { grants, record, oldRecord } = user
-  const added = await hashPassword(password, record)
+  const hashed = await hashPassword(password, record)
   if (oldRecord === undefined) {
-    if (isSamePassword(added, record)) throw new Error('the user has this password already: give a new one')
-    return { grants, record: { ...added, id: randomUUID() }, oldRecord: record }
+    if (isSamePassword(hashed, record)) throw new Error('the user has this password already: give a new one')
+    return { grants, record: { ...hashed, id: randomUUID() }, oldRecord: record }
   }
-  if (isSamePassword(added, record)) return user
-  if (isSamePassword(added, oldRecord)) return { grants, record: oldRecord, oldRecord: record }
+  if (isSamePassword(hashed, record)) return user
+  if (isSamePassword(hashed, oldRecord)) return { grants, record: oldRecord, oldRecord: record }
   throw new Error(
     'the user still has an old password, and cannot have three. `catenary top` shows who uses it, and --drop-old ends it',
   )

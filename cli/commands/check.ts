@@ -56,7 +56,7 @@ export const checkCommand = defineCommand({
       model: model ?? null,
       partition,
       html: html ?? null,
-      timeoutMs: timeout === undefined ? null : secondsOrDuration(timeout),
+      timeoutMs: timeout === undefined ? null : parseTimeoutMs(timeout),
       cacheBytesMax: memory * 1024 ** 2,
       nil,
       json,
@@ -64,7 +64,7 @@ export const checkCommand = defineCommand({
   },
 })
 
-/** Reads a duration; a number without a unit is seconds. */
-function secondsOrDuration(text: string): number {
+/** Returns the timeout in milliseconds. A number without a unit means seconds. */
+function parseTimeoutMs(text: string): number {
   return parseDurationMs(/^\d+(\.\d+)?$/.test(text) ? `${text}s` : text, '--timeout')
 }

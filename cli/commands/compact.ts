@@ -43,7 +43,7 @@ interface Store {
 type Outcome = Extract<CompactionReport, { state: 'done' | 'failed' }>
 
 const POLL_EVERY_MS = 100
-/** The shortest time to wait for a server's report, whatever `--timeout` says. It reports once a second. */
+/** A server reports once a second, so we wait at least this long, whatever `--timeout` says. */
 const REPORT_TIMEOUT_MS_MIN = 3000
 
 export const compactCommand = defineCommand({
@@ -90,16 +90,16 @@ async function compactAll(
     const outcome = await compactStore(client, store, timeoutMs)
     results.push({ ...store, ...outcome })
     if (outcome.state === 'failed')
-      printErrorAndSetExitCode(`${nameOf(store)} was not compacted: ${outcome.reason}`)
+      printErrorAndSetExitCode(`${formatStore(store)} was not compacted: ${outcome.reason}`)
     else if (!isQuiet)
       printToStdout(
-        `${nameOf(store)}: ${formatSizeChange(outcome)} in ${formatShortDuration(outcome.tookMs)}`,
+        `${formatStore(store)}: ${formatSizeChange(outcome)} in ${formatShortDuration(outcome.tookMs)}`,
       )
   }
   return results
 }
 
-const nameOf = ({ chain, server }: Store): string => `${chain} at ${server}`
+const formatStore = ({ chain, server }: Store): string => `${chain} at ${server}`
 
 const formatSizeChange = ({ beforeBytes, afterBytes }: { beforeBytes: number; afterBytes: number }): string =>
   `${formatBinaryBytes(beforeBytes)} -> ${formatBinaryBytes(afterBytes)}`
@@ -154,7 +154,7 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
       }
       const progress = report.state === 'waiting' ? `waiting: ${report.reason}` : `${report.percent} % copied`
       if (progress !== lastPrinted)
-        printToStderr(`${new Date().toISOString()}  ${nameOf(store)}: ${progress}`)
+        printToStderr(`${new Date().toISOString()}  ${formatStore(store)}: ${progress}`)
       lastPrinted = progress
     } else if (performance.now() - lastReportAtMs >= timeoutMs) {
       const who = client.state === 'connected' ? store.server : 'a majority of the coordinators'
@@ -165,7 +165,7 @@ async function compactStore(client: CoordinatorClient, store: Store, timeoutMs: 
   }
 }
 
-/** Reads how far an order is. Returns null if the server has not answered yet, or no coordinator answers. */
+/** Reads the server's report on an order. Returns null if there is none yet, or no coordinator answers. */
 async function readReport(
   client: CoordinatorClient,
   path: string,

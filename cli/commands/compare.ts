@@ -95,7 +95,7 @@ const MEASUREMENT_OPTIONS = inHelpGroup('Measurement:', {
   }),
 })
 
-const { timeout: _, ...CONNECTION_OPTIONS } = clusterTargetOptions
+const { timeout: _timeout, ...CONNECTION_OPTIONS } = clusterTargetOptions
 const EXISTING_CLUSTER_OPTIONS = {
   ...CONNECTION_OPTIONS,
   url: {
@@ -146,25 +146,28 @@ export const compareCommand = defineCommand({
     const { printKnownNames, regenerateReports, runComparisonExperiments } = await import(
       '../compare/run-compare.ts'
     )
-    const { experiments: given = [], out } = args
+    const { experiments = [], out } = args
     if (args.list) {
       refuseOptionsExcept(['list'], 'has no effect with --list')
       return printKnownNames()
     }
     if (args.redraw) {
       refuseOptionsExcept(['redraw', 'out'], 'has no effect with --redraw')
-      return regenerateReports(given, out)
+      return regenerateReports(experiments, out)
     }
-    // CATENARY_URL and the profile are meant for other commands, and must not direct a load at a cluster.
-    const named = optionsOnCommandLine().find((name) => name === 'url' || name === 'servers')
-    const usesExistingCluster = named !== undefined
-    if (usesExistingCluster) refuseOptionsIfGiven(['simulate', 'host'], `cannot be combined with --${named}`)
+    // CATENARY_URL and the profile are meant for other commands, and must not put a cluster under load.
+    const clusterOption = optionsOnCommandLine().find((name) => name === 'url' || name === 'servers')
+    const usesExistingCluster = clusterOption !== undefined
+    if (usesExistingCluster)
+      refuseOptionsIfGiven(['simulate', 'host'], `cannot be combined with --${clusterOption}`)
     else refuseOptionsIfGiven(Object.keys(EXISTING_CLUSTER_OPTIONS), 'needs --servers or --url')
 
     const isCustomExperiment =
-      given.length > 0 || usesExistingCluster || Object.keys(givenValues(args, CONDITION_OPTIONS)).length > 0
+      experiments.length > 0 ||
+      usesExistingCluster ||
+      Object.keys(givenValues(args, CONDITION_OPTIONS)).length > 0
     const status = await runComparisonExperiments({
-      files: isCustomExperiment ? given : [DEFAULT_EXPERIMENT],
+      files: isCustomExperiment ? experiments : [DEFAULT_EXPERIMENT],
       flags: descriptionFieldsFromFlags(args),
       cluster: usesExistingCluster
         ? toConnectOptions(resolveClusterTarget({ ...args, timeout: clusterTargetOptions.timeout.default }))

@@ -93,8 +93,8 @@ export const devCommand = defineCommand({
       })
       const page = await serveDevPageOnDemand({ port: ports['page-port'], secretFile }, store, logger)
       log.onReady()
-      for (const remark of [...takenPortWarnings(args, store), ...otherStoreWarnings(store)])
-        printToStderr(remark)
+      for (const warning of [...takenPortWarnings(args, store), ...otherStoreWarnings(store)])
+        printToStderr(warning)
       printToStdout(readyText(store, { directory: args.data, pageUrl: page.url, secretFile }))
       return {
         async stop() {
@@ -109,7 +109,7 @@ export const devCommand = defineCommand({
   },
 })
 
-/** Warns of the default ports that another program has, because clients without an address will go there. */
+/** Warns of each default port that is taken, because clients without an address would reach its owner. */
 function takenPortWarnings(
   given: Readonly<Record<'port' | 'redis-port' | 'coordinator-port', number | undefined>>,
   { ports }: DevStore,

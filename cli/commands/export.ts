@@ -62,7 +62,7 @@ export const exportCommand = defineCommand({
         await exportAll(client, { prefix, format, output }).finally(() => output?.close())
       })
     } finally {
-      // We could not connect, so write a line that marks the export as failed. Otherwise the reader of the
+      // If we could not connect, write a line that marks the export as failed. Otherwise the reader of the
       // pipe would mistake the empty output for an empty store.
       if (!isConnected && isToStdout) await writeToStdout(format.failureMarker)
     }
@@ -72,10 +72,7 @@ export const exportCommand = defineCommand({
 interface Format {
   readonly encoding: BufferEncoding
   encode(record: ImportExportRecord): string
-  /**
-   * The text that is written at the end of a failed export, so that its reader can tell that the output is
-   * incomplete.
-   */
+  /** The text that ends a failed export, so that its reader can tell that the output is incomplete. */
   readonly failureMarker: string
 }
 

@@ -12,7 +12,7 @@ import { escapeForTerminal, escapeToOneLine, quoteForMessage } from '../output/b
 import { BufferedLineWriter, printErrorAndSetExitCode, writeToStdout } from '../output/print.ts'
 
 /** The number of keys that fit into one command, even if every key has the maximum length. */
-const KEYS_AT_ONCE = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX
+const BATCH_KEYS_MAX = COMMAND_KEY_BYTES_MAX / KEY_BYTES_MAX
 
 /** Options for the freshness of a read, and for the replica that answers it. */
 export const readConsistencyOptions = {
@@ -63,8 +63,8 @@ export const getCommand = defineCommand({
         else await lines.writeLine(`${escapeToOneLine(Buffer.from(key))}\t${escapeToOneLine(bytes)}`)
       }
 
-      for (let i = 0; i < keys.length; i += KEYS_AT_ONCE) {
-        const batch = keys.slice(i, i + KEYS_AT_ONCE)
+      for (let i = 0; i < keys.length; i += BATCH_KEYS_MAX) {
+        const batch = keys.slice(i, i + BATCH_KEYS_MAX)
         const values = await client.getMany(batch, readOptions)
         for (const [j, key] of batch.entries()) {
           const value = values[j] ?? null
@@ -78,9 +78,7 @@ export const getCommand = defineCommand({
   },
 })
 
-/**
- * An item in JSON, as all commands print it. `export` leaves out the version, which an import cannot keep.
- */
+/** Returns the JSON form in which `get`, `put` and `scan` print a key and its value. */
 export function storedItemToJson(key: Uint8Array, value: StoredValue | null): Record<string, unknown> {
   if (value === null) return { ...bytesToJsonField('key', key), value: null }
   return {

@@ -70,19 +70,19 @@ export async function collectHealthForLiveView(target: ClusterTarget): Promise<L
 }
 
 function processRows({ coordinators, servers, certificates, metadata, nodes = [] }: CollectedClusterState) {
-  const nodeOf = (client: string) => nodeNameOfCoordinator(nodes, client)
-  const removed = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
-  const coordinatorRows = coordinators.map(({ client, state, version, freeMiB }) => ({
-    process: `coordinator ${nodeOf(client) ?? client}`,
-    state: nodeOf(client) === undefined ? state : describeCoordinatorOfNode(state),
+  const nodeNameAt = (address: string) => nodeNameOfCoordinator(nodes, address)
+  const removedNodes = nodes.flatMap(({ name, isRemoved }) => (isRemoved ? name : []))
+  const coordinatorRows = coordinators.map(({ client: address, state, version, freeMiB }) => ({
+    process: `coordinator ${nodeNameAt(address) ?? address}`,
+    state: nodeNameAt(address) === undefined ? state : simplifyCoordinatorState(state),
     version,
     freeMiB,
     memoryMiB: null,
     sessionMs: null,
-    certificateDays: certificates.get(`coordinator ${client}`) ?? null,
+    certificateDays: certificates.get(`coordinator ${address}`) ?? null,
   }))
   const serverRows = servers
-    .filter(({ server }) => !removed.includes(server))
+    .filter(({ server }) => !removedNodes.includes(server))
     .map(({ server, status }) => ({
       process: server,
       state: describeServerState(status),
@@ -96,7 +96,7 @@ function processRows({ coordinators, servers, certificates, metadata, nodes = []
 }
 
 /** Drops the details after the colon, and replaces ZooKeeper's word for a member without a vote. */
-const describeCoordinatorOfNode = (state: string): string =>
+const simplifyCoordinatorState = (state: string): string =>
   state.replace(/: .*/, '').replace('observer', 'learner, no vote')
 
 function describeServerState(status: DataServerStatus | null): string {

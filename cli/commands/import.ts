@@ -40,7 +40,7 @@ export const importCommand = defineCommand({
     db: stringOption(
       'For an RDB file: import only this database. Default: all, each into the database with the same number',
     ),
-    // It is declared only so that `refuseLiveImport` can say what to do instead.
+    // This option is declared only so that `refuseLiveImport` can say what to do instead.
     follow: { type: 'boolean', hidden: true },
     ...clusterTargetOptions,
   },
@@ -74,7 +74,10 @@ export const importCommand = defineCommand({
   },
 })
 
-/** @param database - the only database of an RDB file to import, or null for all of them. */
+/**
+ * Imports the input as an RDB file or as JSON lines, whichever it is.
+ * @param database - the only database of an RDB file to import, or null for all of them.
+ */
 async function importByFormat(
   args: ClusterTargetArguments & { readonly file: string },
   run: ImportRun,
@@ -103,7 +106,7 @@ function parseDatabase(given: string): number {
   throw new UsageError(`--db ${database}: this store has only the databases 0 to ${DATABASE_COUNT - 1}`)
 }
 
-/** @throws {UsageError} the command line asks for a copy of a running store. */
+/** @throws {UsageError} if the command line asks for a copy of a running store. */
 function refuseLiveImport({ file, follow }: { file: string; follow: boolean | undefined }): void {
   if (/^etcds?:\/\//.test(file))
     throw new UsageError('import does not connect to etcd. Write its keys as JSON lines, and import those')
@@ -185,7 +188,7 @@ async function importLines(
 
 /**
  * Returns the record of a line, or null for an empty line.
- * @throws {InvalidRecordError} it is invalid.
+ * @throws {InvalidRecordError} if the line is too long, or is not a valid record.
  */
 function parseLine({ bytes }: NumberedLine): ImportExportRecord | null {
   if (bytes === null) throw new InvalidRecordError(`longer than ${RECORD_BYTES_MAX} bytes`)

@@ -95,12 +95,12 @@ async function serveForCluster(port: number | undefined, given: ClusterTarget): 
   })
 }
 
-/** Shows the processes whose http ports or native ports are named. */
+/** Shows the processes at the given addresses, each of which is an http port or a native port. */
 async function serveForAddresses(args: Arguments, addresses: readonly string[]): Promise<void> {
   if (addresses.length === 0) throw new UsageError('--connect: name at least one host:port')
   for (const address of addresses) checkAddress(address)
   const target = resolveClusterTarget({ ...args, url: undefined, servers: addresses.join(',') })
-  // No native port may be known, so there is no ticket. The http listeners get the password itself.
+  // Only a native port issues tickets, and we may know none. So the http listeners get the password itself.
   if (target.user !== null && target.tls === null)
     throw new UsageError(
       '--connect: the password would be sent to these addresses without verifying them. Give a URL instead, or --tls-ca',
@@ -136,6 +136,7 @@ function statusPollerOptions(
   }
 }
 
+/** @throws {UsageError} if the address is not host:port. */
 function checkAddress(address: string): void {
   try {
     parseAddress(address, '--connect')

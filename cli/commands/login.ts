@@ -55,8 +55,8 @@ export const loginCommand = defineCommand({
       ...(typeof ca === 'string' && { ca }),
     }
     const fingerprint = clusterCaFingerprint(target.tls?.ca ?? '')
-    // With a CA that is not the cluster's own, later commands also verify the host name. The first connection
-    // has not done that, so connect again before saving the profile.
+    // Only a CA that the cluster has made itself has a fingerprint. With any other CA, later commands also
+    // verify the host name. The first connection has not done that, so connect again before saving.
     if (target.learnsCa && fingerprint === null)
       await discoverClusterViaServer(resolveClusterTarget(args, { ...settings, servers, pinnedBy: profile }))
     writeProfile(profile)

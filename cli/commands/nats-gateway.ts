@@ -72,20 +72,21 @@ export const natsGatewayCommand = defineCommand({
   },
 })
 
-const EVERYTHING = 'read and write all keys'
+const FULL_RIGHTS = 'read and write all keys'
 
 /**
- * Returns a text that says which permissions the NATS clients get through this gateway. They all get the
+ * Returns a text that says which rights the NATS clients get through this gateway. They all get the
  * same, because the gateway cannot tell them apart and uses one login for all.
- * @throws {UsageError} if they would get the operator's permissions without `--insecure`.
+ * @throws {UsageError} if they would get the operator's rights without `--insecure`.
  */
 function describeNatsClientRights(
   { transport, user, secret, tls, profile }: ClusterTarget,
   insecure: boolean,
 ): string {
   // Over nats the servers have no logins, because the broker's accounts control access.
-  if (transport.startsWith('nats:')) return EVERYTHING
+  if (transport.startsWith('nats:')) return FULL_RIGHTS
   // An admin's profile was saved for that person's commands, and not for everybody at the broker.
+  // Only an admin's ticket has a `treeId`.
   const isSavedAdmin = Boolean(profile?.ticket?.treeId) && profile?.ticket?.user === user?.user
   if (user !== null && !isSavedAdmin)
     return `act as the user ${user.user}: \`catenary user list\` shows its grants`
@@ -95,5 +96,5 @@ function describeNatsClientRights(
       'every client of the broker could read, change and delete everything with the operator’s rights. Give --user NAME --password-file FILE instead, ' +
         'to limit them to the grants of that user, or --insecure to serve them anyway',
     )
-  return isOperator || tls?.cert === undefined ? EVERYTHING : 'act as the user of --tls-cert'
+  return isOperator || tls?.cert === undefined ? FULL_RIGHTS : 'act as the user of --tls-cert'
 }

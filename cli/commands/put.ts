@@ -47,17 +47,17 @@ export const putCommand = defineCommand({
       ...(expiresIn === undefined ? {} : { expiresInMs: parseDurationMs(expiresIn, '--expires-in') }),
       keepExpiry: args['keep-expiry'],
     }
-    const value = args.value === '-' ? await readAll(process.stdin) : args.value
+    const value = args.value === '-' ? await readValue(process.stdin) : args.value
     const outcome = await withStoreClient(args, (client) => client.put(args.key, value, putOptions))
     printConditionalWriteResult('stored', args, outcome)
   },
 })
 
 /**
- * Reads a value from a stream. Stops as soon as it exceeds the maximum value size, because the store will
+ * Reads a value from a stream. Stops as soon as the value exceeds the maximum size, because the store will
  * refuse it anyway.
  */
-async function readAll(stream: AsyncIterable<Buffer>): Promise<Buffer> {
+async function readValue(stream: AsyncIterable<Buffer>): Promise<Buffer> {
   const chunks: Buffer[] = []
   let length = 0
   for await (const chunk of stream) {
@@ -70,14 +70,14 @@ async function readAll(stream: AsyncIterable<Buffer>): Promise<Buffer> {
 
 /** Prints the result of a conditional write. The status is 1 if the condition did not hold. */
 export function printConditionalWriteResult(
-  done: 'stored' | 'deleted',
+  verb: 'stored' | 'deleted',
   { key, json }: { readonly key: string; readonly json: boolean },
   outcome: WriteOutcome,
 ): void {
   const { applied } = outcome
   if (applied) {
     if (json) printJson({ applied, version: outcome.version })
-    else printToStdout(`${done}, version ${outcome.version}`)
+    else printToStdout(`${verb}, version ${outcome.version}`)
     return
   }
   const { current } = outcome
@@ -87,5 +87,5 @@ export function printConditionalWriteResult(
     current === null
       ? 'there is no such key'
       : `it has version ${current.version}, value ${quoteForMessage(current.value)}`
-  printErrorAndSetExitCode(`not ${done}: ${quoteForMessage(key)}: ${currentState}`)
+  printErrorAndSetExitCode(`not ${verb}: ${quoteForMessage(key)}: ${currentState}`)
 }

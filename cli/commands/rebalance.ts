@@ -58,10 +58,7 @@ export const rebalanceCommand = defineCommand({
   },
 })
 
-/**
- * Returns a progress message while the order to rebalance is pending, or null once the chain manager has
- * finished with it.
- */
+/** Describes the progress of the order to rebalance, or returns null once the manager has carried it out. */
 function describePendingRebalance(metadata: ClusterMetadata): string | null {
   if (!metadata.orders.balance) return null
   return (
@@ -71,7 +68,7 @@ function describePendingRebalance(metadata: ClusterMetadata): string | null {
   )
 }
 
-/** Predicts all changes that the chain manager would make if it were asked to rebalance the cluster now. */
+/** Predicts all changes that the manager would make if it were asked to rebalance the cluster now. */
 const predictMoves = (metadata: ClusterMetadata) =>
   predictBalancingMoves(buildManagerView({ ...metadata, orders: { ...metadata.orders, balance: true } }))
 

@@ -1,6 +1,7 @@
 import type { InferredOptionTypes } from 'yargs'
 import type { CoordinatorClient } from '../../client/coordinator/client.ts'
 import type { Client } from '../../client/index.ts'
+import { formatCount } from '../../runtime/number-text.ts'
 import {
   decodeItemBlock,
   parseJsonBlock,
@@ -111,7 +112,7 @@ export const restoreCommand = defineCommand({
     ]
 
     let restore: Restore | null = null
-    void explainInterrupt(() => describeProgress(restore?.partsLeft ?? null))
+    void exitOnInterrupt(() => describeProgress(restore?.partsLeft ?? null))
     await announceAction(args, ['restore', ...flags.filter(Boolean), args.file].join(' '))
     const backup = await openBackup(args.file, { isReadTwice: !args.tree })
     const saved = await verifyAndReadTree(backup, args.prefix ?? '')
@@ -130,7 +131,7 @@ export const restoreCommand = defineCommand({
   },
 })
 
-/** Restores the coordinators' tree (users, settings and znodes), and before it the keys unless `--tree`. */
+/** Restores the keys, and then the coordinators' tree (users, settings, znodes). `--tree` skips the keys. */
 async function restoreWithTree(restore: Restore): Promise<void> {
   const { args, backup, saved } = restore
   const missing = describeMissingParts(saved.header)
@@ -180,7 +181,7 @@ function restorePrefix(restore: Restore): Promise<void> {
   })
 }
 
-/** Connects to the store, checks that the keys may be restored, and gives `work` the step that does so. */
+/** Connects to the store, checks that the keys may be restored, and gives `work` the step for the keys. */
 async function withKeysStep(
   { args, target, backup }: Restore,
   work: (step: Step) => Promise<void>,
@@ -196,7 +197,7 @@ async function withKeysStep(
 
 /**
  * Runs the steps in order. With a session, it first records all of them as unfinished at the coordinators, so
- * that `catenary health` does not take a moment between two steps for the end of the restore.
+ * that `catenary health` does not report the restore as ended between two steps.
  */
 async function runSteps(
   restore: Restore,
@@ -208,12 +209,12 @@ async function runSteps(
   const recorded = []
   for (const { part, run } of steps) {
     const record = { backup: restore.backup.name, takenAt, part }
-    const recordEnd = session === null ? null : await recordRestore(session, record, unfinishedRestores)
-    recorded.push({ run, recordEnd })
+    const markEnded = session === null ? null : await recordRestore(session, record, unfinishedRestores)
+    recorded.push({ run, markEnded })
   }
-  for (const { run, recordEnd } of recorded) {
+  for (const { run, markEnded } of recorded) {
     await run()
-    await recordEnd?.()
+    await markEnded?.()
     restore.partsLeft = restore.partsLeft.slice(1)
   }
 }
@@ -231,12 +232,12 @@ function describeProgress(partsLeft: Restore['partsLeft']): string {
 }
 
 /** Ends the process at Ctrl-C or SIGTERM, with a message. */
-async function explainInterrupt(describe: () => string): Promise<void> {
+async function exitOnInterrupt(describe: () => string): Promise<void> {
   const signal = await waitForInterrupt()
-  // This runs after the progress bar has erased its line.
+  // Print in an exit handler, which runs after the progress bar has erased its line.
   process.once('exit', () => {
     printToStderr(`catenary: the restore was interrupted. ${describe()}`)
-    // An ordinary exit would wait for a read from a named pipe.
+    // Let the signal kill us, because an ordinary exit would wait for a pending read from a named pipe.
     process.removeAllListeners(signal).kill(process.pid, signal)
   })
   exitWithSignalStatus(signal)
@@ -245,16 +246,17 @@ async function explainInterrupt(describe: () => string): Promise<void> {
 /** @throws if the backup is damaged, or has no key with the prefix. */
 async function verifyAndReadTree(backup: BackupInput, prefix: string): Promise<SavedTree> {
   const znodes: SavedZnode[] = []
-  const keyPrefix = Buffer.from(prefix).toString('latin1')
-  let hasPrefix = prefix === ''
-  const { chains, head } = await verifyWithProgress(backup, async (block) => {
+  const keyPrefix = Buffer.from(prefix).toString('latin1') // decoded keys have one character per byte
+  let isPrefixFound = prefix === ''
+  const { chains, head: header } = await verifyWithProgress(backup, async (block) => {
     if (block.type === 'znodes') znodes.push(...parseJsonBlock(savedZnodesSchema, block))
     if (block.type === 'items')
-      hasPrefix ||= [...decodeItemBlock(block.payload)].some(({ key }) => key.startsWith(keyPrefix))
+      isPrefixFound ||= [...decodeItemBlock(block.payload)].some(({ key }) => key.startsWith(keyPrefix))
   })
-  printToStderr(`${backup.name} is intact: ${countBackupKeys(chains)} keys, ${znodes.length} znodes`)
-  if (!hasPrefix) throw new Error(`${backup.name} has no key with the prefix ${JSON.stringify(prefix)}`)
-  return { header: head, znodes }
+  const contents = `${formatCount(countBackupKeys(chains), 'key')}, ${formatCount(znodes.length, 'znode')}`
+  printToStderr(`${backup.name} is intact: ${contents}`)
+  if (!isPrefixFound) throw new Error(`${backup.name} has no key with the prefix ${JSON.stringify(prefix)}`)
+  return { header, znodes }
 }
 
 async function checkEmpty(client: Client, prefix: string): Promise<void> {
@@ -281,5 +283,5 @@ async function restoreKeysWithProgress(
     outstandingMax,
     progress,
   }).finally(progress.stop)
-  printToStderr(`restored ${stored} keys${expired > 0 ? `; ${expired} had expired` : ''}`)
+  printToStderr(`restored ${formatCount(stored, 'key')}${expired > 0 ? `; ${expired} had expired` : ''}`)
 }

@@ -120,9 +120,9 @@ async function scaleChains(
 ): Promise<void> {
   const { chains, wait } = args
   const before = await readClusterMetadata(client)
-  const names = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
+  const chainNames = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
   const countText = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
-  printToStdout(`the cluster will have ${countText}: the slots are divided among ${names.join(', ')}`)
+  printToStdout(`the cluster will have ${countText}: the slots are divided among ${chainNames.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG_WARNING)
   if (!wait)
     return printToStdout('the manager continues in the background; `catenary slots list` shows the progress')
@@ -172,7 +172,7 @@ async function scaleReplicas(
   printToStdout(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
 }
 
-/** Returns the cluster options with a new replication factor, either for one chain or for all chains. */
+/** Returns the change of the cluster options that sets the number of members of one chain, or of all. */
 export function withReplicationFactor(
   { replicationFactor, chainReplicas }: ClusterOptions,
   replicas: number,

@@ -28,7 +28,7 @@ import {
 
 const POLL_EVERY_MS = 250
 const BAR_STEPS = 1000
-/** A failover holds a scrub up for some seconds, so a shorter `--timeout` would give up too early. */
+/** A failover stalls a scrub for some seconds, so we wait this long even if `--timeout` is shorter. */
 const STALL_TIMEOUT_MS_MIN = 30_000
 
 export const scrubCommand = defineCommand({
@@ -70,8 +70,8 @@ export const scrubCommand = defineCommand({
       if (args.json) return printJson({ clean: findings.length === 0, ...outcome.result })
       for (const finding of findings) printToStdout(`! ${finding}`)
       for (const sentence of skipped) printToStdout(sentence)
-      const result = findings.length === 0 ? 'no damage was found' : `${findings.length} to look at`
-      printToStdout(`${rows} rows scrubbed in ${formatShortDuration(tookMs)}: ${result}`)
+      const summary = findings.length === 0 ? 'no damage was found' : `${findings.length} to look at`
+      printToStdout(`${rows} rows scrubbed in ${formatShortDuration(tookMs)}: ${summary}`)
     }),
 })
 
@@ -108,7 +108,7 @@ async function scrubNow(
   return { findings, skipped, rows, tookMs: Math.round(performance.now() - begunMs) }
 }
 
-/** The order is one ephemeral znode, so it ends with this command, and a second command waits for the first. */
+/** Creates the order as an ephemeral znode, so it ends with this command. Waits for any other order. */
 async function placeOrder(session: CoordinatorClient, order: string): Promise<void> {
   for (let tries = 0; ; tries++) {
     try {
@@ -122,7 +122,7 @@ async function placeOrder(session: CoordinatorClient, order: string): Promise<vo
   }
 }
 
-/** Shows a bar on a terminal. Otherwise prints a line for every tenth. */
+/** Shows a bar on a terminal. Otherwise prints a line at every 10 percent. */
 function showProgress(): { update(share: number): void; stop(): void } {
   if (!process.stderr.isTTY) {
     let shownPercent: number | null = null

@@ -14,8 +14,7 @@ import { SCRIPT_WORK_UNITS, SCRIPT_WORK_UNITS_MAX } from '../../protocol/limits.
 import { hasFixedMembers } from '../../protocol/replication.ts'
 import { placementToText } from '../../protocol/site-placement.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
-import { readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
+import { type ClusterMetadata, readClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
 import { buildManagerView } from '../cluster/manager-view.ts'
 import { describeSessionTimeoutMismatches } from '../cluster/session-timeouts.ts'
 import { waitForClusterState } from '../cluster/wait-for.ts'
@@ -133,7 +132,7 @@ export const settingsCommand = defineCommand({
 
 /** Returns the settings that the command line changes. */
 function parseSettingsChange(args: InferredOptionTypes<typeof options>): Partial<ClusterOptions> {
-  const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': balance } = args
+  const { durability, 'session-timeout': sessionTimeoutMs, 'auto-balance': autoBalance } = args
   const placement = args.placement === undefined ? undefined : parsePlacement(args.placement)
   const aloneAfterMs = args['alone-after'] === undefined ? undefined : parseAloneAfter(args['alone-after'])
   const scriptWork = args['script-work']
@@ -149,7 +148,7 @@ function parseSettingsChange(args: InferredOptionTypes<typeof options>): Partial
     ...(aloneAfterMs !== undefined && { aloneAfterMs }),
     ...(args['late-after'] !== undefined && { lateAfterMs: args['late-after'] }),
     ...(placement !== undefined && { placement }),
-    ...(balance !== undefined && { autoBalance: balance === 'on' }),
+    ...(autoBalance !== undefined && { autoBalance: autoBalance === 'on' }),
     ...(args['demote-slow'] !== undefined && { demoteSlow: args['demote-slow'] === 'on' }),
     ...(args['auto-compact'] !== undefined && { autoCompact: args['auto-compact'] === 'on' }),
     ...(args['plain-redis'] !== undefined && { plainRedis: args['plain-redis'] === 'on' }),
@@ -190,12 +189,12 @@ function checkPortChange(
  * servers do.
  */
 export function describePendingDurabilityChange(metadata: ClusterMetadata): string | null {
-  const others = [...metadata.servers.values()].flatMap(({ server, durability }) =>
+  const pending = [...metadata.servers.values()].flatMap(({ server, durability }) =>
     durability === undefined || durability === metadata.options.durability
       ? []
       : [`${server} has ${durability}`],
   )
-  return others.length === 0 ? null : `${others.join(', ')}, not ${metadata.options.durability} yet`
+  return pending.length === 0 ? null : `${pending.join(', ')}, not ${metadata.options.durability} yet`
 }
 
 /** Names the sites that have too few servers for the placement, so that a misspelt site is seen at once. */
@@ -212,7 +211,7 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
     autoBalance = false,
     durability,
   } = metadata.options
-  const aloneMs = goOnAloneAfterMs(metadata.options)
+  const aloneAfterMs = goOnAloneAfterMs(metadata.options)
   const replicaOverrides = Object.entries(chainReplicas).map(([chain, count]) => `${chain} has ${count}`)
   const nodeSettingRows = [
     ['plain-redis', metadata.options.plainRedis === false ? 'off' : 'on', ''],
@@ -233,7 +232,7 @@ export function formatClusterSettings(metadata: ClusterMetadata, hasNodes = fals
         describeSessionTimeoutMismatches(metadata),
       ],
       ['silence-timeout', `${serverSilenceTimeoutMs(metadata.options)} ms`, ''],
-      ['alone-after', Number.isFinite(aloneMs) ? `${aloneMs} ms` : 'never', ''],
+      ['alone-after', Number.isFinite(aloneAfterMs) ? `${aloneAfterMs} ms` : 'never', ''],
       ['late-after', `${metadata.options.lateAfterMs ?? DEFAULT_LATE_AFTER_MS} ms`, ''],
       ['open-sentinel', metadata.options.openSentinel ? 'on' : 'off', ''],
       ['split-mset', metadata.options.splitMset ? 'on' : 'off', ''],

@@ -54,6 +54,11 @@ type SimArguments = InferredOptionTypes<typeof options>
 
 /** Largest seed: seeds have 32 bits. */
 const SEED_MAX = 2 ** 32 - 1
+const WORKERS_MAX = 64
+const CLIENTS_MAX = 64
+const CHAINS_MAX = 16
+const SERVERS_MAX = 16
+const FAULT_SECONDS_MAX = 100_000
 
 export const simCommand = defineCommand({
   command: 'sim',
@@ -68,57 +73,57 @@ export const simCommand = defineCommand({
     '$0 sim --seed 42 --shrink --out failure': 'the fewest faults that still break it',
   },
   epilogue: 'Exit status 0: no failure. 1: a seed failed, and is named. 2: wrong options.',
-  handler: async (argv) => {
-    const commandOptions = parseSimOptions(argv)
+  handler: async (args) => {
+    const commandOptions = parseSimOptions(args)
     refuseUncheckableRedis(commandOptions.options)
     // Load the simulator only when it is needed, because data servers are started with the same `catenary`
     // program and do not need it.
-    if (argv.seed === undefined) {
+    if (args.seed === undefined) {
       const { simulateManySeeds } = await import('../sim/many-seeds.ts')
-      return simulateManySeeds(parseSeedRange(argv), commandOptions)
+      return simulateManySeeds(parseSeedRange(args), commandOptions)
     }
     const { simulateOneSeed } = await import('../sim/one-seed.ts')
-    return simulateOneSeed(requireIntegerInRange(argv.seed, '--seed', 0, SEED_MAX), commandOptions)
+    return simulateOneSeed(requireIntegerInRange(args.seed, '--seed', 0, SEED_MAX), commandOptions)
   },
 })
 
-function parseSimOptions(argv: SimArguments): SimCommandOptions {
-  if (argv.seed !== undefined && (argv.seeds !== undefined || argv.minutes !== undefined))
+function parseSimOptions(args: SimArguments): SimCommandOptions {
+  if (args.seed !== undefined && (args.seeds !== undefined || args.minutes !== undefined))
     throw new UsageError('--seed runs one seed; --seeds and --minutes run many: give one of them')
-  if (argv.seed === undefined)
+  if (args.seed === undefined)
     refuseOptionsIfGiven(['trace', 'shrink', 'plan'], 'is for a single run, so it needs --seed')
   else refuseOptionsIfGiven(['from', 'workers', 'go-on'], 'is for many runs, and --seed runs one')
-  if (argv.plan !== undefined)
+  if (args.plan !== undefined)
     refuseOptionsIfGiven(['faults'], 'has no effect with --plan, which names the faults')
-  if (argv.profile !== undefined)
+  if (args.profile !== undefined)
     refuseOptionsIfGiven(
       ['faults', 'servers', 'clients', 'chains', 'replication', 'redis'],
       'cannot be combined with --profile, which describes the cluster and its faults',
     )
   return {
-    options: parseRunOptions(argv),
-    planFile: argv.plan ?? null,
-    trace: argv.trace,
-    shrink: argv.shrink,
-    goOn: argv['go-on'],
-    workers: requireIntegerInRange(argv.workers, '--workers', 1, 64),
-    out: argv.out ?? null,
-    json: argv.json,
+    options: parseRunOptions(args),
+    planFile: args.plan ?? null,
+    trace: args.trace,
+    shrink: args.shrink,
+    goOn: args['go-on'],
+    workers: requireIntegerInRange(args.workers, '--workers', 1, WORKERS_MAX),
+    out: args.out ?? null,
+    json: args.json,
   }
 }
 
 /** Parses the options that describe the simulated cluster and its faults. */
-function parseRunOptions(argv: SimArguments): SimCommandOptions['options'] {
-  const { profile, clients, chains, servers, replication, redis, duration, faults, plan } = argv
+function parseRunOptions(args: SimArguments): SimCommandOptions['options'] {
+  const { profile, clients, chains, servers, replication, redis, duration, faults, plan } = args
   return {
     ...(profile !== undefined && { profile }),
-    ...(clients !== undefined && { clients: requireIntegerInRange(clients, '--clients', 1, 64) }),
-    ...(chains !== undefined && { chains: requireIntegerInRange(chains, '--chains', 1, 16) }),
-    ...(servers !== undefined && { servers: requireIntegerInRange(servers, '--servers', 1, 16) }),
+    ...(clients !== undefined && { clients: requireIntegerInRange(clients, '--clients', 1, CLIENTS_MAX) }),
+    ...(chains !== undefined && { chains: requireIntegerInRange(chains, '--chains', 1, CHAINS_MAX) }),
+    ...(servers !== undefined && { servers: requireIntegerInRange(servers, '--servers', 1, SERVERS_MAX) }),
     ...(replication !== undefined && { replication }),
     ...(redis !== undefined && { redis }),
     ...(duration !== undefined && {
-      faultSeconds: requireIntegerInRange(duration, '--duration', 1, 100_000),
+      faultSeconds: requireIntegerInRange(duration, '--duration', 1, FAULT_SECONDS_MAX),
     }),
     ...(faults !== undefined && { faults: withUsageError(() => parseFaultKinds(faults), '--') }),
     ...(plan !== undefined && { plan: readPlan(plan) }),
@@ -142,19 +147,17 @@ function refuseUncheckableRedis({
     throw new UsageError(`--redis cannot check anything under the fault ${untoleratedFault}`)
 }
 
-function parseSeedRange(argv: SimArguments) {
-  const { seeds, minutes } = argv
-  const from = requireIntegerInRange(argv.from, '--from', 0, SEED_MAX)
+function parseSeedRange(args: SimArguments) {
+  const { seeds, minutes } = args
+  const from = requireIntegerInRange(args.from, '--from', 0, SEED_MAX)
   if (seeds === undefined && minutes === undefined)
     throw new UsageError('give --seed N, --seeds COUNT or --minutes MINUTES')
   if (minutes !== undefined && !(minutes > 0))
     throw new UsageError('--minutes: use a number above 0, such as 10 or 0.5')
+  const countMax = SEED_MAX - from + 1
   return {
     from,
-    seeds:
-      seeds === undefined
-        ? SEED_MAX - from + 1
-        : requireIntegerInRange(seeds, '--seeds', 1, SEED_MAX - from + 1),
+    seeds: seeds === undefined ? countMax : requireIntegerInRange(seeds, '--seeds', 1, countMax),
     minutes: minutes ?? Number.POSITIVE_INFINITY,
   }
 }

@@ -17,6 +17,7 @@ const options = {
 
 type Arguments = InferredOptionTypes<typeof options>
 
+/** How often to search for processes that have joined the cluster. */
 const SEARCH_EVERY_MS = 10_000
 
 export const topCommand = defineCommand({

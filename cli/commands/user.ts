@@ -26,7 +26,10 @@ import { UsageError } from '../options/parse-values.ts'
 import { passwordFileOption, readNewPassword } from '../options/read-password.ts'
 import { formatTable, printJson, printToStdout } from '../output/print.ts'
 
-/** These commands take their own login from the URL or the profile, because `user` is the user to change. */
+/**
+ * These commands take their own login from the URL or the profile, because `user` and `--password-file`
+ * describe the user who is changed.
+ */
 const { user: _user, 'password-file': _passwordFile, ...loginOptions } = coordinatorConnectionOptions
 
 const addUserCommand = defineCommand({
@@ -113,7 +116,7 @@ async function dropOldPassword(args: PasswdArguments, name: string): Promise<voi
 }
 
 const grantPositionals = { ...userPositional, ...grantsPositional } as const
-type Arguments = InferredOptionTypes<typeof loginOptions & typeof grantPositionals>
+type GrantArguments = InferredOptionTypes<typeof loginOptions & typeof grantPositionals>
 
 const grantUserCommand = defineCommand({
   command: 'grant <user> <grants..>',
@@ -139,13 +142,13 @@ const revokeUserCommand = defineCommand({
 })
 
 async function changeGrants(
-  args: Arguments,
+  args: GrantArguments,
   combine: (existing: readonly AccessGrant[], named: readonly AccessGrant[]) => readonly AccessGrant[],
 ): Promise<void> {
   const name = parseUserName(args.user)
   const named = parseGrants(args.grants)
   const { grants } = await withUserAdminSession(args, (client) =>
-    changeUser(client, name, (znode) => ({ ...znode, grants: combine(znode.grants, named) })),
+    changeUser(client, name, (user) => ({ ...user, grants: combine(user.grants, named) })),
   )
   printToStdout(`${name}: ${formatGrants(grants)}`)
 }

@@ -61,12 +61,12 @@ export const watchCommand = defineCommand({
 function changeLine(change: Change, keysOnly: boolean): string {
   const { chain, seq, keyBytes, fieldBytes, value } = change
   const names = [keyBytes, ...(fieldBytes === null ? [] : [fieldBytes])].map(escapeToOneLine)
-  const columns = [chain, seq, actionOf(change), ...names]
+  const columns = [chain, seq, describeAction(change), ...names]
   if (!keysOnly && value !== null && !isExpiryOnlyChange(change)) columns.push(escapeToOneLine(value))
   return columns.join('\t')
 }
 
-function actionOf(change: Change): string {
+function describeAction(change: Change): string {
   if (isExpiryOnlyChange(change)) return 'expire'
   return `${change.deleted ? 'delete' : 'put'}${change.field === null ? '' : '-field'}`
 }

@@ -9,11 +9,11 @@ import {
 import { ExperimentError } from '../../workbench/compare/description/experiment-error.ts'
 
 export const PACKAGE_FOLDER = resolvePackageFilePath('.')
-const BUILT_IN = join(PACKAGE_FOLDER, 'workbench/compare/experiments')
+const BUILT_IN_FOLDER = join(PACKAGE_FOLDER, 'workbench/compare/experiments')
 
-/** Lists the experiments that come with Catenary, such as `read-scaling` and `papers/craq-4`. */
+/** Lists the built-in experiments, such as `read-scaling`. Those in a folder (`papers/craq-4`) come last. */
 export const listBuiltInExperiments = (): string[] =>
-  readdirSync(BUILT_IN, { recursive: true, encoding: 'utf8' })
+  readdirSync(BUILT_IN_FOLDER, { recursive: true, encoding: 'utf8' })
     .filter((path) => path.endsWith('.json'))
     .map((path) => path.slice(0, -'.json'.length).replaceAll(sep, '/'))
     .sort(
@@ -32,7 +32,7 @@ export const experimentOutputFilePrefix = (nameOrPath: string): string =>
  */
 export function readExperiment(nameOrPath: string): ExperimentDescription {
   const path = listBuiltInExperiments().includes(nameOrPath)
-    ? join(BUILT_IN, `${nameOrPath}.json`)
+    ? join(BUILT_IN_FOLDER, `${nameOrPath}.json`)
     : nameOrPath
   if (!existsSync(path))
     throw new ExperimentError(

@@ -7,8 +7,8 @@ import { printToStderr } from '../output/print.ts'
 const BAR_STEPS = 1000
 const CLEAR_LINE = '\r\x1b[2K'
 const LINE_EVERY_MS = 15_000
-/** Before this share of the work is done, its pace says too little about the time that is left. */
-const SHARE_MIN = 0.01
+/** The share of the run that must have passed before the remaining time can be estimated. */
+const ESTIMATE_SHARE_MIN = 0.01
 
 export class ComparisonProgressBar {
   readonly #beganMs = performance.now()
@@ -29,14 +29,14 @@ export class ComparisonProgressBar {
     this.#bar?.start(BAR_STEPS, 0, { left: '', activity: '' })
   }
 
-  /** @param share - how much of the time has probably passed, from 0 to 1. */
+  /** @param share - how much of the run's time has probably passed, from 0 to 1. */
   show(share: number, activity: string): void {
     const nowMs = performance.now()
-    const seconds = Math.ceil(((nowMs - this.#beganMs) * (1 - share)) / share / 1000)
+    const secondsLeft = Math.ceil(((nowMs - this.#beganMs) * (1 - share)) / share / 1000)
     const left =
-      share < SHARE_MIN
+      share < ESTIMATE_SHARE_MIN
         ? 'starting'
-        : `${Math.floor(seconds / 60)}:${String(seconds % 60).padStart(2, '0')} left`
+        : `${Math.floor(secondsLeft / 60)}:${String(secondsLeft % 60).padStart(2, '0')} left`
     this.#bar?.update(Math.round(BAR_STEPS * share), { left, activity })
     if (this.#bar !== null || nowMs - this.#lastLineAtMs < LINE_EVERY_MS) return
     this.#lastLineAtMs = nowMs

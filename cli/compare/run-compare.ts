@@ -17,7 +17,7 @@ import {
   findPublishedWorkload,
   PUBLISHED_WORKLOAD_NAMES,
 } from '../../workbench/compare/description/published-workloads.ts'
-import { REGION_NAMES } from '../../workbench/compare/description/regions.ts'
+import { REGION_LOCATIONS, REGION_NAMES } from '../../workbench/compare/description/regions.ts'
 import {
   checkExperimentFitsHosts,
   inspectHost,
@@ -73,7 +73,9 @@ interface CompareOptions {
   readonly cluster: ExistingClusterOptions | null
   /** The machines of the replicas, as texts such as `10.0.0.1=ssh m1`. If there is none, they run here. */
   readonly hosts: readonly string[]
+  /** The folder for the results and the reports. */
   readonly out: string
+  /** The folder in which the measured stores keep their data. */
   readonly data: string
   /** The command line, as the report shows it. */
   readonly command: string
@@ -100,10 +102,10 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
   const signal = createInterruptAbortSignal()
   let status = 0
   for (const [name, experiment] of planned) {
-    const measured = await withUsageError(null, () =>
+    const recorded = await withUsageError(null, () =>
       runExperiment(experiment, { ...options, remote }, signal),
     )
-    const results = remote === null ? measured : { ...measured, hosts: hostDescriptions }
+    const results = remote === null ? recorded : { ...recorded, hosts: hostDescriptions }
     if (results.slices.length > 0) saveResultsAndReport(results, { name, out: options.out })
     else printToStderr('Nothing was measured.')
     if (signal.aborted) return EXIT_CODE_INTERRUPTED
@@ -112,7 +114,7 @@ export async function runComparisonExperiments(options: CompareOptions): Promise
   return status
 }
 
-/** Builds and checks the experiments. Returns them by the beginning of the names of their output files. */
+/** Builds and checks the experiments. The keys of the result are the prefixes of their output files. */
 async function planExperiments(
   options: CompareOptions,
   flags: ExperimentDescription,
@@ -141,7 +143,7 @@ function saveResultsAndReport(
   printAndSaveReport(parseResults(text), { name, out })
 }
 
-/** Only simulated machines have costs. */
+/** Whether an experiment is measured, and not simulated. Only a simulation has a model of `costs`. */
 const runsOnRealProcesses = ({ costs }: Experiment): boolean => costs === null
 
 async function experimentFrom(
@@ -200,7 +202,7 @@ async function runExperiment(
       problems.push(problem)
       progress.printLine(`Not measured: ${problem.contender}: ${problem.what}`)
     },
-    progress: (share, doing) => progress.show(share, doing),
+    progress: (share, activity) => progress.show(share, activity),
   }
   let directory: string | null = null
   try {
@@ -212,7 +214,7 @@ async function runExperiment(
       await measureExperiment(experiment, { directory, recorder, signal, cluster, hosts: remote })
     } else await simulateExperiment(experiment, { recorder, signal })
   } catch (error) {
-    // Keep what was measured. An interrupt is recorded below.
+    // If something was measured, keep it and record the error. An interrupt is recorded below.
     if (!signal.aborted && slices.length === 0) throw error
     if (!signal.aborted) recorder.problem({ contender: 'all', what: `the run ended early: ${error}` })
   } finally {
@@ -239,11 +241,11 @@ async function runExperiment(
 function printEstimates(experiment: Experiment): void {
   const tables = buildEstimateTables(experiment)
   for (const table of tables) printToStdout(`${formatReportTable(table)}\n`)
-  const limits =
+  const caveat =
     tables.length === 0
       ? 'The formulas have no estimate here. They need one of our protocols, delayed or narrow links, and no faults. With delays, they need a single chain.'
       : 'The formulas count only the network, and not the time of CPUs, disks or queues.'
-  printToStdout(formatParagraphs([limits]))
+  printToStdout(formatParagraphs([caveat]))
 }
 
 /** Writes the charts, the CSV and the Markdown. Then it prints the tables, and ends with the advice. */
@@ -255,10 +257,13 @@ function printAndSaveReport(results: ExperimentResults, { name, out }: { name: s
   for (const table of tables) printToStdout(`\n${formatReportTable(table)}`)
   printToStdout(`\n${formatParagraphs(remarks)}`)
   printToStdout(`The report, with its charts: ${join(out, `${name}.md`)}`)
-  for (const one of advice) printToStdout(`\n${formatAdvice(one)}`)
+  for (const caseAdvice of advice) printToStdout(`\n${formatAdvice(caseAdvice)}`)
 }
 
-/** Makes the reports of earlier runs again. @throws {UsageError} a file has no valid results. */
+/**
+ * Makes the reports of earlier runs again.
+ * @throws {UsageError} a file has no valid results.
+ */
 export async function regenerateReports(paths: readonly string[], out: string): Promise<void> {
   if (paths.length === 0) throw new UsageError('--redraw needs the path of a .results.json file')
   mkdirSync(out, { recursive: true })
@@ -289,7 +294,8 @@ export function printKnownNames(): void {
     return [name, ...[rate, reads, values, skew].map(String)]
   })
   printToStdout(formatCompactTable(['--workload', '--rate', '--reads', '--values', '--skew'], workloads))
-  printToStdout(formatParagraphs([`--regions: ${REGION_NAMES.join(', ')}`]))
+  const regions = REGION_NAMES.map((name) => [name, REGION_LOCATIONS[name] ?? ''])
+  printToStdout(formatCompactTable(['--regions', 'location'], regions))
 }
 
 /** Turns the error of an experiment into a usage error that names its file, if it has one. */

@@ -4,12 +4,12 @@ import type { ReportTable } from '../../workbench/compare/report/tables.ts'
 import { wordsOf, wrapText } from '../../workbench/compare/report/wrap-text.ts'
 import { formatTable } from '../output/print.ts'
 
-const COLUMNS = 100
+const TERMINAL_WIDTH = 100
 /** Each cell has a line on its left, and a space on both sides. */
-const CELL_FRAME = 3
+const CELL_FRAME_WIDTH = 3
 
 export const formatParagraphs = (paragraphs: readonly string[]): string =>
-  paragraphs.flatMap((text) => wrapText(text, COLUMNS)).join('\n')
+  paragraphs.flatMap((text) => wrapText(text, TERMINAL_WIDTH)).join('\n')
 
 export function formatReportTable({ title, head, rows, notes }: ReportTable): string {
   return [formatParagraphs([title]), formatCompactTable(head, rows), formatParagraphs(notes)]
@@ -23,16 +23,16 @@ export const formatAdvice = ({ caseName, sentences }: ComparisonReport['advice']
 /** Formats a table without lines between its rows. A cell that is too long continues in the next line. */
 export function formatCompactTable(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const widths = fitWidths(head, rows)
-  const folded = [head, ...rows].map((row) => row.map((cell, column) => wrapText(cell, widths[column] ?? 0)))
-  // The head is passed as a row, because only those may have several lines.
-  const lines = formatTable([], folded).split('\n')
-  const ruleBelowHead = lines.findIndex((line) => line.startsWith('├'))
-  return lines.filter((line, i) => i === ruleBelowHead || !line.startsWith('├')).join('\n')
+  const wrapped = [head, ...rows].map((row) => row.map((cell, column) => wrapText(cell, widths[column] ?? 0)))
+  // The header is passed as a row, because `formatTable` allows several lines only in rows.
+  const lines = formatTable([], wrapped).split('\n')
+  const headerRuleIndex = lines.findIndex((line) => line.startsWith('├'))
+  return lines.filter((line, i) => i === headerRuleIndex || !line.startsWith('├')).join('\n')
 }
 
 /**
- * Returns the width of each column. The head is folded first, so that the rows stay in one line. If that is not
- * enough, the column with the most room above its longest word is narrowed, again and again.
+ * Returns column widths with which the table fits the terminal. It first wraps only the header, and then also
+ * the cells, but never splits a word. Each step narrows the column that has the most width to spare.
  */
 function fitWidths(head: readonly string[], rows: readonly (readonly string[])[]): number[] {
   const longest = (texts: readonly string[]) => Math.max(0, ...texts.map(({ length }) => length))
@@ -41,9 +41,9 @@ function fitWidths(head: readonly string[], rows: readonly (readonly string[])[]
     const wordWidth = longest([title, ...cells].flatMap(wordsOf))
     return { width: longest([title, ...cells]), cellWidth: Math.max(wordWidth, longest(cells)), wordWidth }
   })
-  const tableWidth = () => columns.reduce((sum, { width }) => sum + width + CELL_FRAME, 1)
+  const tableWidth = () => columns.reduce((sum, { width }) => sum + width + CELL_FRAME_WIDTH, 1)
   for (const floor of ['cellWidth', 'wordWidth'] as const)
-    while (tableWidth() > COLUMNS) {
+    while (tableWidth() > TERMINAL_WIDTH) {
       const [widest] = columns.toSorted((a, b) => b.width - b[floor] - (a.width - a[floor]))
       if (widest === undefined || widest.width <= widest[floor]) break
       widest.width--

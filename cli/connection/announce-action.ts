@@ -10,8 +10,8 @@ import type { ClusterTargetArguments } from './options.ts'
 import { resolveClusterTarget } from './target.ts'
 
 /**
- * Has a coordinator write an audit line for an operator's action that need not change a znode. The action
- * goes on without the line if no coordinator answers, because it may be needed in just that case.
+ * Asks a coordinator to write an audit line for an operator's action, which may change no znode. If no
+ * coordinator answers, the action continues without the line, because operators need it in an outage, too.
  */
 export async function announceAction(args: ClusterTargetArguments, action: string): Promise<void> {
   // If the cluster cannot be found, the command itself reports that.

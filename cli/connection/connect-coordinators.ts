@@ -27,9 +27,7 @@ export const coordinatorConnectionOptions = {
 export interface CoordinatorSessionOptions {
   /** Additional logins, each as `scheme:credentials`. */
   readonly auth?: readonly string[] | undefined
-  /**
-   * True if the command may run without a time limit. Otherwise it must connect and finish within `timeout`.
-   */
+  /** Whether the work may run without a time limit. Connecting is always limited by `--timeout`. */
   readonly endless?: boolean
 }
 
@@ -46,9 +44,7 @@ export const withDiscoveredCoordinatorSession = async <Result>(
   work: Work<Result>,
 ): Promise<Result> => withCoordinatorSession(await discoverCluster(resolveClusterTarget(args)), args, work)
 
-/**
- * Does what `withDiscoveredCoordinatorSession` does, for a target whose coordinators were looked for already.
- */
+/** Opens a session with the target's coordinators, calls `work`, and closes the session in any case. */
 export async function withCoordinatorSession<Result>(
   target: DiscoveredClusterTarget,
   { auth, endless = false }: CoordinatorSessionOptions,
@@ -71,7 +67,7 @@ export async function withCoordinatorSession<Result>(
   })
   const logInAndWork = async () => {
     await logInWithTicket(client, ticket)
-    await logIn(client, auth)
+    await logInWithAuthOption(client, auth)
     if (access === CERTIFICATE_AUTH_AND_ACL) await requireCertificateAccepted(client)
     return work(client, target)
   }
@@ -103,15 +99,17 @@ function sessionOptions(
   access: ZnodeAuthAndAcl,
   { renewExpired }: { readonly renewExpired: boolean },
 ): Parameters<typeof openClusterSession>[0] {
-  // A session gives up a silent coordinator. With a long --timeout, a busy one gets more time.
+  // The session timeout decides when the client leaves a silent coordinator for the next. It grows with
+  // --timeout, so that a busy coordinator gets more time, but leaves enough time to try the others.
   const wantedTimeoutMs = Math.floor(timeoutMs / 4)
   return {
     servers: coordinators.join(','),
     sessionTimeoutMs: Math.max(SESSION_TIMEOUT_MS_MIN, Math.min(SESSION_TIMEOUT_MS_MAX, wantedTimeoutMs)),
     renewExpired,
     ...access,
-    // The cluster check already needs the ticket. `logInWithTicket` reports if it is refused.
-    auth: isOfAdmin(ticket)
+    // Send the ticket on connecting, because `createClusterCheck` needs its rights. If the ticket is
+    // refused, `logInWithTicket` reports that.
+    auth: isAdminTicket(ticket)
       ? [{ scheme: ADMIN_TICKET_AUTH_SCHEME, auth: credentialsOf(ticket) }]
       : [...(access.auth ?? []), OPERATOR_ANNOUNCEMENT],
     ...(tls && { tls }),
@@ -154,21 +152,21 @@ export function chooseCoordinatorLoginAndAcl({
   ticket,
 }: DiscoveredClusterTarget): ZnodeAuthAndAcl {
   if (tls?.unit === MEMBER_CERTIFICATE_OU) return CERTIFICATE_AUTH_AND_ACL
-  return isOfAdmin(ticket) ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAuthAndAcl(secret)
+  return isAdminTicket(ticket) ? { acl: clusterOnlyAcl(ticket.treeId) } : deriveZnodeAuthAndAcl(secret)
 }
 
-/** Whether we have the cluster's secret, a member's certificate or an admin's ticket. Only these set an ACL. */
+/** Whether we have the secret, a member's certificate or an admin's ticket. Only these logins set an ACL. */
 export const hasClusterLogin = ({ acl }: ZnodeAuthAndAcl): boolean => acl !== undefined
 
 /** Only an admin's ticket has a `treeId`, which the access lists of the cluster's znodes name. */
-const isOfAdmin = (ticket: UserTicket | null): ticket is UserTicket & { treeId: string } =>
+const isAdminTicket = (ticket: UserTicket | null): ticket is UserTicket & { treeId: string } =>
   Boolean(ticket?.treeId)
 
 const credentialsOf = ({ user, password }: UserTicket): string => `${user}:${password}`
 
 /** Logs in with the ticket of an admin. Other users' tickets give no rights here, so they are not sent. */
 async function logInWithTicket(client: CoordinatorClient, ticket: UserTicket | null): Promise<void> {
-  if (!isOfAdmin(ticket)) return
+  if (!isAdminTicket(ticket)) return
   await client.addAuth(ADMIN_TICKET_AUTH_SCHEME, credentialsOf(ticket)).catch((error: unknown) => {
     if (!isCoordinatorError(error, 'AUTH_FAILED')) throw error
     throw new Error(
@@ -179,38 +177,38 @@ async function logInWithTicket(client: CoordinatorClient, ticket: UserTicket | n
 }
 
 /**
- * Skips the coordinators of another cluster than the target's. A data server may have named an address, such
- * as 127.0.0.1, that means another process on this machine. `allAreForeign` rejects when none is left.
+ * Creates the check that skips coordinators of other clusters. A data server may have named an address, such
+ * as 127.0.0.1, at which an unrelated process listens here. `allAreForeign` rejects when all were skipped.
  */
 function createClusterCheck({ clusterId, coordinators }: DiscoveredClusterTarget, access: ZnodeAuthAndAcl) {
   const count = parseCoordinatorAddresses(coordinators).addresses.length
   const foreign = new Set<string>()
-  const deniedAccess = new Set<string>()
+  const denyingAddresses = new Set<string>()
   let giveUp = (_: Error) => {}
   const allAreForeign = new Promise<never>((_, reject) => {
     giveUp = reject
   })
-  const refusalOf = (theirClusterId: string | null, address: string, deniesAccess: boolean) => {
+  const refusalOf = (theirClusterId: string | null, address: string, isForbidden: boolean) => {
     // Skip a coordinator that denies our login access to the cluster's znodes. If a majority denies it,
     // stop skipping, so that the command connects and reports the error.
-    if (deniesAccess && hasClusterLogin(access)) {
-      deniedAccess.add(address)
-      if (deniedAccess.size <= count / 2) return 'it has another secret, or does not accept our login'
+    if (isForbidden && hasClusterLogin(access)) {
+      denyingAddresses.add(address)
+      if (denyingAddresses.size <= count / 2) return 'it has another secret, or does not accept our login'
     }
     if (clusterId === undefined || theirClusterId === null || theirClusterId === clusterId) return null
-    const refusal = `cluster "${theirClusterId}", not "${clusterId}"`
+    const mismatch = `cluster "${theirClusterId}", not "${clusterId}"`
     const advice = 'nothing was done. To use them anyway, give only --coordinator'
     foreign.add(address)
     if (foreign.size >= count)
-      giveUp(new Error(`the coordinators ${coordinators.join(',')} serve ${refusal}: ${advice}`))
-    return `it serves ${refusal}`
+      giveUp(new Error(`the coordinators ${coordinators.join(',')} serve ${mismatch}: ${advice}`))
+    return `it serves ${mismatch}`
   }
   return { refusalOf, allAreForeign }
 }
 
 /**
- * @throws if the coordinators ignored our TLS certificate. We would then create znodes that nobody can
- * access, not even we.
+ * @throws if the coordinators ignored our TLS certificate. We would then create znodes that nobody,
+ * including us, can access.
  */
 async function requireCertificateAccepted(client: CoordinatorClient): Promise<void> {
   const identities = await client.whoAmI()
@@ -221,8 +219,8 @@ async function requireCertificateAccepted(client: CoordinatorClient): Promise<vo
   )
 }
 
-/** Logs in. The coordinator handles requests in order, so the next request already has these rights. */
-async function logIn(client: CoordinatorClient, auth: readonly string[] = []): Promise<void> {
+/** Sends the logins of `--auth`. A coordinator handles requests in order, so later ones have these rights. */
+async function logInWithAuthOption(client: CoordinatorClient, auth: readonly string[] = []): Promise<void> {
   for (const identity of auth) {
     const [scheme = '', ...credentials] = identity.split(':')
     if (credentials.length === 0)

@@ -32,17 +32,17 @@ export async function withStoreClientForTarget<Result>(
 
 export async function connectStore(target: ClusterTarget): Promise<Client> {
   await useForwardedPortIfNeeded(target)
-  // Every command keeps the profile's addresses up to date. `connect` reports whatever goes wrong here.
-  const refreshed = target.profile === null ? null : discoverCluster(target).catch(() => null)
+  // Discovery updates the addresses in the profile. Its errors are ignored, because `connect` reports them.
+  const profileUpdate = target.profile === null ? null : discoverCluster(target).catch(() => null)
   try {
     return await connect(toConnectOptions(target))
   } catch (error) {
     const { code, message, cause } = error as StoreError
     if (code === 'UNAUTHENTICATED' || code === 'OTHER_CLUSTER') throw new RefusedError(target, message)
     if (code !== 'TIMEOUT') throw error
-    const tries = cause instanceof Error ? [{ error: cause.message }] : []
-    throw new Error(noServerAnsweredMessage(target, tries), { cause: error })
+    const attempts = cause instanceof Error ? [{ error: cause.message }] : []
+    throw new Error(noServerAnsweredMessage(target, attempts), { cause: error })
   } finally {
-    await refreshed
+    await profileUpdate
   }
 }

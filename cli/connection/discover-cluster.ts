@@ -27,7 +27,7 @@ export interface DiscoveredClusterTarget extends ClusterTarget {
   readonly areCoordinatorsClosed?: boolean
 }
 
-/** The time for which a silent data server is awaited, if the coordinators may be found without it. */
+/** How long we wait for a silent data server, if we already know addresses of coordinators. */
 const SERVER_WAIT_MS = 3000
 
 /**
@@ -53,7 +53,7 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const target = { ...given, servers: given.servers.filter((address) => !outdated.includes(address)) }
   const asked = await askServersForStatus(toConnectOptions({ ...target, ...cluster, timeoutMs }), {
     wantsTicket: needsTicket(target) || target.learnsCa,
-    isEnough: (all) => maySurveyEnd(all, knownCoordinators),
+    isEnough: (all) => mayStopAsking(all, knownCoordinators),
   })
   const answer = asked.find(({ state }) => state === 'answered')
   const { address = '', status, map, ticket = null } = answer ?? {}
@@ -63,11 +63,11 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
   const servers = (
     target.transport === 'tcp' ? Object.values(addresses).map(formatAddress) : Object.keys(addresses)
   ).sort()
-  const named = status.coordinators?.map((coordinator) => withHostOfServer(coordinator, address))
-  const reportedCoordinators = await withoutRemoteLoopbacks(named ?? knownCoordinators, address)
+  const announced = status.coordinators?.map((coordinator) => withHostOfServer(coordinator, address))
+  const reportedCoordinators = await withoutRemoteLoopbacks(announced ?? knownCoordinators, address)
   const ca = target.learnsCa ? answer?.ca : undefined
 
-  // A server without coordinators may have just started, and know few other servers.
+  // A server that does not hear the coordinators may have just started, and know few other servers.
   if (status.hearsCoordinators)
     saveInProfile(target, { servers, coordinators: reportedCoordinators, ticket, ca })
   return {
@@ -85,10 +85,10 @@ export async function discoverClusterViaServer(given: ClusterTarget): Promise<Di
 }
 
 /**
- * Whether the survey need not go on. One answer is enough. Without any, it may end once no server is awaited,
- * but only if the coordinators can be tried instead, or if a refusal is final.
+ * Whether we may stop asking the servers. One answer is enough. If all servers are down or have refused, we
+ * stop only if the coordinators can be tried instead, or if a refusal is final.
  */
-function maySurveyEnd(asked: readonly SurveyedServer[], knownCoordinators: readonly string[]): boolean {
+function mayStopAsking(asked: readonly SurveyedServer[], knownCoordinators: readonly string[]): boolean {
   if (asked.some(({ state }) => state === 'answered')) return true
   if (asked.some(({ state }) => state === 'waiting')) return false
   return knownCoordinators.length > 0 || refusalsAmong(asked).final !== null
@@ -134,11 +134,11 @@ async function discoverWithoutServer(
   asked: readonly SurveyedServer[],
 ): Promise<DiscoveredClusterTarget> {
   const { profile, user } = target
+  // A server of another cluster has accepted the connection, so its state is 'refused' without a `refusal`.
   const foreign = asked.find(({ state, refusal }) => state === 'refused' && refusal === undefined)
   const refusal = refusalsAmong(asked).atTimeout?.message ?? foreign?.error
   if (refusal !== undefined) throw new RefusedError(target, refusal)
-  // The default address of the coordinators is only a guess. If nobody is there, wait for the server
-  // instead.
+  // The default address of the coordinators is only a guess. If none answers there, wait for the server.
   const isGuess = profile === null && target.coordinators.length === 0 && knownCoordinators.length > 0
   if (isGuess && !(await doesAnyCoordinatorAnswer(knownCoordinators, target)))
     return discoverClusterViaServer({ ...target, likelyCoordinators: [] })
@@ -153,7 +153,8 @@ async function discoverWithoutServer(
 }
 
 /**
- * Asks all of the target's addresses, unless the cluster itself has listed them in the profile.
+ * Finds out which cluster runs at the target's addresses, by asking all of them. That is skipped for a single
+ * address, over nats, and for addresses in the profile, which the cluster itself has reported.
  *
  * @returns the id of the cluster there, and the addresses at which an older generation of it answers.
  * @throws {RefusedError} several clusters answer there, and the target names none.
@@ -186,6 +187,7 @@ async function withoutRemoteLoopbacks(
   coordinators: readonly string[],
   server: string,
 ): Promise<readonly string[]> {
+  // An address may end in a chroot path, as in host:2181/app.
   const kindOf = (address: string) => classifyHost(parseHostPort(address.replace(/\/.*/, ''))?.host ?? '')
   if ((await kindOf(server)) !== 'network') return coordinators
   const kinds = await Promise.all(coordinators.map(kindOf))
@@ -243,12 +245,13 @@ export function noServerAnsweredMessage(
   )
 }
 
-/** The login and the TLS options for the http listeners. A user's password is never among them. */
+/** The login and the TLS options for the http listeners. */
 export interface HttpCredentials {
   readonly authorization: string | null
   readonly tls: TlsOptions | null
 }
 
+/** Returns the login that the secret or the user's ticket gives. It never contains the user's password. */
 export const toHttpCredentials = ({ secret, ticket, tls }: DiscoveredClusterTarget): HttpCredentials => ({
   authorization:
     secret !== null ? buildClusterMemberAuthHeader(secret) : ticket && buildBasicAuthHeader(ticket),

@@ -1,7 +1,7 @@
 /**
- * Lets a command work through one forwarded port, as that of `kubectl port-forward` or `ssh -L`. The
- * cluster's processes name addresses that this machine does not reach, so the forwarded server connects to
- * them for us.
+ * Lets a command work through one forwarded port, such as that of `kubectl port-forward` or `ssh -L`. The
+ * cluster's processes advertise addresses that this machine does not reach, so the server behind the port
+ * connects to them for us.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -24,9 +24,9 @@ const FORWARDED_PEER = '@forwarded'
 const routeChoices = new Map<string, Promise<void>>()
 
 /**
- * Sends all later TLS connections of this process through the target's server, if that is given as one
- * address which it does not advertise, and none of the advertised ones can be reached. It asks once for each
- * address.
+ * Sends all later TLS connections of this process through a forwarded port, if the target is one. That is so
+ * if the target has only one address, no server advertises that address, and no advertised address can be
+ * reached. The decision is made once for each address.
  */
 export function useForwardedPortIfNeeded(target: ClusterTarget): Promise<void> {
   const { profile } = target
@@ -70,7 +70,7 @@ function openTunnel(
 ): Tunnel {
   const credentials = nativePortCredentials(target)
   const tunnel = new Tunnel((payload) => transport.send(FORWARDED_PEER, payload))
-  tunnel.allowHalfOpen = false // as with a socket, the end of the target closes the connection
+  tunnel.allowHalfOpen = false // as with a socket, both directions close when the other side ends
   const transport = openTcpClientTransport({
     self: TUNNEL_ID_PREFIX + randomBytes(8).toString('hex'),
     cluster: target.cluster,

@@ -14,8 +14,8 @@ const profileSchema = v.object({
   /** The URL with the password, the cluster's id, and absolute paths. */
   url: v.string(),
   secretFile: v.nullable(v.string()),
-  // The rest is what a data server said last. It keeps commands working while the servers of the URL are
-  // down.
+  // The remaining fields are what a data server reported last. They keep commands working while the servers
+  // of the URL are down.
   servers: v.array(v.string()),
   coordinators: v.array(v.string()),
   ticket: v.nullable(userTicketSchema),
@@ -27,10 +27,10 @@ const profileSchema = v.object({
   ca: v.exactOptional(v.string()),
 })
 
-/** Returns the path of the profile, by the XDG Base Directory Specification. */
+/** Returns the path of the profile. It follows the XDG Base Directory Specification. */
 export function profilePath(): string {
-  const named = process.env['XDG_CONFIG_HOME'] ?? ''
-  return join(isAbsolute(named) ? named : join(homedir(), '.config'), 'catenary', 'profile.json')
+  const configHome = process.env['XDG_CONFIG_HOME'] ?? ''
+  return join(isAbsolute(configHome) ? configHome : join(homedir(), '.config'), 'catenary', 'profile.json')
 }
 
 /**
@@ -63,6 +63,7 @@ export function profileThatPins(servers: readonly string[]): LoginProfile | null
     const profile = readProfile()
     if (profile === null) return null
     const { tls, servers: named } = parseStoreUrl(profile.url)
+    // A profile with TLS that has no CA of its own pins the CAs that Node.js trusts.
     const hasPin = profile.ca !== undefined || (tls !== undefined && tls.ca === undefined)
     return hasPin && [...named, ...profile.servers].some((server) => servers.includes(server))
       ? profile
@@ -87,7 +88,7 @@ export function writeProfile(profile: LoginProfile): void {
   }
 }
 
-/** Saves what a command has learnt, unless somebody has logged in or out since the command began. */
+/** Saves what a command has learned, unless somebody has logged in or out since the command began. */
 export function updateProfile(fresh: LoginProfile): void {
   try {
     const saved = readProfile()

@@ -1,6 +1,6 @@
 /**
- * Decides which cluster a command uses, and as whom. Flags win over the environment, that wins over
- * `--config`, that over the profile, and that over the default.
+ * Decides which cluster a command uses, and with which login. The sources are, from the strongest to the
+ * weakest: flags, the environment, `--config`, the profile, and the default.
  *
  * A URL and its login belong together. If a stronger source names another address, the whole URL is ignored,
  * so that its login never goes to that address.
@@ -16,7 +16,7 @@ import { optionsOnCommandLine } from '../options/unused-options.ts'
 import type { ClusterTargetArguments } from './options.ts'
 import { type LoginProfile, profilePath, readProfile } from './profile.ts'
 
-/** The result: the parts of a URL, and what a URL cannot express. Files are still named by their paths. */
+/** The parts of a URL, and the settings that a URL cannot express. TLS files and the secret are paths. */
 export interface ConnectionSettings extends StoreUrl {
   /** Where the address comes from, for messages: `--url`, `CATENARY_URL`, `the profile ...`. */
   readonly origin: string
@@ -40,7 +40,7 @@ export interface ConnectionSettings extends StoreUrl {
 
 export const DEFAULT_ORIGIN = 'the default'
 
-/** The strength of each source of options. */
+/** The rank of each source of options. A source with a higher rank is stronger. */
 const RANKS = { default: 0, profile: 1, config: 2, environment: 3, flag: 4 } as const
 
 type OptionName = Exclude<keyof ClusterTargetArguments, 'timeout'>
@@ -197,7 +197,7 @@ const readPassword = (file: string) =>
 const contradiction = (args: ClusterTargetArguments, name: OptionName, { origin }: Source) =>
   new UsageError(`${originOf(args, name)} contradicts the URL from ${origin}: give one of them`)
 
-/** Returns the strength of an option's source. yargs has merged flags, environment and `--config` already. */
+/** Returns the rank of an option's source. yargs has merged flags, environment and `--config` already. */
 function rankOf(args: ClusterTargetArguments, name: OptionName): number {
   const value = args[name]
   if (value === undefined) return RANKS.default

@@ -65,7 +65,7 @@ export function resolveClusterTarget(
 
 type TlsChoice = Pick<ClusterTarget, 'tls' | 'nativeTls' | 'learnsCa'>
 
-/** Completes the TLS options that were given with the CA of the secret or of the profile. Those given win. */
+/** Adds the CA of the secret or of the profile to the `given` TLS options, unless they name a CA. */
 function chooseTls(given: TlsOptions | null, target: Omit<ClusterTarget, keyof TlsChoice>): TlsChoice {
   if (given === null) return { tls: null, nativeTls: null, learnsCa: false }
   const { user, secret, profile, isSavedLogin, pinnedBy = null, transport } = target
@@ -135,8 +135,8 @@ function adviceFor({ profile, pinnedBy = null, tls }: ClusterTarget, reason: str
   return `Log in with \`catenary login catenary${tls ? 's' : ''}://USER@HOST\`, with --user NAME --password-file FILE, or with --secret-file FILE`
 }
 
-/** The time for connecting, unless `--timeout` is shorter. It grows to half of a long `--timeout`. */
-const CONNECT_MS = 5_000
+/** Connecting may take this long or half of `--timeout`, whichever is more, but at most `--timeout`. */
+const CONNECT_TIMEOUT_MS = 5_000
 
 /** Returns the options for the client's `connect`. */
 export function toConnectOptions(target: ClusterTarget) {
@@ -149,6 +149,6 @@ export function toConnectOptions(target: ClusterTarget) {
     ...nativePortCredentials(target),
     ...(tls && transport === 'tcp' && { tls }),
     timeoutMs,
-    connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_MS), Math.floor(timeoutMs / 2)),
+    connectTimeoutMs: Math.max(Math.min(timeoutMs, CONNECT_TIMEOUT_MS), Math.floor(timeoutMs / 2)),
   }
 }

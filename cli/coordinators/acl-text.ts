@@ -12,7 +12,7 @@ const LETTERS = [
   ['a', ACL_PERMISSION_BITS.admin],
 ] as const
 
-/** Permissions as letters, such as `cdrwa`, or `none`. */
+/** Formats permissions as letters, such as `cdrwa`, or `none`. */
 export const formatPermissions = (perms: number): string =>
   LETTERS.flatMap(([letter, bit]) => ((perms & bit) === 0 ? [] : [letter])).join('') || 'none'
 
@@ -20,12 +20,12 @@ export const formatAcl = (acl: readonly Acl[]): string =>
   acl.map(({ perms, id }) => escapeLine(`${id.scheme}:${id.id}:${formatPermissions(perms)}`)).join(',')
 
 /**
- * Parses an ACL.
+ * Parses an access list.
  * @throws {UsageError} if an entry is invalid.
  */
-export const parseAclText = (text: string): Acl[] => text.split(',').map(toEntry)
+export const parseAclText = (text: string): Acl[] => text.split(',').map(parseAclEntry)
 
-function toEntry(text: string): Acl {
+function parseAclEntry(text: string): Acl {
   // An id may contain colons, as the id of a digest does.
   const [scheme, ...rest] = text.trim().split(':')
   const letters = rest.pop()

@@ -6,6 +6,7 @@ import {
   type EnsembleConfig,
   type EnsembleRow,
   formatEnsembleRow,
+  MEMBER_NUMBER_MAX,
   parseEnsembleConfig,
   placeholderElectionPort,
 } from '../../coordinator/znodes/ensemble-rows.ts'
@@ -17,7 +18,6 @@ import { formatTable } from '../output/print.ts'
 import { znodeCommandOptions } from './znodes.ts'
 
 const CONFIG_PATH = '/zookeeper/config'
-const COORDINATOR_NUMBER_MAX = 127
 
 export const ensembleCommandOptions = {
   ...znodeCommandOptions,
@@ -47,7 +47,7 @@ export function parseEnsembleMembers(text: string, what: string): EnsembleMember
 /** Parses a coordinator's number from `coordinator-4` or `4`. */
 export function parseCoordinatorNumber(text: string): number {
   const number = Number(/^(?:[A-Za-z0-9_-]+-)?(\d{1,3})$/.exec(text)?.[1] ?? 0)
-  if (number >= 1 && number <= COORDINATOR_NUMBER_MAX) return number
+  if (number >= 1 && number <= MEMBER_NUMBER_MAX) return number
   if (/^n\d+$/.test(text))
     throw new UsageError(
       `"${text}" is a node: \`catenary node remove ${text}\` retires it. For only its coordinator, give the number ${text.slice(1)}`,

@@ -5,6 +5,8 @@ import { withCoordinatorSession } from '../connection/connect-coordinators.ts'
 import type { DiscoveredClusterTarget } from '../connection/discover-cluster.ts'
 import { ensembleConfigToJson, readEnsembleConfig } from './ensemble-members.ts'
 
+export const FOREIGN_STATE = 'belongs to another cluster'
+
 const ANSWER_TIMEOUT_MS = 3000
 const membersAsText = (config: EnsembleConfig) => JSON.stringify(ensembleConfigToJson(config).members)
 
@@ -15,7 +17,7 @@ export async function findForeignCoordinators<Probe extends CoordinatorProbeResu
   probes: readonly Probe[],
 ): Promise<Probe[]> {
   const serving = probes.filter(({ serves }) => serves)
-  // Ask each one whatever its cluster is, because a foreign one is what we look for.
+  // Leave out the cluster's id, so that a coordinator of another cluster can be asked, too.
   const { clusterId: _, ...anyCluster } = target
   const fetchConfig = ({ client }: CoordinatorProbeResult) =>
     withCoordinatorSession(
@@ -45,5 +47,3 @@ export async function markForeignCoordinators<Probe extends CoordinatorProbeResu
     foreign.includes(probe) ? { ...probe, answers: false, serves: false, state: FOREIGN_STATE } : probe,
   )
 }
-
-export const FOREIGN_STATE = 'belongs to another cluster'

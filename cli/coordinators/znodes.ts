@@ -3,6 +3,7 @@
 import type { MultiStep } from '../../client/coordinator/api.ts'
 import type { CoordinatorClient, Znode } from '../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../client/coordinator/errors.ts'
+import { ANY_VERSION } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { bytesToJsonField } from '../../runtime/json-records.ts'
 import { coordinatorConnectionOptions } from '../connection/connect-coordinators.ts'
@@ -40,10 +41,10 @@ export function parseZnodePath(text: string): string {
 
 export const childPath = (parent: string, name: string) => (parent === '/' ? `/${name}` : `${parent}/${name}`)
 
-const sessionOf = ({ ephemeralOwner }: Stat) =>
+const formatOwnerSession = ({ ephemeralOwner }: Stat) =>
   ephemeralOwner === 0n ? null : `0x${BigInt.asUintN(64, ephemeralOwner).toString(16)}`
 
-/** A znode's Stat as JSON. Its `dataVersion` is what other commands take as `--version`. */
+/** Converts a znode's Stat to JSON. Its `dataVersion` is what other commands take as `--version`. */
 export const statToJson = (stat: Stat) => ({
   dataVersion: stat.version,
   childrenVersion: stat.cversion,
@@ -53,7 +54,7 @@ export const statToJson = (stat: Stat) => ({
   childrenZxid: stat.pzxid,
   created: new Date(stat.ctime).toISOString(),
   modified: new Date(stat.mtime).toISOString(),
-  ephemeralOwner: sessionOf(stat),
+  ephemeralOwner: formatOwnerSession(stat),
   dataBytes: stat.dataLength,
   children: stat.numChildren,
 })
@@ -68,9 +69,6 @@ export const znodeToJson = (path: string, { data, stat }: Znode) => ({
   ...bytesToJsonField('data', data),
   stat: statToJson(stat),
 })
-
-/** ZooKeeper's expected version for a change without a condition. */
-const ANY_VERSION = -1
 
 /** Reads the option `--version`. */
 export const parseDataVersionOption = (text: string | undefined): number =>

@@ -34,6 +34,7 @@ import { DemoWorkload } from './workload.ts'
 interface DemoOptions {
   /** Directory for the data, or null for a temporary one that is removed at the end. */
   readonly data: string | null
+  /** Whether the demo ends after its result, instead of running until Ctrl-C. */
   readonly exit: boolean
   /** Number of cities to import. */
   readonly cities: number
@@ -44,6 +45,7 @@ const READER_WRITER_PAIRS_PER_CLIENT = 8
 const OUTSTANDING_PER_CLIENT = 128
 /** The workload runs for this long before each fault. */
 const PAUSE_BEFORE_FAULT_MS = 1000
+const CITIES_PER_PROGRESS_UPDATE = 1000
 const AMSTERDAM = 'city/NL/07/Amsterdam#1'
 
 /** Runs the demo. @returns the exit status: 0 if nothing was lost, done twice or read wrongly. */
@@ -140,7 +142,7 @@ async function importCities(clients: readonly Client[], cities: readonly CityRec
     for (const city of remaining) {
       await client.put(city.key, city.value)
       done++
-      if (done % 1000 === 0) bar.update(done)
+      if (done % CITIES_PER_PROGRESS_UPDATE === 0) bar.update(done)
     }
   }
   const workersOf = (client: Client) => Array.from({ length: OUTSTANDING_PER_CLIENT }, () => worker(client))

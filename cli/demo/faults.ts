@@ -22,11 +22,11 @@ const TAIL = -1
 const NODE_DOWN_MS = 1000
 /** This is longer than leases and sessions last, so the servers really go on without coordinators. */
 const COORDINATORS_DOWN_MS = 4000
-const SLOWER_TIMES = 20
+const SLOWDOWN_FACTOR = 20
 const THROTTLED_RUN_MS = 10
 /** The demo goes on after this time, even if the slow member is still in the chain. */
 const REMOVED_WITHIN_MS = 20_000
-/** A repair takes seconds. This only ends a demo that is stuck. */
+/** A repair takes seconds. This limit only ends a demo that is stuck. */
 const REPAIRED_WITHIN_MS = 600_000
 /** A value reaches the store's file some time after it was acknowledged. */
 const STORED_WITHIN_MS = 60_000
@@ -38,7 +38,7 @@ const BALANCE = 'balance=1000'
  */
 const BALANCE_BYTES = 32 * 1024
 
-/** Chooses one fault after another, each from the chain as the fault before has left it. */
+/** Chooses one fault after another, each only when it is due, because faults reorder the chain. */
 export async function* generateDemoFaults(cluster: LocalNodes, client: Client): AsyncGenerator<DemoFault> {
   const memberAt = async (position: number) => {
     const member = (await cluster.members()).at(position)
@@ -54,7 +54,7 @@ export async function* generateDemoFaults(cluster: LocalNodes, client: Client): 
   const head = await memberAt(HEAD)
   const slow = await memberAt(MIDDLE)
   yield {
-    label: `make ${slow.name} ${SLOWER_TIMES} times slower`,
+    label: `make ${slow.name} ${SLOWDOWN_FACTOR} times slower`,
     injectAndRepair: () => throttle(cluster, { slow, head }),
   }
   const damaged = await memberAt(MIDDLE)
@@ -120,7 +120,7 @@ async function throttle(
     return chain?.members.every(({ server }) => server !== name) ?? false
   }
   const startedMs = performance.now()
-  const stopThrottling = throttleProcess(pid, { times: SLOWER_TIMES, runMs: THROTTLED_RUN_MS })
+  const stopThrottling = throttleProcess(pid, { times: SLOWDOWN_FACTOR, runMs: THROTTLED_RUN_MS })
   const wasRemoved = await becomesTrue(isRemoved, REMOVED_WITHIN_MS).finally(stopThrottling)
   const seconds = Math.round((performance.now() - startedMs) / 1000)
   await cluster.untilWhole()

@@ -11,12 +11,12 @@ import { connectStore } from '../connection/connect-store.ts'
 import { toHttpCredentials } from '../connection/discover-cluster.ts'
 import { nativePortCredentials, resolveClusterTarget } from '../connection/target.ts'
 
-const PORT = 8300
+const PREFERRED_PORT = 8300
 
-/** @param busy - returns the reason why the user may not kill a process now, or null if the user may. */
+/** @param busyReason - returns why the user may not kill a process now, or null if that is allowed. */
 export async function serveDemoWebPage(
   cluster: LocalNodes,
-  busy: () => string | null,
+  busyReason: () => string | null,
 ): Promise<RunningLabServer> {
   const names = new Map(
     cluster.nodes.flatMap((node) =>
@@ -28,25 +28,25 @@ export async function serveDemoWebPage(
     servers: cluster.connectOptions.servers.join(','),
     'secret-file': cluster.node('n1').directory.secretFile,
   })
-  const access = toHttpCredentials({ ...target, ticket: null, whyNoServerAnswered: null })
+  const httpCredentials = toHttpCredentials({ ...target, ticket: null, whyNoServerAnswered: null })
   const options: Omit<LabServerOptions, 'port'> = {
     watch: {
       addresses: [...names.keys()],
       names,
       credentials: nativePortCredentials(target) ?? {},
-      ...access,
+      ...httpCredentials,
     },
     ...createLiveReports(({ coordinators }) => ({ ...target, likelyCoordinators: coordinators })),
     keys: { connect: () => connectStore(target) },
     controls: {
-      busy,
+      busy: busyReason,
       processes: () => cluster.nodes.map(({ name, pid }) => ({ name, runs: pid !== null })),
       kill: (name) => cluster.node(name).kill(),
       restart: async (name) => cluster.node(name).start(),
     },
   }
   try {
-    return await startLabServer({ port: PORT, ...options })
+    return await startLabServer({ port: PREFERRED_PORT, ...options })
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code !== 'EADDRINUSE') throw error
     return startLabServer({ port: 0, ...options })

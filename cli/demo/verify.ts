@@ -1,10 +1,10 @@
-/** Checks after all faults that every acknowledged write is there, and none twice. */
+/** Checks after all faults that every acknowledged write is there, and that none was applied twice. */
 import type { Client } from '../../client/index.ts'
 import type { CityRecord } from './cities.ts'
 import type { DemoWorkload } from './workload.ts'
 
 export interface DemoVerdict {
-  /** Number of acknowledged writes, with the cities and the increments. */
+  /** Number of acknowledged writes, including the cities and the increments. */
   readonly writes: number
   readonly lost: number
   readonly duplicated: number

@@ -19,7 +19,7 @@ interface Counter {
   unknown: number
 }
 
-/** Each worker starts one request in this time, so that the load leaves CPU time to spare. */
+/** A worker starts at most one request in each interval, so that the load leaves CPU time to spare. */
 const INTERVAL_MS = { read: 16, write: 32, 'change-permission': 100 } as const
 
 /**
@@ -99,7 +99,7 @@ export class DemoWorkload {
     }
   }
 
-  /** Checks a user's permission in the mirror, and reads a city if the user may. */
+  /** Checks a user's permission in the mirror, and reads a city unless the permission is revoked. */
   async #read(client: Client, permissions: Mirror<number>): Promise<void> {
     const user = `${Math.floor(Math.random() * USERS)}`
     const acknowledged = this.counters.get(PERMISSIONS + user)?.acknowledged ?? 0

@@ -1,4 +1,4 @@
-/** Listens for the live page, but loads it only at the first visit. So it delays no start. */
+/** Opens the port of the live page, but loads its code only at the first visit, to keep the start fast. */
 import { pathToFileURL } from 'node:url'
 import type { Logger } from '../../runtime/logger.ts'
 import { resolvePackageFilePath } from '../../runtime/package-file.ts'

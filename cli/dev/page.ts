@@ -10,7 +10,7 @@ import { createLiveReports } from '../commands/lab/live-reports.ts'
 import { resolveClusterTarget } from '../connection/target.ts'
 import { readSecretOption } from '../options/secret-option.ts'
 
-/** Serves the page on a free port. If the store needs a login, only the page's whole URL opens its keys. */
+/** Serves the page on a free port. If the store needs a login, keys are shown only with the URL's secret. */
 export function serveDevWebPage(
   { host, ports, httpPorts }: DevStore,
   secretFile: string | undefined,

@@ -1,5 +1,6 @@
 /** Chooses the ports of `catenary dev`, on a machine where other programs may have the default ones. */
 import { DEFAULT_NATIVE_PORT } from '../../client/url.ts'
+import { PORT_MAX } from '../../protocol/address.ts'
 import { dialLoopback, LOOPBACK_ADDRESS } from '../../server/node/local/forwarder.ts'
 import { isPortFree } from '../../server/node/process/free-ports.ts'
 import { requireIntegerInRange } from '../options/number-ranges.ts'
@@ -38,7 +39,7 @@ export async function chooseDevPorts(
   for (const option of options) {
     const port = given[option]
     if (port === undefined) continue
-    ports[option] = requireIntegerInRange(port, `--${option}`, 0, 65_535)
+    ports[option] = requireIntegerInRange(port, `--${option}`, 0, PORT_MAX)
     if (port === 0) continue
     if (chosen.has(port)) throw new UsageError(`--${chosen.get(port)} and --${option} are both ${port}`)
     if (!(await isUnused(port, host)))
@@ -52,6 +53,7 @@ export async function chooseDevPorts(
   return ports
 }
 
+/** Returns the first unused port from `first` on, or 0, which lets the operating system choose one. */
 async function firstUnused(
   first: number,
   host: string,
@@ -63,8 +65,8 @@ async function firstUnused(
 }
 
 /**
- * It is not enough that we can listen. On macOS we can do that beside a program that listens on all
- * addresses, and would then take its clients away.
+ * Whether nobody answers at a port, and we can listen on it. The second check is not enough: on macOS we can
+ * listen beside a program that listens on all addresses, and would then take its clients away.
  */
 async function isUnused(port: number, host: string): Promise<boolean> {
   const socket = await dialLoopback(port)

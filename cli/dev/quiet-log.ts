@@ -8,7 +8,7 @@ const SLOW_START_MS = 10_000
 /**
  * A destination for pino that prints short lines on standard error. It holds back the warnings of a start,
  * such as that of a chain whose members have not joined yet. They are no longer true when the store is ready.
- * It also drops those of a stop, when the servers lose their links to each other.
+ * It also drops the warnings of a shutdown, during which the servers lose their connections to each other.
  */
 export class QuietLog {
   readonly #output = serverOutput().stderr

@@ -8,6 +8,8 @@ import type { CoordinatorProbeResult } from '../../server/node/cluster/coordinat
 import type { ClusterNode } from '../../server/node/cluster/nodes.ts'
 import type { ReportedChain } from '../cluster/cluster-status.ts'
 
+export const DAY_MS = 86_400_000
+
 export interface DetailedCoordinatorProbeResult extends CoordinatorProbeResult {
   /** The coordinator's version, or null if it does not report one. */
   readonly version: string | null
@@ -30,11 +32,11 @@ export interface CollectedClusterState {
   readonly coordinators: readonly DetailedCoordinatorProbeResult[]
   /** Whether the processes were asked with TLS. */
   readonly usesTls?: boolean
-  /** Days until the certificate of each process expires. Those without TLS are missing. */
+  /** Days until the certificate of each process expires. Processes without TLS are left out. */
   readonly certificates: ReadonlyMap<string, number>
   /** The machines that run `catenary node`. Absent if they could not be read from the coordinators. */
   readonly nodes?: readonly ClusterNode[]
-  /** Absent if they could not be read from the coordinators. */
+  /** The refused copies of a running server. Absent if they could not be read from the coordinators. */
   readonly clones?: readonly RefusedClone[]
   /** The restores that have not ended. Absent if they could not be read from the coordinators. */
   readonly restores?: readonly UnfinishedRestore[]

@@ -31,7 +31,7 @@ import { type DiscoveredClusterTarget, discoverCluster } from '../connection/dis
 import { type ClusterTarget, isOtherCa, RefusedError, toConnectOptions } from '../connection/target.ts'
 import { readEnsembleConfig } from '../coordinators/ensemble-members.ts'
 import { markForeignCoordinators } from '../coordinators/foreign-coordinators.ts'
-import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './cluster-state.ts'
+import { type CollectedClusterState, DAY_MS, type DetailedCoordinatorProbeResult } from './cluster-state.ts'
 
 interface Ensemble {
   readonly addresses: Address[]
@@ -44,10 +44,9 @@ interface ServerAnswers {
   readonly whyNoServerAnswered: string | null
 }
 
-const DAY_MS = 86_400_000
 const HANDSHAKE_TIMEOUT_MS = 2000
 
-/** @throws {RefusedError} a data server does not accept the login. */
+/** @throws {RefusedError} if a data server does not accept the login. */
 export async function collectClusterState(given: ClusterTarget): Promise<CollectedClusterState> {
   const target = await discoverCluster(given)
   const [{ servers, whyNoServerAnswered }, ensemble] = await Promise.all([
@@ -123,8 +122,8 @@ const readZnodeState = async (client: CoordinatorClient) => ({
 /** Returns the addresses at which a server of another cluster, or of an older generation, answers. */
 async function findForeignAddresses(target: DiscoveredClusterTarget): Promise<string[]> {
   if (target.clusterId === undefined || target.transport !== 'tcp' || target.servers.length < 2) return []
-  // Without the id, the survey waits for all addresses. With our CA, it also finds servers with another
-  // secret.
+  // Leave out the cluster's id, so that the survey waits for all addresses. Require our CA, so that a server
+  // with another secret shows itself by its certificate.
   const fingerprint = clusterCaFingerprint(target.tls?.ca ?? '')
   const nativeTls = fingerprint === null ? target.nativeTls : { fingerprint }
   const { clusterId: _, ...options } = toConnectOptions({ ...target, nativeTls })
@@ -183,7 +182,7 @@ async function probeCoordinatorInDetail(
     probeCoordinators([address], tls, timeoutMs),
     fetchCoordinatorEnvironment(address, tls),
   ])
-  const free = Number.parseInt(environment.get('disk.free') ?? '', 10)
+  const freeMiB = Number.parseInt(environment.get('disk.free') ?? '', 10)
   return {
     ...(probe ?? { client: formatAddress(address), answers: false, serves: false, state: 'does not answer' }),
     version: environment.get('catenary.version') ?? null,
@@ -191,7 +190,7 @@ async function probeCoordinatorInDetail(
       protocolVersion: Number(environment.get('catenary.protocol.version')),
     }),
     isDamaged: environment.get('catenary.files') === 'damaged',
-    freeMiB: Number.isNaN(free) ? null : free,
+    freeMiB: Number.isNaN(freeMiB) ? null : freeMiB,
   }
 }
 

@@ -5,10 +5,7 @@ import { type ClusterNode, nodeNameOfCoordinator } from '../../server/node/clust
 import { statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import type { CollectedClusterState, DetailedCoordinatorProbeResult } from './cluster-state.ts'
 
-/**
- * A coordinator with less free disk space than this is reported, because it needs room for its next
- * snapshots.
- */
+/** A coordinator with less free disk space than this is reported, because its next snapshots need room. */
 const COORDINATOR_FREE_MIB_MIN = 64
 /** Fewer voting coordinators do not survive the loss of one. */
 const VOTERS_MIN = 3
@@ -27,8 +24,10 @@ export function coordinatorProblems(cluster: CollectedClusterState, down: readon
     return [
       'the coordinators were not asked, because no data server reported their addresses: give --coordinator',
     ]
-  const areReached = statusesOfAnsweringServers(servers).some(({ hearsCoordinators }) => hearsCoordinators)
-  if (areReached && coordinators.every(({ isLate }) => isLate))
+  const serversReachCoordinators = statusesOfAnsweringServers(servers).some(
+    ({ hearsCoordinators }) => hearsCoordinators,
+  )
+  if (serversReachCoordinators && coordinators.every(({ isLate }) => isLate))
     return [`the coordinators do not answer this command, but the data servers reach them: ${TIMEOUT_ADVICE}`]
 
   const hasLeader = coordinators.some(({ serves }) => serves)
@@ -84,7 +83,7 @@ function missingVoterProblems(
   const wanted = metadata?.options.coordinators ?? VOTERS_MIN
   // `observer` is ZooKeeper's word for a learner. A coordinator reports it even if `isLearner` is unknown.
   const voters = coordinators.filter(({ state, isLearner }) => !isLearner && state !== 'observer').length
-  // A single coordinator is a choice, as for a trial, unless there are more nodes.
+  // A single coordinator without further nodes is intended, for example in a trial, so it is no problem.
   if (coordinators.length + nodesWithoutCoordinator.length <= 1 || voters >= wanted) return []
   return [
     voters < VOTERS_MIN

@@ -9,13 +9,13 @@ import {
 } from '../../protocol/status.ts'
 import { formatBinaryBytes } from '../../runtime/number-text.ts'
 import { type ReportedChain, statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
+import { DAY_MS } from './cluster-state.ts'
 
 interface ReportedCluster {
   readonly chains: readonly ReportedChain[]
   readonly servers: readonly ServerStatus[]
 }
 
-const DAY_MS = 86_400_000
 /** deploy/prometheus-rules.yaml has the same limit. */
 const DAYS_WITHOUT_SCRUB_MAX = 7
 const SCRUB_GUIDE = '"Scrubs" in docs/operating/DAMAGED-FILES.md'
@@ -50,7 +50,7 @@ export function describeRepairsAndScrubs({ chains, servers }: ReportedCluster): 
   return [...repairs, ...running, ...describeLastScrub(chains)]
 }
 
-/** Describes a replica that its server has marked as damaged as a whole, and says whether it will be rebuilt. */
+/** Describes a replica that is marked as damaged as a whole, and says whether it will be rebuilt. */
 export function describeDamageMark(
   { server, cluster, storage }: DataServerStatus,
   { chain, reason }: DamageStatus['marks'][number],
@@ -61,7 +61,7 @@ export function describeDamageMark(
   const traits: ReplicationProtocolTraits = REPLICATION_PROTOCOLS[replication]
   if (!traits.rebuildsDamagedMembers)
     return `${problem}. The replication ${replication} does not repair that: see ${DAMAGE_GUIDE}`
-  const { members = [], rows = [] } = chains.find((reportedChain) => reportedChain.chain === chain) ?? {}
+  const { members = [], rows: reports = [] } = chains.find((other) => other.chain === chain) ?? {}
   const hasGoodMember = statusesOfAnsweringServers(servers).some(
     ({ server: other, damage }) =>
       members.some((member) => member.server === other && member.serving) &&
@@ -70,15 +70,15 @@ export function describeDamageMark(
   if (!hasGoodMember)
     return `${problem}. No good member serves, so it cannot be rebuilt. Do not empty its directory: see ${DAMAGE_GUIDE}`
   if (storage !== 'ok') return `${problem}. Its disk has failed, so replace that server`
-  const othersRefuseKeys = rows.some(
-    (row) => row.server !== server && row.replica.serving && row.replica.refusedKeys,
+  const othersRefuseKeys = reports.some(
+    (report) => report.server !== server && report.replica.serving && report.replica.refusedKeys,
   )
   return othersRefuseKeys
     ? `${problem}. It is rebuilt once the keys that differ are decided. Do not empty its directory: see ${SCRUB_GUIDE}`
     : `${problem}. It is being rebuilt from another member: check its disk`
 }
 
-/** Returns one sentence for each replica whose rows wait for their repair, unless all of it is damaged. */
+/** Returns one sentence for each replica with damaged rows, unless the whole replica is marked as damaged. */
 export function describeDamagedRows({ server, replicas, damage }: DataServerStatus): string[] {
   return replicas.flatMap(({ chain, damagedRows = 0, lostRows = 0 }) => {
     if (damagedRows === 0 || damage?.marks.some((mark) => mark.chain === chain)) return []
@@ -136,19 +136,19 @@ function describeOverdueScrub(
   servers: readonly ServerStatus[],
   wallMs: number,
 ) {
-  const ages = memberRows(reportedChain).map(({ server, replica }) => {
+  const agesMs = reportsOfMembers(reportedChain).map(({ server, replica }) => {
     const uptimeMs = servers.find((other) => other.server === server)?.status?.uptimeMs ?? 0
     return msWithoutScrub(replica, { uptimeMs, wallMs })
   })
-  const days = Math.min(...ages) / DAY_MS
-  if (ages.length === 0 || days <= DAYS_WITHOUT_SCRUB_MAX) return []
+  const days = Math.min(...agesMs) / DAY_MS
+  if (agesMs.length === 0 || days <= DAYS_WITHOUT_SCRUB_MAX) return []
   return `no scrub of ${reportedChain.chain} has ended for ${Math.floor(days)} days: run \`catenary scrub\``
 }
 
 /** Describes all chains in one sentence, which names the chain that has waited longest. */
 function describeLastScrub(chains: readonly ReportedChain[]): string[] {
   const [oldest] = chains
-    .filter((reportedChain) => memberRows(reportedChain).length > 0)
+    .filter((reportedChain) => reportsOfMembers(reportedChain).length > 0)
     .map((reportedChain) => ({
       chain: reportedChain.chain,
       atWallMs: Math.max(0, ...scrubsOfMembers(reportedChain).map(({ endedAtWallMs }) => endedAtWallMs)),
@@ -160,11 +160,11 @@ function describeLastScrub(chains: readonly ReportedChain[]): string[] {
   return [`the last scrub of ${oldest.chain} ended at ${timeText(oldest.atWallMs)}${others}`]
 }
 
-const memberRows = ({ rows, members }: ReportedChain) =>
+const reportsOfMembers = ({ rows, members }: ReportedChain) =>
   rows.filter(({ server }) => members.some((member) => member.server === server))
 
 /** Returns what each member knows of the chain's scrub, the head first. */
 const scrubsOfMembers = (reportedChain: ReportedChain) =>
-  memberRows(reportedChain).flatMap(({ replica }) => replica.scrub ?? [])
+  reportsOfMembers(reportedChain).flatMap(({ replica }) => replica.scrub ?? [])
 
 const timeText = (wallMs: number): string => `${new Date(wallMs).toISOString().slice(0, 19)}Z`

@@ -15,14 +15,13 @@ import {
   statusesOfAnsweringServers,
 } from '../cluster/cluster-status.ts'
 import { FOREIGN_STATE } from '../coordinators/foreign-coordinators.ts'
-import type { CollectedClusterState } from './cluster-state.ts'
+import { type CollectedClusterState, DAY_MS } from './cluster-state.ts'
 import { coordinatorProblems, coordinatorText, TIMEOUT_ADVICE } from './coordinator-problems.ts'
 import { describeDamageProblems } from './damage.ts'
 
-const DAY_MS = 86_400_000
 const CERTIFICATE_DAYS_MIN = 14
 /** A replica that is more than this many entries behind counts as lagging. */
-const LAG_MAX = 10_000
+const LAG_ENTRIES_MAX = 10_000
 
 /** Returns one sentence per problem, with its remedy. Empty if the cluster is healthy. */
 export function describeHealthProblems(cluster: CollectedClusterState): string[] {
@@ -50,9 +49,9 @@ export function describeHealthProblems(cluster: CollectedClusterState): string[]
     ...describeDamageProblems(cluster, Date.now()),
     ...versionProblems(cluster),
     ...chains.flatMap(lagProblems),
-    ...coordinatorLinkProblems(cluster),
+    ...coordinatorConnectionProblems(cluster),
     ...certificateProblems(cluster),
-    ...lateHolderProblems(cluster),
+    ...lateClientProblems(cluster),
     ...slowCacheProblems(cluster),
     ...secretProblems(cluster),
   ]
@@ -65,7 +64,7 @@ function describeDownNode(
   // If the port of the node is unknown, any port of its host counts.
   const isTaken = foreignAddresses
     .map(parseHostPort)
-    .some((at) => at?.host === host && at.port === (port ?? at.port))
+    .some((address) => address?.host === host && address.port === (port ?? address.port))
   const state = isTaken ? 'has lost its address to a node of another cluster' : 'is down or cut off'
   return `${name} at ${host} ${state}. If it is lost for good: catenary node remove ${name}`
 }
@@ -106,7 +105,7 @@ function chainProblems({ chains, servers }: CollectedClusterState, absentCount: 
 }
 
 /** Reports the client whose mirrors or cache have most often kept writes waiting. */
-function lateHolderProblems({ servers }: CollectedClusterState): string[] {
+function lateClientProblems({ servers }: CollectedClusterState): string[] {
   const [worst] = statusesOfAnsweringServers(servers)
     .flatMap((status) => status.lateHolder ?? [])
     .sort((a, b) => b.lateCount - a.lateCount)
@@ -136,8 +135,8 @@ const secretProblems = ({ servers }: CollectedClusterState): string[] =>
     : []
 
 /**
- * Returns the nodes that have no session, and of which no process answers. A spare counts, too, until it is
- * removed.
+ * Returns the nodes that have no session and whose processes do not answer. A spare node is included, too,
+ * until the operator removes it.
  */
 function nodesThatAreDown({
   nodes = [],
@@ -189,8 +188,8 @@ function cloneProblems({ clones = [], metadata, nodes = [] }: CollectedClusterSt
   // The server may since have moved to the clone's machine. The directory there is then the real one.
   const hasMovedThere = ({ server, host, original }: RefusedClone) => {
     const registered = metadata?.servers.get(server)
-    const now = registered ?? nodes.find(({ name }) => name === server)
-    return now?.host === host && registered?.copyId !== original
+    const current = registered ?? nodes.find(({ name }) => name === server)
+    return current?.host === host && registered?.copyId !== original
   }
   return clones
     .filter((clone) => Date.now() - clone.atWallMs < CLONE_REPORT_MS && !hasMovedThere(clone))
@@ -205,12 +204,12 @@ function clockProblems({ servers }: CollectedClusterState): string[] {
   const clocks = statusesOfAnsweringServers(servers).flatMap(({ server, wallMs }) =>
     wallMs === undefined ? [] : { server, wallMs },
   )
-  const agreeing = (wallMs: number) =>
+  const countAgreeing = (wallMs: number) =>
     clocks.filter((other) => Math.abs(other.wallMs - wallMs) <= CLOCK_OFFSET_MS_MAX).length
   const nowMs = Date.now()
   const [referenceMs = nowMs] = clocks
     .map(({ wallMs }) => wallMs)
-    .sort((a, b) => agreeing(b) - agreeing(a) || Math.abs(a - nowMs) - Math.abs(b - nowMs))
+    .sort((a, b) => countAgreeing(b) - countAgreeing(a) || Math.abs(a - nowMs) - Math.abs(b - nowMs))
   return clocks.flatMap(({ server, wallMs }) => {
     const offsetMs = Math.abs(wallMs - referenceMs)
     if (offsetMs <= CLOCK_OFFSET_MS_MAX) return []
@@ -220,7 +219,7 @@ function clockProblems({ servers }: CollectedClusterState): string[] {
   })
 }
 
-/** Returns one sentence for each piece of work that goes well, such as a move of slots. */
+/** Returns one sentence for each change that is making progress, such as a move of slots. */
 export const describeOngoingClusterChanges = ({ servers }: CollectedClusterState): string[] =>
   newestChainStatusNotes(servers).flatMap(({ reason, isProgress }) => (isProgress ? reason : []))
 
@@ -277,7 +276,7 @@ function lagProblems(reportedChain: ReportedChain): string[] {
   const { chain, members, rows } = reportedChain
   return rows.flatMap(({ server, replica }) => {
     const lag = replicaLagInEntries(reportedChain, replica)
-    return lag > LAG_MAX && members.some((member) => member.server === server)
+    return lag > LAG_ENTRIES_MAX && members.some((member) => member.server === server)
       ? `${server} lacks ${lag} entries of ${chain}: look at its disk, its network and its load`
       : []
   })
@@ -287,7 +286,7 @@ function lagProblems(reportedChain: ReportedChain): string[] {
  * Reports data servers that do not reach the coordinators although these work. While the coordinators are
  * down, no server reaches them, so that is not reported for each server.
  */
-function coordinatorLinkProblems({ servers, coordinators }: CollectedClusterState): string[] {
+function coordinatorConnectionProblems({ servers, coordinators }: CollectedClusterState): string[] {
   if (!coordinators.some(({ serves }) => serves)) return []
   return statusesOfAnsweringServers(servers).flatMap(({ server, hearsCoordinators }) =>
     hearsCoordinators

@@ -1,7 +1,7 @@
 import { statusesOfAnsweringServers } from '../cluster/cluster-status.ts'
 import type { CollectedClusterState } from './cluster-state.ts'
 
-/** Names the users whose Redis requests were too large within the last hour. The cluster itself is well. */
+/** Names the users whose Redis requests were too large within the last hour. That is not a health problem. */
 export function describeRefusedWork({ servers }: Pick<CollectedClusterState, 'servers'>): string[] {
   const refusals = statusesOfAnsweringServers(servers).flatMap(({ refusedWork = [] }) => refusedWork)
   const recentUsers = new Set(refusals.filter(({ isRecent }) => isRecent).map(({ user }) => user))

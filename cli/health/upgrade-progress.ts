@@ -46,7 +46,7 @@ export function assessUpgrade({
 }
 
 /**
- * Reminds of an upgrade that has begun and is not finished. That is not a problem, because an operator may
+ * Describes an upgrade that has begun and is not finished. That is not a problem, because an operator may
  * watch the new release for days.
  */
 export function describeUnfinishedUpgrade(cluster: CollectedClusterState): string[] {

@@ -16,7 +16,7 @@ interface ParsedWords {
   readonly isCommandAfterOption: boolean
 }
 
-/** Returns what is wrong and what to type instead, or null if the message of yargs says as much. */
+/** Returns what is wrong and what to type instead, or null if the message of yargs is good enough. */
 export async function explainUnknownWords(
   words: readonly string[],
   commands: readonly Command[],
@@ -85,7 +85,7 @@ function findHints({ path, unknownWords, unknownOptions }: ParsedWords) {
     const hasFirst = isOption(first) ? isClient && options.includes(first) : first === words[0]
     return hasFirst && others.every((part) => options.includes(part) || words.includes(part, 1))
   })
-  // `snapshot restore` says more than `snapshot`, and so replaces it.
+  // The most specific match wins: `snapshot restore` replaces `snapshot`.
   const best = matches.filter(
     ({ parts }) =>
       !matches.some(
@@ -117,7 +117,7 @@ async function guessCommand(
 
 /**
  * Whether one wrong, missing or extra letter, or two swapped ones, turn `name` into `word`. The first letter
- * must be right, because another one usually makes another word, as in `stop` and `top`.
+ * must be right, because a different first letter usually makes a different word, as in `stop` and `top`.
  */
 function isTypingError(word: string, name: string): boolean {
   const firstDifference = [...word].findIndex((letter, i) => letter !== name[i])

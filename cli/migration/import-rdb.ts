@@ -6,7 +6,7 @@ import { createImportDestination, RecordImporter } from '../records/importer.ts'
 import { ProgressIndicator } from '../records/progress.ts'
 import { type RdbKeyDecision, type RdbKeyFilter, RdbRecordReader } from './rdb-records.ts'
 
-interface Options {
+interface RdbImportOptions {
   /** The name of the input, for messages. */
   readonly name: string
   readonly outstandingMax: number
@@ -14,11 +14,8 @@ interface Options {
   readonly skipBad: boolean
 }
 
-/**
- * The import yields to the event loop after this many keys, so that Ctrl-C works even while it only skips
- * keys.
- */
-const KEYS_PER_PAUSE = 1000
+/** The import yields to the event loop after this many keys, so that Ctrl-C works while it skips keys. */
+const KEYS_PER_YIELD = 1000
 
 const DECISION_LABELS: readonly (readonly [RdbKeyDecision, string])[] = [
   ['to-store', 'to store'],
@@ -56,8 +53,11 @@ export function checkRdbAndReportImportPlan(
  *
  * @throws if a key could not be stored, or something was left out.
  */
-export async function importRdb(client: Client, reader: RdbRecordReader, options: Options): Promise<void> {
-  const { name, outstandingMax, skipBad } = options
+export async function importRdb(
+  client: Client,
+  reader: RdbRecordReader,
+  { name, outstandingMax, skipBad }: RdbImportOptions,
+): Promise<void> {
   const file = reader.open()
   const importer = new RecordImporter(createImportDestination(client), { outstandingMax, unit: 'key' })
   let signal: NodeJS.Signals | null = null
@@ -78,7 +78,7 @@ export async function importRdb(client: Client, reader: RdbRecordReader, options
         printToStderr(`catenary: left out ${step.what}`)
         leftOutCount++
       } else if (step.type === 'record') await importer.put(step.keyNumber, step.record)
-      else if (step.keyNumber % KEYS_PER_PAUSE === 0) await setImmediate()
+      else if (step.keyNumber % KEYS_PER_YIELD === 0) await setImmediate()
       progress.addBytes(bytesLeft - file.left)
       bytesLeft = file.left
       progress.setRecordCount(importer.stored)

@@ -12,7 +12,7 @@ function formatItems(leftOut: readonly string[]): string {
 }
 
 /**
- * Call this at the end of an import.
+ * Fails a finished import that has left items out, with an error that lists them.
  * @throws if any item was left out.
  */
 export function throwIfItemsLeftOut(leftOut: readonly string[]): void {

@@ -1,4 +1,3 @@
-/** RDB files on disk. */
 import { fstatSync, readSync } from 'node:fs'
 import { Crc64 } from '../../server/redis/rdb/crc64.ts'
 import type { RdbSource } from '../../server/redis/rdb/items.ts'

@@ -9,7 +9,7 @@ import {
 } from '../../protocol/collections.ts'
 import { asKey, type Key, NO_SEQ } from '../../protocol/ids.ts'
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
-import { TREE_NODE_ID_BYTES_MAX } from '../../server/redis/collections/sorted/sorted-set.ts'
+import { INTERNAL_PART_ID_BYTES_MAX } from '../../server/redis/collections/sorted/sorted-set.ts'
 import { DATABASE_COUNT, databaseKeyPrefix, splitDatabaseKey } from '../../server/redis/keys/databases.ts'
 import type { RdbKeyWithValue } from '../../server/redis/rdb/items.ts'
 import { HASH_FIELD_EXPIRY_ERROR_TEXT, type RdbMember } from '../../server/redis/rdb/value-reader.ts'
@@ -56,8 +56,8 @@ export function whyKeyCannotBeStored(item: RdbKeyWithValue): string | null {
 export function whyMemberCannotBeStored(key: Key, type: CollectionType, member: RdbMember): string | null {
   const [name, value, expiresAt] = member
   if (expiresAt !== undefined) return HASH_FIELD_EXPIRY_ERROR_TEXT
-  // The nodes of a sorted set have keys, too.
-  const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? TREE_NODE_ID_BYTES_MAX : 0)
+  // A sorted set also stores the nodes of its tree under this prefix, so their ids must fit, too.
+  const idBytes = Math.max(ID_BYTES[type] + name.length, type === 'zset' ? INTERNAL_PART_ID_BYTES_MAX : 0)
   if (MEMBER_PREFIX_EXTRA_BYTES + key.length + idBytes > KEY_BYTES_MAX)
     return 'its name and the name of a member are too long together'
   if (value.length <= VALUE_BYTES_MAX) return null

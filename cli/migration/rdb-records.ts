@@ -10,7 +10,7 @@ import type { ImportExportRecord } from '../records/record.ts'
 import { RdbFileReader } from './rdb-file.ts'
 import { rdbKeyToStoreKey, whyKeyCannotBeStored, whyMemberCannotBeStored } from './rdb-limits.ts'
 
-/** The keys of a file that are wanted. */
+/** Selects the keys of a file that are imported. */
 export interface RdbKeyFilter {
   /** The only database to import, or null for all of them. */
   readonly database: number | null
@@ -52,7 +52,7 @@ export class RdbRecordReader {
 
   /**
    * Checks the whole file.
-   * @throws {RdbError} it is damaged, or of an unknown format.
+   * @throws {RdbError} if the file is damaged, or has an unknown format.
    */
   constructor(fd: number, filter: RdbKeyFilter) {
     this.#fd = fd

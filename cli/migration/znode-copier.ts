@@ -12,7 +12,7 @@ import {
 } from '../coordinators/znodes.ts'
 import { forEachConcurrently } from './for-each-concurrently.ts'
 
-/** Znodes that are copied at a time. */
+/** Maximum number of znodes that are copied at a time. */
 const COPIES_IN_FLIGHT_MAX = 32
 /** Subtrees that are not copied, because each ensemble has its own. */
 const EXCLUDED_PATHS: readonly string[] = ['/zookeeper', CLUSTER_ROOT_PATH]
@@ -61,7 +61,7 @@ export class ZnodeCopier {
     for (let level = [path]; level.length > 0; ) {
       const nextLevel: string[] = []
       await forEachConcurrently(level.values(), COPIES_IN_FLIGHT_MAX, async (znodePath) => {
-        nextLevel.push(...(await this.#copyZnode(znodePath)))
+        for (const child of await this.#copyZnode(znodePath)) nextLevel.push(child)
       })
       level = nextLevel
     }
@@ -84,8 +84,8 @@ export class ZnodeCopier {
       }
       if (path !== '/') {
         await this.#write(path, data, { ...containerOrTtlOptions(stat), acl })
-        if (countChildrenEverCreated(stat) > 0)
-          this.#createdChildCounts.set(path, countChildrenEverCreated(stat))
+        const createdCount = countChildrenEverCreated(stat)
+        if (createdCount > 0) this.#createdChildCounts.set(path, createdCount)
         this.#onCopied()
       }
       return names.map((name) => childPath(path, name)).filter((child) => !EXCLUDED_PATHS.includes(child))

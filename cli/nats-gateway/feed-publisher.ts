@@ -77,8 +77,8 @@ export class FeedPublisher {
    * not published.
    */
   #publishGap(positions: Readonly<Record<string, number>>): Promise<void> {
-    const body = Buffer.from(JSON.stringify({ gap: true, positions }))
-    this.#connection.publish(`catenary.${this.#options.cluster}.feed.gap`, body)
+    const payload = Buffer.from(JSON.stringify({ gap: true, positions }))
+    this.#connection.publish(`catenary.${this.#options.cluster}.feed.gap`, payload)
     return this.#connection.flush()
   }
 

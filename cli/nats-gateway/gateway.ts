@@ -38,7 +38,7 @@ interface NatsGatewayOptions {
 export interface NatsGatewayStatus {
   /** Whether the gateway has a connection to the broker. */
   readonly connected: boolean
-  /** Number of requests that are still being processed. */
+  /** Number of requests in progress. */
   readonly atWork: number
   readonly answered: number
   /** Number of requests that were answered with an error. */
@@ -107,7 +107,7 @@ export async function openNatsGateway(options: NatsGatewayOptions): Promise<Nats
   }
 }
 
-/** Ignore errors: without the broker there is no service to stop. */
+/** Stops the service. Errors are ignored, because without the broker there is no service to stop. */
 const stopService = (service: Service) => service.stop().catch(() => null)
 
 async function reportConnection(
@@ -129,7 +129,7 @@ class RequestHandler {
   readonly #client: Client
   readonly #logger: NatsGatewayOptions['logger']
   #atWork = 0
-  /** Number of waiting requests for changes. */
+  /** Number of `changes` requests in progress. */
   #waiting = 0
   #answered = 0
   #failed = 0
@@ -189,6 +189,7 @@ function encodeReply(reply: GatewayReply, connection: NatsConnection): Uint8Arra
   if (whole.length <= replyBytesMax) return whole
   const { changes } = reply
   if (Array.isArray(changes)) {
+    // Aim at half the limit, to leave room for the positions and for the changes that remain without values.
     const shorter = Buffer.from(
       JSON.stringify({
         ...reply,

@@ -1,6 +1,7 @@
 /** Requests of plain NATS clients and their answers, in JSON. */
 import { isUtf8 } from 'node:buffer'
 import type { Bytes, Client, ConsistencyOption } from '../../client/index.ts'
+import { asBuffer } from '../../client/value-formats.ts'
 import { StoreError } from '../../protocol/errors.ts'
 import {
   fromBase64,
@@ -26,7 +27,7 @@ export interface NatsGatewayEndpoint {
 const KEY_FIELDS = ['key', 'keyBase64']
 const VALUE_FIELDS = ['value', 'valueBase64']
 
-/** Handlers by the last word of the subject. */
+/** The endpoints, by the last word of their subjects. */
 export const NATS_GATEWAY_ENDPOINTS: Readonly<Record<string, NatsGatewayEndpoint>> = {
   get: {
     describe: '{key, consistency?} -> {found, value, version, committed}; {keys} -> {values}',
@@ -150,8 +151,6 @@ async function readChanges(client: Client, request: Json): Promise<GatewayReply>
   }
 }
 
-const asBuffer = (data: Uint8Array) => Buffer.from(data.buffer, data.byteOffset, data.byteLength)
-
 function bytesField(request: Json, name: string): Bytes {
   const base64 = request[`${name}Base64`]
   if (base64 === undefined) return requireString(request[name], name)
@@ -192,7 +191,7 @@ function optionalFields<const Types extends FieldTypes>(request: Json, types: Ty
 const timeoutOption = (request: Json): { timeoutMs?: number } =>
   optionalFields(request, { timeoutMs: 'number' })
 
-/** The client validates the value, and refuses a wrong one with `BAD_ARGUMENT`. */
+/** Passes `consistency` on unchecked, because the client refuses a wrong value with `BAD_ARGUMENT`. */
 const consistencyOption = (request: Json): { consistency?: ConsistencyOption } =>
   request['consistency'] === undefined ? {} : { consistency: request['consistency'] as ConsistencyOption }
 

@@ -1,5 +1,5 @@
 /** The options of a process that listens at another address than the one that it advertises. */
-import { unbracketedHost } from '../../protocol/address.ts'
+import { PORT_MAX, unbracketedHost } from '../../protocol/address.ts'
 import type { Binding } from '../../runtime/binding.ts'
 import { stringOption } from './option-kinds.ts'
 import { UsageError } from './parse-values.ts'
@@ -14,7 +14,7 @@ export const bindOptions = {
   ),
 } as const
 
-/** @throws {UsageError} */
+/** @throws {UsageError} if the address is empty, or a pair of ports is invalid or repeats a port. */
 export function parseBindOptions(args: {
   readonly bind?: string | undefined
   readonly 'bind-ports'?: string | undefined
@@ -23,7 +23,7 @@ export function parseBindOptions(args: {
   const ports = new Map<number, number>()
   for (const pair of splitCommaList(args['bind-ports'] ?? '')) {
     const [advertised = 0, bound = 0] = /^\d+:\d+$/.test(pair) ? pair.split(':').map(Number) : []
-    if (![advertised, bound].every((port) => port >= 1 && port <= 65_535))
+    if (![advertised, bound].every((port) => port >= 1 && port <= PORT_MAX))
       throw new UsageError(`--bind-ports: "${pair}" is not advertised:bound, for example 17001:7001`)
     if (ports.has(advertised) || [...ports.values()].includes(bound))
       throw new UsageError(`--bind-ports: "${pair}" repeats a port of an earlier pair`)

@@ -33,11 +33,11 @@ LOOPBACK.addAddress('::1', 'ipv6')
  */
 export async function refuseInsecureBind(args: BindArguments, host: string, option: string): Promise<void> {
   if (args.insecure || args['secret-file'] !== undefined || args['tls-mutual'] === true) return
-  // Both addresses count, because a tunnel leads from a public host to a loopback address.
-  const isBindOpen = args.bind !== undefined && !(await isLoopback(unbracketedHost(args.bind)))
-  if (!isBindOpen && (await isLoopback(host))) return
+  // Both addresses count, because a tunnel may forward a public `host` to a loopback `--bind` address.
+  const isBindPublic = args.bind !== undefined && !(await isLoopback(unbracketedHost(args.bind)))
+  if (!isBindPublic && (await isLoopback(host))) return
   throw new UsageError(
-    `${isBindOpen ? `--bind ${args.bind}` : `${option} ${host}`}: anyone who can reach that address could read, change and delete everything. Give --secret-file FILE (\`catenary secret\` makes one), ` +
+    `${isBindPublic ? `--bind ${args.bind}` : `${option} ${host}`}: anyone who can reach that address could read, change and delete everything. Give --secret-file FILE (\`catenary secret\` makes one), ` +
       'or listen on 127.0.0.1; --insecure listens there anyway',
   )
 }

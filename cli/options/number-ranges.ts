@@ -1,4 +1,5 @@
 import type { Arguments } from 'yargs'
+import { PORT_MAX } from '../../protocol/address.ts'
 import { CACHE_DELEGATION_MS_MAX } from '../../protocol/leases.ts'
 import { SLOT_COUNT } from '../../protocol/slots.ts'
 import { UsageError } from './parse-values.ts'
@@ -8,8 +9,8 @@ import { UsageError } from './parse-values.ts'
  * values are stored as settings of the whole cluster.
  */
 const RANGES: Readonly<Record<string, readonly [min: number, max: number]>> = {
-  port: [0, 65_535],
-  'http-port': [0, 65_535],
+  port: [0, PORT_MAX],
+  'http-port': [0, PORT_MAX],
   chains: [1, SLOT_COUNT],
   replicas: [1, 100],
   'session-timeout': [100, 3_600_000],
@@ -33,11 +34,11 @@ export function validateNumericOptions(argv: Arguments): true {
   return true
 }
 
-/** @throws {UsageError} the number is not in the range, or not whole. */
+/** @throws {UsageError} if the number is not in the range, or not whole. */
 export const requireIntegerInRange = (value: number, option: string, min: number, max: number): number =>
   requireInRange(value, option, [min, max], 'whole number')
 
-/** @throws {UsageError} the number is not in the range. */
+/** @throws {UsageError} if the number is not in the range. */
 export const requireNumberInRange = (value: number, option: string, min: number, max: number): number =>
   requireInRange(value, option, [min, max], 'number')
 

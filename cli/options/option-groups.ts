@@ -9,7 +9,7 @@ export const ZOOKEEPER_OPTION_GROUP = 'ZooKeeper:'
 export const ADVANCED_OPTION_GROUP = 'Advanced:'
 export const EXPERIMENT_OPTION_GROUP = 'Tests and experiments:'
 
-/** Asks for the help of a command with all groups. */
+/** The flag that shows a command's help with the options of all groups. */
 export const HELP_ALL_FLAG = '--help-all'
 
 /** The groups that `--help` only names, because few users need them. */

@@ -9,7 +9,7 @@ import { UsageError } from './parse-values.ts'
 
 /**
  * Reads `--placement`.
- * @throws {UsageError} the text is not a placement.
+ * @throws {UsageError} if the text is not a placement.
  */
 export function parsePlacement(text: string): SitePlacement {
   const placement = placementFromText(text)

@@ -2,7 +2,7 @@
 import { Parser } from 'yargs/helpers'
 import { UsageError } from './parse-values.ts'
 
-/** @throws {UsageError} the prefix was given in both ways. yargs would silently drop the option. */
+/** @throws {UsageError} if the prefix was given in both ways. yargs would silently drop the option. */
 export function refuseSecondPrefix(prefix: string): void {
   const { prefix: option } = Parser(process.argv.slice(2), { string: ['prefix'] })
   if (option && option !== prefix) throw new UsageError('the prefix is given 2 times: give it only once')

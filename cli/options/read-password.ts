@@ -74,18 +74,18 @@ function promptWithoutEcho(question: string): Promise<string> {
   stdin.setEncoding('utf8')
   return new Promise((resolve, reject) => {
     let typed = ''
-    const end = (finish: () => void) => {
+    const endPrompt = (settle: () => void) => {
       stdin.off('data', onData)
       stdin.setRawMode(false)
       stdin.pause()
       stderr.write('\n')
-      finish()
+      settle()
     }
     const onData = (chunk: string) => {
       for (const char of chunk) {
-        if (char === '\r' || char === '\n') return end(() => resolve(typed))
+        if (char === '\r' || char === '\n') return endPrompt(() => resolve(typed))
         if (char === CTRL_C || char === CTRL_D)
-          return end(() => reject(new UsageError('cancelled: nothing was changed')))
+          return endPrompt(() => reject(new UsageError('cancelled: nothing was changed')))
         typed = char === BACKSPACE || char === DELETE ? [...typed].slice(0, -1).join('') : typed + char
       }
     }

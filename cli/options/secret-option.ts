@@ -24,10 +24,10 @@ export interface SecretArguments {
   readonly 'former-secret-file'?: string | undefined
 }
 
-/** @throws the file cannot be read, or holds no secret. */
+/** @throws if the file cannot be read, or holds no secret. */
 export const readSecretOption = (args: SecretArguments): ClusterSecret | null =>
   args['secret-file'] === undefined ? null : readSecretFile(args['secret-file'])
 
-/** @throws the file cannot be read, or holds no secret. */
+/** @throws if the file cannot be read, or holds no secret. */
 export const readFormerSecretOption = (args: SecretArguments): ClusterSecret | null =>
   args['former-secret-file'] === undefined ? null : readSecretFile(args['former-secret-file'])

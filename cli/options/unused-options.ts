@@ -8,14 +8,14 @@ import { UsageError } from './parse-values.ts'
 
 /**
  * @param reason - the text that follows the option's name, as in "has no effect with --list".
- * @throws {UsageError} one of these options is on the command line.
+ * @throws {UsageError} if one of these options is on the command line.
  */
 export function refuseOptionsIfGiven(names: readonly string[], reason: string): void {
   const unused = optionsOnCommandLine().find((name) => names.includes(name))
   if (unused !== undefined) throw new UsageError(`--${unused} ${reason}`)
 }
 
-/** @throws {UsageError} an option other than these is on the command line. */
+/** @throws {UsageError} if an option other than these is on the command line. */
 export function refuseOptionsExcept(names: readonly string[], reason: string): void {
   refuseOptionsIfGiven(
     optionsOnCommandLine().filter((name) => name !== 'config' && !names.includes(name)),

@@ -11,11 +11,12 @@ export const confirmWeakerDurabilityOption = {
  * because a chain gets only one replica. Otherwise returns null.
  */
 export function describeWeakerDurability(before: ClusterOptions, after: ClusterOptions): string | null {
+  // `DURABILITY_MODES` lists the safest mode first.
   if (DURABILITY_MODES.indexOf(after.durability) > DURABILITY_MODES.indexOf(before.durability))
     return `with durability ${after.durability}, the newest acknowledged writes are lost if all machines lose power`
   const fewestReplicas = ({ replicationFactor, chainReplicas = {} }: ClusterOptions) =>
     Math.min(replicationFactor, ...Object.values(chainReplicas))
-  if (fewestReplicas(after) < 2 && fewestReplicas(before) > 1)
+  if (fewestReplicas(after) <= 1 && fewestReplicas(before) > 1)
     return 'a chain of one member has one copy: if that disk is lost, so are writes that were acknowledged before'
   return null
 }

@@ -1,13 +1,11 @@
 /** Converts keys and values, which are bytes, to text for people. */
 
 import { isUtf8 } from 'node:buffer'
+import { asBuffer } from '../../client/value-formats.ts'
 import { escapeLine, escapeLines } from '../../protocol/escape-text.ts'
 
-const bufferOf = ({ buffer, byteOffset, byteLength }: Uint8Array) =>
-  Buffer.from(buffer, byteOffset, byteLength)
-
 /** Decodes bytes as UTF-8, or returns null if they are not valid UTF-8. */
-const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) ? bufferOf(bytes).toString('utf8') : null)
+const textOf = (bytes: Uint8Array): string | null => (isUtf8(bytes) ? asBuffer(bytes).toString('utf8') : null)
 
 const NAMED_ESCAPES: Readonly<Record<string, string>> = {
   '\n': '\\n',
@@ -35,7 +33,7 @@ export function escapeToOneLine(bytes: Uint8Array): string {
 
 /** Escapes the backslash, and every byte that is not printable ASCII. */
 const escapeBinary = (bytes: Uint8Array): string =>
-  bufferOf(bytes)
+  asBuffer(bytes)
     .toString('latin1')
     .replace(/[^\x20-\x5b\x5d-\x7e]/g, escapeCharacter)
 

@@ -1,6 +1,6 @@
 /**
- * The files that commands write. A file gets its name only when it is complete and durable, so a full disk or
- * Ctrl-C leaves neither a part of it nor a damaged older file.
+ * The files that commands write. Each is written as a draft, a temporary file that gets the final name when
+ * it is complete and durable. So a full disk or Ctrl-C leaves neither a partial file nor a damaged older one.
  */
 import {
   closeSync,
@@ -18,6 +18,7 @@ import {
 import { basename, dirname, join } from 'node:path'
 import { getSystemErrorMap } from 'node:util'
 import { isWindows } from '../../runtime/supported-systems.ts'
+import { hasErrorCode } from '../../storage/files/storage-environment.ts'
 
 export const STDOUT_FD = 1
 
@@ -43,7 +44,7 @@ export interface OutputFile extends OutputName {
   readonly hasDraft: boolean
   /** Syncs the draft, and gives it its name. */
   finish(): void
-  /** Call this in any case. It removes the draft, unless that is complete. */
+  /** Closes the file, and removes an incomplete draft. Call it after success and after failure. */
   close(): void
 }
 
@@ -56,7 +57,7 @@ interface OutputFileOptions {
 
 /**
  * Writes a whole file, or leaves the path as it was.
- * @throws {OutputError} the disk is full, for example.
+ * @throws {OutputError} if the disk is full, for example.
  */
 export function writeOutputFile(path: string, text: string, options: OutputFileOptions): void {
   const file = openOutputFile(path, options)
@@ -75,7 +76,7 @@ export function openOutputFile(path: string, { content, refuseExisting }: Output
   if (refuseExisting !== undefined && (existing?.isFile() || existing?.isBlockDevice()))
     throw new Error(`${path} exists: ${refuseExisting.advice}`)
   if (existing !== undefined && (!existing.isFile() || isStandardOutput(path))) return openWithoutDraft(name)
-  const target = existing === undefined ? path : realpathSync(path) // a symbolic link stays one
+  const target = existing === undefined ? path : realpathSync(path) // do not replace a symbolic link
   const draft = join(dirname(target), `.${basename(target)}.${process.pid}.partial`)
   const fd = tryWrite(name, () => openSync(draft, 'w'))
   const removeDraft = () => rmSync(draft, { force: true })
@@ -104,7 +105,7 @@ export function openOutputFile(path: string, { content, refuseExisting }: Output
       process.off('exit', removeDraft)
       try {
         if (isOpen) closeSync(fd)
-      } catch {} // the error that has ended the command says more
+      } catch {} // report the earlier error that has ended the command, not this one
       if (!isComplete) removeDraft()
     },
   }
@@ -135,7 +136,7 @@ export function isStandardOutput(path: string): boolean {
 
 export const statOf = (path: string) => statSync(path, { throwIfNoEntry: false })
 
-/** @throws {OutputError} `work` has failed. */
+/** @throws {OutputError} if `work` fails. */
 export function tryWrite<Result>(name: OutputName, work: () => Result): Result {
   try {
     return work()
@@ -155,15 +156,12 @@ function renameWithoutReplacing(from: string, to: string): void {
   rmSync(from, { force: true })
 }
 
-const hasCode = (error: unknown, ...codes: string[]) =>
-  codes.includes((error as NodeJS.ErrnoException).code ?? '')
-
-/** Pipes and some mounts cannot sync at all. Every other error means that data may be lost. */
+/** Syncs a file, unless it is a pipe or on a mount that cannot sync. Any other error may mean lost data. */
 export function syncIfPossible(fd: number): void {
   try {
     fsyncSync(fd)
   } catch (error) {
-    if (!hasCode(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error
+    if (!hasErrorCode(error, 'EINVAL', 'ENOTSUP', 'ENOSYS')) throw error
   }
 }
 
@@ -173,7 +171,7 @@ function syncDirectory(path: string): void {
   try {
     fd = openSync(path, 'r')
   } catch (error) {
-    if (hasCode(error, 'EACCES')) return // a directory for backups may allow nothing but adding files
+    if (hasErrorCode(error, 'EACCES')) return // a directory for backups may allow nothing but adding files
     throw error
   }
   try {

@@ -10,9 +10,9 @@ import { serverOutput } from '../../runtime/server-output.ts'
 const PINO_WARN_LEVEL = 40
 /** Repeats of a message are counted for this long, and then their number is printed. */
 const REPEAT_WINDOW_MS = 10_000
-/** The most different lines that are printed in that time for one message and one remote address. */
-const LINES_MAX = 10
-/** While this many repeat counters exist, all further addresses share one counter for each message. */
+/** Maximum number of distinct lines that are printed in one window for one message and one remote host. */
+const DISTINCT_LINES_MAX = 10
+/** While this many repeat counters exist, all further hosts share one counter for each message. */
 const REPEAT_COUNTERS_MAX = 100
 
 const lineSchema = v.looseObject({
@@ -23,9 +23,9 @@ const lineSchema = v.looseObject({
   suppressedLines: v.optional(v.number()),
 })
 
-/** The repetitions of one message from one address since it was first printed. */
+/** The repeats of one message from one host since it was first printed. */
 interface Repeats {
-  /** The lines that were printed, without the remote port. */
+  /** The fields of each printed line, as JSON. The remote port is left out, because it changes. */
   readonly printed: Set<string>
   readonly timer: NodeJS.Timeout
   unprintedCount: number
@@ -42,7 +42,7 @@ export interface PrettyLogStream {
  * Returns a log that prints each JSON line as its message and its fields, and any other line as it is. Each
  * is escaped, so that it stays one line. Repeats are counted, but every line of the audit is printed.
  *
- * @param print - gets each line for the person. Default: standard error.
+ * @param print - receives each formatted line. Default: standard error.
  */
 export function createPrettyLogStream(
   print = (text: string): void => serverOutput().stderr.write(text),
@@ -76,7 +76,7 @@ export function createPrettyLogStream(
       if (entry === null) return printLine(json.trimEnd())
       const { level, time: _, msg, audit, suppressedLines = 0, ...fields } = entry
       if (audit === true) return printLine(`audit: ${msg}`)
-      if (isTooFewServersNote(msg)) return // the node's own line about the cluster says that
+      if (isTooFewServersNote(msg)) return // the node's summary of the cluster already reports this
 
       const details = Object.entries(fields).map(formatField).join(', ')
       const line = `${level > PINO_WARN_LEVEL ? 'error' : 'warning'}: ${msg}${details && ` (${details})`}`
@@ -85,7 +85,7 @@ export function createPrettyLogStream(
 
       const repeats = repeatsFor(msg, host)
       const identity = JSON.stringify([host, others])
-      const isNew = !repeats.printed.has(identity) && repeats.printed.size < LINES_MAX
+      const isNew = !repeats.printed.has(identity) && repeats.printed.size < DISTINCT_LINES_MAX
       repeats.lastLine = line
       repeats.unprintedCount += suppressedLines + (isNew ? 0 : 1)
       if (!isNew) return
@@ -96,6 +96,6 @@ export function createPrettyLogStream(
   }
 }
 
-/** A text is quoted if a part of it could be taken for another field. */
+/** Formats a field. A string is quoted if a part of it could be taken for another field. */
 const formatField = ([name, value]: [string, unknown]): string =>
   `${name}: ${typeof value === 'string' && !/,\s*\w+:/.test(value) ? value : JSON.stringify(value)}`

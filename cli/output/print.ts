@@ -13,7 +13,7 @@ import { escapeLine, escapeOutput } from '../../protocol/escape-text.ts'
 import { withoutPasswords } from './hide-passwords.ts'
 import { OutputError, STDOUT_FD } from './output-file.ts'
 
-/** Exit status of a program that SIGPIPE has ended, so that a script with `pipefail` notices. */
+/** The exit status after SIGPIPE. We use it for a closed pipe, so that a script with `pipefail` notices. */
 const EXIT_CODE_BROKEN_PIPE = 141
 const BUFFERED_CHARS_MAX = 64 * 1024
 
@@ -31,8 +31,8 @@ export function exitOnOutputError(): void {
     }
     exit(error)
   })
-  // Pipes and terminals are sockets. Into a file, Node.js ignores that a filling disk took only a part of a
-  // write, and it reports an error so late that `process.exit` can come first.
+  // Pipes and terminals are sockets, and need nothing more. A file needs our own write: Node.js ignores a
+  // partial write to a full disk, and reports an error so late that `process.exit` can come first.
   if (process.stdout instanceof Socket) return
   const stdout: Writable = process.stdout
   stdout._write = (chunk: Buffer, _encoding, done) => {
@@ -46,7 +46,7 @@ export function exitOnOutputError(): void {
   }
 }
 
-/** Writes lines in few, large writes, and waits for slow readers. */
+/** Combines lines into a few large writes, and waits for slow readers. */
 export class BufferedLineWriter {
   readonly #stream: Writable
   readonly #encoding: BufferEncoding
@@ -99,7 +99,7 @@ export const printToStdout = (text: string): void => {
   process.stdout.write(`${escapeOutput(text)}\n`)
 }
 
-/** Writes to standard output without escaping, and resolves when this and all earlier output has left. */
+/** Writes to standard output without escaping, and resolves when this and all earlier output is written. */
 export const writeToStdout = (chunk: Uint8Array | string): Promise<void> =>
   new Promise((resolve) => {
     // After an error, `exitOnOutputError` ends the process.
@@ -129,7 +129,7 @@ type Cell = string | number | readonly string[]
 const cellText = (cell: Cell): string => [cell].flat().map(String).map(escapeLine).join('\n')
 
 /**
- * Formats a table. A text is shown in one line, and a list of texts in one line for each.
+ * Formats a table. A cell that is a list gets one line for each item. Any other cell gets one line.
  * @param isRightAligned - whether each column is right-aligned. Default: columns that hold only numbers are.
  */
 export function formatTable(

@@ -1,6 +1,6 @@
 /**
  * Stores many records concurrently, and tracks the line up to which all records are stored. If the cluster is
- * slow, overloaded or down, it sends less at a time, and waits.
+ * slow, overloaded or down, the importer sends less at a time, and waits.
  */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { TIMEOUT_MS_MAX } from '../../client/arguments.ts'
@@ -36,8 +36,8 @@ export interface ImportDestination extends Pick<Client, 'put' | 'transaction' | 
  * Adapts a client for the importer. Collection members are written with plain Redis commands instead of a Lua
  * script, because not every replication protocol can run scripts.
  *
- * Each write gets the longest timeout. Until then the client repeats it by itself, and it is applied only
- * once. A repetition by the importer could add the items of a list twice.
+ * Each write gets the longest timeout. Until then the client retries the write by itself, and the chain
+ * applies it only once. A retry by the importer could add the items of a list twice.
  */
 export const createImportDestination = (client: Client): ImportDestination => ({
   put: (key, value, options) => client.put(key, value, { timeoutMs: TIMEOUT_MS_MAX, ...options }),
@@ -53,11 +53,11 @@ const OUTSTANDING_BYTES_MAX = 16 * 1024 * 1024
  * If none comes for this long, the user is told.
  */
 const SLOW_ANSWER_MS = 10_000
-/** A record counts for this many more bytes in the send window, which then also limits small records. */
+/** Added to each record's size in the send window, so that the window also limits many small records. */
 const RECORD_COST_BYTES = 256
 const PAUSE_FIRST_MS = 50
 const PAUSE_MAX_MS = 2000
-/** After an interrupt, outstanding writes get this long. */
+/** How long the importer still waits for outstanding writes after `stop`. */
 const STOP_GRACE_MS = 3000
 
 /**
@@ -100,7 +100,7 @@ export class RecordImporter {
   /** Whether outstanding writes are no longer awaited. */
   #isStopped = false
   #nextLine = 1
-  /** Callers of `put` that wait until there is room for their record. */
+  /** The calls of `put` and `drain` that wait for the next answer. */
   #waiting: (() => void)[] = []
   #failedLine: number | null = null
   #error: Error | null = null
@@ -112,7 +112,7 @@ export class RecordImporter {
     this.#options = options
   }
 
-  /** The error of the first put that failed. */
+  /** The error of the first write that failed. */
   get error(): Error | null {
     return this.#error
   }
@@ -123,7 +123,7 @@ export class RecordImporter {
     return Math.min(first, this.#failedLine ?? first)
   }
 
-  /** Tells the importer that all lines before `line` have been given to it or left out. */
+  /** Tells the importer that all lines before `line` have been given to it or skipped. */
   advanceTo(line: number): void {
     this.#nextLine = line
   }
@@ -141,8 +141,9 @@ export class RecordImporter {
       await this.#nextAnswer()
     if (this.#error !== null || this.#isStopped) return
 
-    const isSmall = 'value' in record && bytes <= GROUPED_BYTES_MAX && keyText.length > 0
-    const chain = isSmall ? this.#destination.chainOf(record.key) : null
+    // A record with an empty key is not grouped, because `chainOf` would throw. Its own write reports it.
+    const canBeGrouped = 'value' in record && bytes <= GROUPED_BYTES_MAX && keyText.length > 0
+    const chain = canBeGrouped ? this.#destination.chainOf(record.key) : null
     const continuesCollection = 'more' in record && record.more && this.#currentValue.keyText === keyText
     if (!continuesCollection) this.#currentValue = { keyText, line }
     const accepted = { line, firstLine: this.#currentValue.line, record, keyText, bytes }
@@ -168,12 +169,12 @@ export class RecordImporter {
   }
 
   async #nextAnswer(): Promise<void> {
-    const notice = setTimeout(
+    const warningTimer = setTimeout(
       () => printToStderr('catenary: the cluster does not answer; waiting for it. See `catenary health`'),
       SLOW_ANSWER_MS,
     )
     await new Promise<void>((resolve) => this.#waiting.push(resolve))
-    clearTimeout(notice)
+    clearTimeout(warningTimer)
   }
 
   #wake(): void {
@@ -227,8 +228,8 @@ export class RecordImporter {
   }
 
   /**
-   * Repeats a write, with growing pauses, for as long as it fails with a transient error.
-   * @param options.isIdempotent - whether the write may be repeated although it may have happened.
+   * Retries a write, with growing pauses, for as long as it fails with a transient error.
+   * @param options.isIdempotent - whether the write may be retried although it may have happened.
    */
   async #writeWithRetries(write: () => Promise<unknown>, { isIdempotent = true } = {}): Promise<void> {
     for (let pauseMs = PAUSE_FIRST_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS)) {
@@ -237,6 +238,7 @@ export class RecordImporter {
         return
       } catch (error) {
         if (!(error instanceof StoreError) || this.#isStopped) throw error
+        // SESSION_EXPIRED ends one write for good, but a new write gets a new session.
         const isTransient = ERRORS[error.code].retry !== 'never' || error.code === 'SESSION_EXPIRED'
         if (!isTransient || (error.outcome === 'indefinite' && !isIdempotent)) throw error
       }
@@ -281,18 +283,19 @@ export class RecordImporter {
 
   /**
    * Stores the members of a record. If the head refuses them as too much work for one step, it stores them in
-   * halves. That work depends on the collection: in a large sorted set, each member may be in another node.
+   * halves. The work depends on the collection: each member may change another part of a large sorted set.
    */
   async #storeMembers(record: CollectionRecord): Promise<void> {
     const { members } = record
     try {
       await this.#writeWithRetries(() => this.#destination.putMembers(record), {
+        // Only a record that appends to a list has a different effect when it is applied twice.
         isIdempotent: record.type !== 'list' || !record.more,
       })
     } catch (error) {
-      const isTooMuch =
+      const isTooLarge =
         error instanceof StoreError && error.code === 'TOO_LARGE' && error.outcome === 'definite'
-      if (!isTooMuch || members.length < 2) throw error
+      if (!isTooLarge || members.length < 2) throw error
       const half = Math.floor(members.length / 2)
       await this.#storeMembers({ ...record, members: members.slice(0, half) })
       await this.#storeMembers({ ...record, members: members.slice(half), more: true })

@@ -17,25 +17,25 @@ export interface ImportInputStream {
   close(): void
 }
 
-/** @param path - the name of a file, or `-` for standard input. */
-export async function openImportInput(path: string, firstBytes: number): Promise<ImportInputStream> {
+/** Opens a file, or standard input if `path` is `-`, and reads at least `peekBytes` bytes into `first`. */
+export async function openImportInput(path: string, peekBytes: number): Promise<ImportInputStream> {
   // /dev/stdin cannot be opened if it is a socket, as it is in a child of Node.js or of sshd.
   if (path === '-' || path === '/dev/stdin')
-    return { name: 'standard input', file: null, ...(await peek(process.stdin, firstBytes)) }
+    return { name: 'standard input', file: null, ...(await peek(process.stdin, peekBytes)) }
   const fd = openSync(path, 'r')
   const stat = fstatSync(fd)
   if (stat.isDirectory()) throw new Error(`${path} is a directory; name a file`)
   const file = stat.isFile() ? { fd, bytes: stat.size } : null
-  return { name: path, file, ...(await peek(createReadStream(path, { fd, autoClose: false }), firstBytes)) }
+  return { name: path, file, ...(await peek(createReadStream(path, { fd, autoClose: false }), peekBytes)) }
 }
 
 async function peek(
   stream: Readable,
-  count: number,
+  peekBytes: number,
 ): Promise<Pick<ImportInputStream, 'first' | 'chunks' | 'close'>> {
   const rest: AsyncIterableIterator<Buffer> = stream[Symbol.asyncIterator]()
   let first = Buffer.alloc(0)
-  while (first.length < count) {
+  while (first.length < peekBytes) {
     const next = await rest.next()
     if (next.done === true) break
     first = Buffer.concat([first, next.value])

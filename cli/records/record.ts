@@ -25,7 +25,7 @@ export interface CollectionRecord extends KeyRecord {
   readonly type: CollectionType
   /** The name and the stored value of each member. */
   readonly members: readonly (readonly [Buffer, Buffer])[]
-  /** Whether the members are added to those that are there. Otherwise they replace whatever the key held. */
+  /** Whether the members are added to the existing collection. Otherwise they replace the key's value. */
   readonly more: boolean
 }
 
@@ -51,7 +51,7 @@ const MEMBER_FIELDS = {
   list: { name: 'values', example: '["value"]' },
 } as const satisfies Record<CollectionType, { readonly name: string; readonly example: string }>
 
-/** The last line of a failed export. `import` refuses it, so that a pipeline of the two fails as a whole. */
+/** The last line of a failed export. `import` refuses it, so that `export | import` fails as a whole. */
 export const INCOMPLETE_EXPORT_LINE = '{"error":"this export is incomplete"}'
 
 /** The input is not a record. The message says what is wrong with it. */
@@ -72,8 +72,8 @@ export function parseImportRecord(bytes: Buffer): ImportExportRecord {
   if (key.length === 0) throw new InvalidRecordError('the key is empty')
   const expiresAt = parseExpiry(data['expiresAt'])
   if (data['type'] !== undefined) return parseCollection(data, { key, expiresAt })
-  const unused = Object.keys(data).find((name) => name === 'more' || MEMBER_FIELD_NAMES.includes(name))
-  if (unused !== undefined) throw new InvalidRecordError(`"${unused}" needs a "type"`)
+  const misplaced = Object.keys(data).find((name) => name === 'more' || MEMBER_FIELD_NAMES.includes(name))
+  if (misplaced !== undefined) throw new InvalidRecordError(`"${misplaced}" needs a "type"`)
   const value = parseBytes(data, 'value', VALUE_BYTES_MAX)
   return { key, value, expiresAt }
 }
@@ -92,8 +92,8 @@ function parseCollection(data: Record<string, unknown>, keyRecord: KeyRecord): C
   if (members === null || members.length === 0)
     throw new InvalidRecordError(`a ${type} has "${name}", such as ${example}`)
   const used = base64 === undefined ? name : `${name}Base64`
-  const unused = ['value', 'valueBase64', ...MEMBER_FIELD_NAMES].find((each) => each !== used && each in data)
-  if (unused !== undefined) throw new InvalidRecordError(`has both "${used}" and "${unused}"`)
+  const other = ['value', 'valueBase64', ...MEMBER_FIELD_NAMES].find((each) => each !== used && each in data)
+  if (other !== undefined) throw new InvalidRecordError(`has both "${used}" and "${other}"`)
   return { ...keyRecord, type, members, more }
 }
 
@@ -105,9 +105,9 @@ function parseMembers(type: CollectionType, given: unknown, encoding: Encoding):
   const members: Member[] = []
   for (const [name, text] of Object.entries(given)) {
     const value = typeof text === 'string' ? decodeText(text, encoding) : null
-    const field = hasNames ? decodeText(name, encoding) : NO_BYTES
-    if (value === null || field === null) return null
-    members.push(type === 'set' ? [value, NO_BYTES] : [field, value])
+    const nameBytes = hasNames ? decodeText(name, encoding) : NO_BYTES
+    if (value === null || nameBytes === null) return null
+    members.push(type === 'set' ? [value, NO_BYTES] : [nameBytes, value])
   }
   return members
 }
@@ -169,7 +169,8 @@ function parseBytes(data: Record<string, unknown>, name: 'key' | 'value', bytesM
 
 function describeJsonType(value: unknown): string {
   if (value === null) return 'null'
-  return Array.isArray(value) ? 'an array' : `a ${typeof value}`
+  if (Array.isArray(value)) return 'an array'
+  return typeof value === 'object' ? 'an object' : `a ${typeof value}`
 }
 
 /**
@@ -178,9 +179,9 @@ function describeJsonType(value: unknown): string {
  */
 const ISO_TIME = /^(?:\d{4}|\+\d{6})-\d\d-\d\dT\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?:Z|[+-]\d\d:?\d\d)$/
 
-function parseExpiry(moment: unknown): Date | null {
-  if (moment === undefined || moment === null) return null
-  const date = typeof moment === 'string' ? parseIsoTime(moment) : null
+function parseExpiry(given: unknown): Date | null {
+  if (given === undefined || given === null) return null
+  const date = typeof given === 'string' ? parseIsoTime(given) : null
   if (date !== null && date.getTime() > 0) return date
   throw new InvalidRecordError(
     '"expiresAt" must be a time since 1970 in ISO 8601 with a time zone, such as "2030-01-31T12:00:00Z"',
@@ -212,9 +213,9 @@ export function recordToJsonLine(record: ImportExportRecord): string {
 function jsonMembers({ type, members, more }: CollectionRecord): Record<string, unknown> {
   const isText = members.every((member) => member.every(isUtf8))
   const texts = members.map((member) => member.map((bytes) => bytes.toString(isText ? 'utf8' : 'base64')))
-  const shown =
+  const json =
     type === 'hash' || type === 'zset'
       ? Object.fromEntries(texts)
       : texts.map(([name, value]) => (type === 'set' ? name : value))
-  return { type, [`${MEMBER_FIELDS[type].name}${isText ? '' : 'Base64'}`]: shown, ...(more ? { more } : {}) }
+  return { type, [`${MEMBER_FIELDS[type].name}${isText ? '' : 'Base64'}`]: json, ...(more ? { more } : {}) }
 }

@@ -1,7 +1,7 @@
 import type { CollectionType } from '../../protocol/collections.ts'
 import type { CollectionRecord, ImportExportRecord } from './record.ts'
 
-/** The name of a command of Redis, and the arguments that follow its key. */
+/** The name of a Redis command, and the arguments that follow its key. */
 type RecordCommand = readonly [command: string, ...args: (string | Buffer)[]]
 type RecordMember = CollectionRecord['members'][number]
 

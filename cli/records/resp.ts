@@ -1,4 +1,4 @@
-/** Records as commands of Redis, in the form that `redis-cli --pipe` reads. Each character is one byte. */
+/** Encodes records as Redis commands for `redis-cli --pipe`. Each character of the output is one byte. */
 import { asKey } from '../../protocol/ids.ts'
 import { splitDatabaseKey } from '../../server/redis/keys/databases.ts'
 import type { ImportExportRecord } from './record.ts'

@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 
 /**
- * Lets root work as the account that owns a directory. Otherwise the directory's process could not read the
- * files that root writes, because they have mode 0600. It does nothing if we are not root, or if root owns
- * the directory.
+ * Lets root work as the account that owns a directory. Otherwise that account could not read the files that
+ * root writes, because they have mode 0600. Nothing changes if we are not root, or if root owns the
+ * directory.
  *
  * @returns a function that switches back to root.
  */

@@ -12,8 +12,7 @@ import type { RecoveredClusterState } from '../../coordinator/manager-process/wr
 import { type ClusterOptions, newestClusterOptions } from '../../protocol/cluster.ts'
 import type { DataServerStatus } from '../../protocol/status.ts'
 import { toCoordinatorRecoveryReport } from '../../server/data/status/recovery-report.ts'
-import type { ClusterTarget } from '../connection/target.ts'
-import { toConnectOptions } from '../connection/target.ts'
+import { type ClusterTarget, toConnectOptions } from '../connection/target.ts'
 import { printToStderr } from '../output/print.ts'
 
 export interface ServerStatusSurvey {
@@ -27,13 +26,13 @@ export async function surveyServerStatuses(target: ClusterTarget): Promise<Serve
 }
 
 const RETRY_EVERY_MS = 500
-/** A server that was connected to coordinators that have just stopped notices that within this time. */
-const NOTICE_MS = 3000
+/** The shortest time that the servers get to notice that their coordinators have stopped. */
+const DETECTION_MS = 3000
 
 /**
- * Asks the data servers for their status, repeatedly, until none of them hears the old coordinators or holds
- * a lease from them.
- * @throws if a server keeps hearing them. They are then still alive, and new ones must not start beside them.
+ * Asks the data servers for their status, repeatedly, until no server is connected to the old coordinators
+ * or holds a lease from them.
+ * @throws if a server stays connected. The old coordinators are then alive, so new ones must not start.
  */
 export async function waitUntilServersLoseCoordinators(target: ClusterTarget): Promise<ServerStatusSurvey> {
   const startMs = performance.now()
@@ -44,7 +43,7 @@ export async function waitUntilServersLoseCoordinators(target: ClusterTarget): P
     if (stillConnected === undefined && survey.statuses.every(({ leaseMs }) => leaseMs === 0)) return survey
     if (
       stillConnected !== undefined &&
-      askedAfterMs > Math.max(NOTICE_MS, stillConnected.cluster?.sessionTimeoutMs ?? 0)
+      askedAfterMs > Math.max(DETECTION_MS, stillConnected.cluster?.sessionTimeoutMs ?? 0)
     )
       throw new Error(
         `${stillConnected.server} still has its session: coordinators of this cluster are alive. To replace them, stop them first`,
@@ -63,13 +62,14 @@ export function chooseNewestClusterState(
   survivorState: RecoveredClusterState | null,
   force: boolean,
 ): RecoveredClusterState {
+  const reports = statuses.map(toCoordinatorRecoveryReport)
   const options = withChainCountCoveringKnownChains(
     chooseNewestOptions(statuses, survivorState, asked),
-    statuses.map(toCoordinatorRecoveryReport),
+    reports,
   )
   const recovered = recoverChainConfigs(
     chainIdsForCount(options.chainCount),
-    statuses.map(toCoordinatorRecoveryReport),
+    reports,
     survivorState?.configurations ?? [],
   )
   // Refuse a chain that no server knows, unless a surviving coordinator's data is available. If that

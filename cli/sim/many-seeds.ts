@@ -40,22 +40,22 @@ export async function simulateManySeeds(
       totals.add(report)
       if (report.failure === null || command.json) return
       if (isTerminal) process.stderr.write(ERASE_LINE)
-      printReport(report, command)
+      printFailure(report, command)
     },
   })
 
-  const ticker = setInterval(showProgress, isTerminal ? TERMINAL_PROGRESS_EVERY_MS : LOG_PROGRESS_EVERY_MS)
+  const timer = setInterval(showProgress, isTerminal ? TERMINAL_PROGRESS_EVERY_MS : LOG_PROGRESS_EVERY_MS)
   void waitForInterrupt().then(() => soak.stop())
   try {
     await soak.run()
   } finally {
-    clearInterval(ticker)
+    clearInterval(timer)
     if (isTerminal) process.stderr.write(ERASE_LINE)
   }
   reportTotals(totals, performance.now() - startMs, command)
 }
 
-function printReport(report: SoakRunReport, { options }: SimCommandOptions): void {
+function printFailure(report: SoakRunReport, { options }: SimCommandOptions): void {
   const { failure, seed } = report
   if (failure === null) return
   printToStdout(`seed ${seed} FAILED: ${formatSimulationFailure(failure)}`)

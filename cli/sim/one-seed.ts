@@ -19,8 +19,10 @@ export interface SimCommandOptions {
   readonly planFile: string | null
   readonly trace: boolean
   readonly shrink: boolean
+  /** Whether to continue with further seeds after a failure. */
   readonly goOn: boolean
   readonly workers: number
+  /** The directory into which the files of a failed run are written. */
   readonly out: string | null
   readonly json: boolean
 }
@@ -113,20 +115,20 @@ async function shrinkFailingRun(
   let tries = 0
   await shrinkFaultPlan(result.plan, async (plan: FaultPlan) => {
     const rerun = await simulate({ ...command.options, seed: result.seed, plan })
-    const fails = rerun.failure?.kind === kind
-    if (fails && rerun.plan.actions.length <= smallestRun.plan.actions.length) smallestRun = rerun
+    const failsAlike = rerun.failure?.kind === kind
+    if (failsAlike && rerun.plan.actions.length <= smallestRun.plan.actions.length) smallestRun = rerun
     tries++
     printToStderr(`shrinking: ${tries} tries, ${smallestRun.plan.actions.length} faults left`)
-    return fails
+    return failsAlike
   })
   return smallestRun
 }
 
-function writeFailure(folder: string, result: SimulationResult): void {
-  mkdirSync(folder, { recursive: true })
+function writeFailure(directory: string, result: SimulationResult): void {
+  mkdirSync(directory, { recursive: true })
   const { failure, history, znodeHistory, plan, seed } = result
   const write = (file: string, text: string) =>
-    writeOutputFile(join(folder, file), text, { content: 'the failed run' })
+    writeOutputFile(join(directory, file), text, { content: 'the failed run' })
   write('history.ndjson', formatHistoryFile(history, { seed }))
   write('znodes.ndjson', formatHistoryFile(znodeHistory, { seed }, 'znodes'))
   write('plan.json', planToJson(plan))

@@ -15,13 +15,13 @@ export class ActivityReader {
   readonly #searchEveryMs: number
   #cluster: Cluster | null = null
 
-  /** @param searchEveryMs - how often it looks for new processes, which costs a login at each server. */
+  /** @param searchEveryMs - how often to look for new processes. A search costs a login at each server. */
   constructor(searchEveryMs = Number.POSITIVE_INFINITY) {
     this.#searchEveryMs = searchEveryMs
   }
 
   /**
-   * Asks all processes, which count for two seconds before they answer.
+   * Asks all processes for their reports. Each process samples its requests for two seconds first.
    * @throws if the user is not an admin, or if no data server has ever answered.
    */
   async read(given: ClusterTarget): Promise<ClusterActivity> {
@@ -42,7 +42,7 @@ export class ActivityReader {
       return { target, sources: await findReportSources(target), foundAtMs: performance.now() }
     } catch (error) {
       if (known === null) throw error
-      // If the cluster is down, the activity says so for each process.
+      // Keep the known processes. If the cluster is down, each of them is then reported as unanswered.
       return { ...known, foundAtMs: performance.now() }
     }
   }

@@ -27,7 +27,7 @@ export type ProcessAnswer =
   | (Process & { readonly type: 'answered'; readonly report: ActivityReport })
 
 /**
- * Finds the http listener of each process. Over tcp, this needs no majority of the coordinators.
+ * Finds the http listener of each process. Over tcp, this works even if the coordinators have no majority.
  * @throws if no data server answers.
  */
 export async function findReportSources(target: DiscoveredClusterTarget): Promise<ReportSource[]> {
@@ -62,7 +62,7 @@ async function findCoordinator({ tls }: DiscoveredClusterTarget, address: Addres
   return { type: 'unanswered', kind: 'coordinator', name, reason: 'it is down, or names no http port' }
 }
 
-/** Asks one process for its report. The process first samples for `windowMs`. This function never rejects. */
+/** Asks one process for its report, which takes at least `ACTIVITY_LIMITS.windowMs`. It never rejects. */
 export async function fetchReport(
   target: DiscoveredClusterTarget,
   source: ReportSource,

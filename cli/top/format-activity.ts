@@ -9,21 +9,21 @@ interface Section {
   readonly rows: readonly (readonly string[])[]
 }
 
-const COLUMNS_MAX = 100
+const WIDTH_MAX = 100
 const SECTION_ROWS_MAX = 10
-/** A section has an empty line, a title and a head above its rows. */
+/** A section has an empty line, a title and the column names above its rows. */
 const SECTION_HEADING_LINES = 3
 /** These columns keep more of their width than others. An address is of little use unless it is whole. */
 const COLUMN_WEIGHTS: Readonly<Record<string, number>> = { key: 2, request: 2, port: 8, address: 8 }
 const CLIENT_HEAD = ['port', 'address', 'user', 'name']
 
-/** Formats the activity as tables that fit a screen of this size, and never more than 100 columns. */
+/** Formats the activity as tables that fit a screen of this size, and are at most `WIDTH_MAX` wide. */
 export function formatActivity(
   activity: ClusterActivity,
-  screen = { columns: COLUMNS_MAX, rows: Number.POSITIVE_INFINITY },
+  screen = { columns: WIDTH_MAX, rows: Number.POSITIVE_INFINITY },
 ): string {
   const { answered, unanswered, oldPasswordClients } = activity
-  const columns = Math.min(COLUMNS_MAX, screen.columns)
+  const widthMax = Math.min(WIDTH_MAX, screen.columns)
   const summary = [
     `${answered.length} of ${answered.length + unanswered.length} data servers and coordinators answered.`,
     ...unanswered.map((process) => `! ${describeUnanswered(process)}`),
@@ -41,9 +41,9 @@ export function formatActivity(
   const tables = sections.flatMap(({ title, head, rows }) =>
     rows.length === 0
       ? ['', `${title}: none`]
-      : ['', title, ...alignColumns([head, ...rows.slice(0, rowsMax)], columns)],
+      : ['', title, ...alignColumns([head, ...rows.slice(0, rowsMax)], widthMax)],
   )
-  return [...summary, ...tables].map((line) => shorten(line, columns)).join('\n')
+  return [...summary, ...tables].map((line) => shorten(line, widthMax)).join('\n')
 }
 
 export const describeUnanswered = ({ kind, name, reason }: ClusterActivity['unanswered'][number]): string =>
@@ -125,15 +125,15 @@ function formatAge(ms: number): string {
   return seconds < 3600 ? `${Math.round(seconds / 60)} min` : `${Math.round(seconds / 3600)} h`
 }
 
-/** Aligns the cells of a table whose first row is its head. If it is too wide, the widest columns shrink. */
-function alignColumns(table: Section['rows'], columns: number): string[] {
+/** Aligns a table whose first row names its columns. If the table is too wide, the widest columns shrink. */
+function alignColumns(table: Section['rows'], widthMax: number): string[] {
   const rows = table.map((row) => row.map(escapeLine))
   const [head = []] = rows
   const widths = head.map((_, i) => Math.max(...rows.map((row) => displayWidth(row[i] ?? ''))))
   const tableWidth = (gap: string) => widths.reduce((sum, width) => sum + gap.length + width)
-  const gap = tableWidth('  ') <= columns ? '  ' : ' '
-  for (let excess = tableWidth(gap) - columns; excess > 0; excess--) {
-    const weighted = head.map((title, i) => ((widths[i] ?? 0) - title.length) / (COLUMN_WEIGHTS[title] ?? 1))
+  const gap = tableWidth('  ') <= widthMax ? '  ' : ' '
+  for (let excess = tableWidth(gap) - widthMax; excess > 0; excess--) {
+    const weighted = head.map((name, i) => ((widths[i] ?? 0) - name.length) / (COLUMN_WEIGHTS[name] ?? 1))
     const widest = weighted.indexOf(Math.max(...weighted))
     widths[widest] = Math.max(1, (widths[widest] ?? 0) - 1)
   }
@@ -158,6 +158,6 @@ function shorten(text: string, width: number): string {
   return '~'
 }
 
-/** Returns the most columns that a text may take. No character below U+1100 takes two. */
+/** Returns an upper bound of a text's width on a terminal. No character below U+1100 has double width. */
 const displayWidth = (text: string): number =>
   [...text].reduce((sum, character) => sum + (character < '\u1100' ? 1 : 2), 0)

@@ -64,7 +64,7 @@ const mergeOldPasswordClients = (rows: readonly OldPasswordClient[]): OldPasswor
     lastSeenMsAgo: Math.min(a.lastSeenMsAgo, b.lastSeenMsAgo),
   })).sort((a, b) => a.lastSeenMsAgo - b.lastSeenMsAgo)
 
-/** Holders are merged by their ids, so that a late instance is not mixed up with others on its host. */
+/** Merges holders by id, so that a client that delays writes is told apart from others on the same host. */
 function mergeHolders(rows: DelegationHolder[]): DelegationHolder[] {
   const add = (a: DelegationHolder, b: DelegationHolder): DelegationHolder => ({
     id: a.id,

@@ -110,7 +110,7 @@ export interface ZnodeAcl {
   readonly stat: Stat
 }
 
-/** An identity that the server has accepted: `ip` and an address, or `digest` and a user's name. */
+/** An identity that the coordinator has accepted: `ip` and an address, or `digest` and a user's name. */
 export interface Identity {
   readonly scheme: string
   readonly user: string
@@ -152,9 +152,9 @@ export type Stop = () => void
  * A session with an ensemble that speaks ZooKeeper's client protocol: ours, or Apache ZooKeeper. Requests may
  * be pipelined: they are sent, take effect and are answered in call order. A watch callback runs before any
  * reply that reflects a later state resolves. If the connection breaks, the client connects to another
- * member, with the same session and watches. Every request may throw a `CoordinatorError`: `CONNECTION_LOSS`
- * (a write may have happened, unless `outcome` is `definite`), `SESSION_EXPIRED`, `CLOSED`, besides the
- * errors that its method lists.
+ * coordinator, with the same session and watches. Every request may throw a `CoordinatorError`:
+ * `CONNECTION_LOSS` (a write may have happened, unless `outcome` is `definite`), `SESSION_EXPIRED`, `CLOSED`,
+ * besides the errors that its method lists.
  *
  * @example
  * const zk = coordinator({ servers: '127.0.0.1:2181,127.0.0.1:2182', sessionTimeoutMs: 6000 })
@@ -240,20 +240,20 @@ export interface CoordinatorClient {
    */
   getAcl(path: string, options?: CallOptions): Promise<ZnodeAcl>
   /**
-   * Replaces the access list. Watches are not called.
+   * Replaces a znode's ACL. Watches are not called.
    *
    * @param version - the `aversion` that the znode must have; -1, the default, is any.
    * @throws {CoordinatorError} `NO_NODE`, `NO_AUTH` (no ADMIN), `INVALID_ACL`, `BAD_VERSION`.
    * @example
    * await zk.addAuth('digest', 'ann:secret')
-   * await zk.setAcl('/app', [{ perms: 31, id: { scheme: 'auth', id: '' } }]) // for ann alone
+   * await zk.setAcl('/app', [{ perms: 31, id: { scheme: 'auth', id: '' } }]) // all permissions, only for ann
    */
   setAcl(path: string, acl: readonly Acl[], version?: number, options?: CallOptions): Promise<Stat>
   /**
    * Authenticates all further requests, on this connection and on later ones: `addAuth('digest',
-   * 'user:password')`. Waits without a timeout until a member answers.
+   * 'user:password')`. Waits without a timeout until a coordinator answers.
    *
-   * @throws {CoordinatorError} `AUTH_FAILED`: the server refuses it, and ends the connection.
+   * @throws {CoordinatorError} `AUTH_FAILED`: the coordinator refuses the login, and ends the connection.
    */
   addAuth(scheme: string, auth: string | Uint8Array): Promise<void>
   /** The identities of this session. Needs Apache ZooKeeper 3.7 or our coordinators. */
@@ -277,11 +277,11 @@ export interface CoordinatorClient {
    * Sets a persistent watch, which lasts until it is stopped or the session ends. The znode need not exist.
    * The watch reports every change of the znode and of its list of children. With `recursive`, it reports
    * every change of the znode and of all znodes below it. There is no `children-changed` then, because each
-   * creation and deletion is an event. After a lost connection the watch is set again at the next member.
-   * Events in between are lost, so read again at `connected`.
+   * creation and deletion is an event. After a lost connection the watch is set again on the new one.
+   * Events in between are lost, so read again when the state becomes `connected`.
    *
    * @returns a function that ends the watch.
-   * @throws {CoordinatorError} the server is an Apache ZooKeeper older than 3.6.
+   * @throws {CoordinatorError} the coordinator is an Apache ZooKeeper older than 3.6.
    * @example
    * const stop = await zk.addWatch('/app', ({ type, path }) => console.log(type, path), { recursive: true })
    */
@@ -301,8 +301,8 @@ export interface CoordinatorClient {
   /** Opens a new session after the old one expired. */
   renew(): void
   /**
-   * Closes the client. If a member can be reached within a second, this ends the session and deletes its
-   * ephemeral znodes. Resolves in any case.
+   * Closes the client. If a coordinator can be reached within a second, this ends the session and deletes
+   * its ephemeral znodes. Resolves in any case.
    */
   close(): Promise<void>
   /** Closes the client at the end of the block of an `await using`. */

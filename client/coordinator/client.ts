@@ -34,7 +34,7 @@ export { CoordinatorError, type CoordinatorErrorCode, isCoordinatorError } from 
 
 /**
  * Opens a session with a coordinator ensemble, ours or Apache ZooKeeper's. Returns at once; requests wait
- * until a member answers.
+ * until a coordinator answers.
  *
  * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` cannot be read, or an option is unknown.
  *

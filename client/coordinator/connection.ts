@@ -13,8 +13,8 @@ export interface CoordinatorConnectionEvents {
   onOpen(response: ConnectResponse): void
   onPacket(packet: Uint8Array): void
   /**
-   * Called exactly once, as the last event, whichever side has closed. `hasTimedOut`: it did not open in
-   * time.
+   * Called exactly once, as the last event, whichever side has closed. `hasTimedOut` is true if the
+   * connection did not open in time.
    */
   onClose(reason: string, hasTimedOut: boolean): void
 }

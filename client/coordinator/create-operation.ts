@@ -4,7 +4,7 @@ import type { Acl } from '../../protocol/zookeeper/records.ts'
 import type { CreateOptions } from './api.ts'
 import { CoordinatorError } from './errors.ts'
 
-/** The access list that lets everybody do everything. ZooKeeper calls it OPEN_ACL_UNSAFE. */
+/** The ACL that lets everybody do everything. ZooKeeper calls it OPEN_ACL_UNSAFE. */
 export const OPEN_ACL_UNSAFE: readonly Acl[] = [
   { perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } },
 ]

@@ -34,7 +34,7 @@ const COORDINATOR_ERRORS = {
   NEW_CONFIG_NO_QUORUM: { zk: 'NewConfigNoQuorum', outcome: 'indefinite' },
   NOT_READ_ONLY: { zk: 'NotReadOnly', outcome: 'definite' },
   SESSION_MOVED: { zk: 'SessionMoved', outcome: 'definite' },
-  /** This operation was not carried out, because another operation of the same `multi` transaction failed. */
+  /** This step was not carried out, because another step of the same `multi` transaction failed. */
   RUNTIME_INCONSISTENCY: { zk: 'RuntimeInconsistency', outcome: 'definite' },
   /** The session is over and its ephemeral znodes are gone. */
   SESSION_EXPIRED: { zk: 'SessionExpired', outcome: 'definite' },
@@ -50,7 +50,7 @@ const COORDINATOR_ERRORS = {
    * The error's `name` is `AbortError`, and its `cause` is the signal's reason.
    */
   ABORTED: { zk: null, outcome: 'definite' },
-  /** The server has sent an error code that is not in this table. The message names that code. */
+  /** The coordinator has sent an error code that is not in this table. The message names that code. */
   SERVER_ERROR: { zk: null, outcome: 'indefinite' },
 } as const satisfies Record<string, ErrorRow>
 
@@ -69,7 +69,7 @@ export class CoordinatorError extends Error {
   readonly code: CoordinatorErrorCode
   /** `definite`: the request changed nothing and never will. `indefinite`: only a read can tell. */
   readonly outcome: 'definite' | 'indefinite'
-  /** If a `multi` transaction failed, the index of the operation that caused the failure. */
+  /** If a `multi` transaction failed, the index of the step that caused the failure. */
   readonly index: number | null
 
   constructor(
@@ -87,7 +87,7 @@ export class CoordinatorError extends Error {
 
 shareInstanceofAcrossCopies(CoordinatorError, 'catenary.CoordinatorError')
 
-/** Creates the error for a server's numeric error code. */
+/** Creates the error for a coordinator's numeric error code. */
 export function coordinatorErrorFromWireCode(number: number, what: string, index?: number): CoordinatorError {
   const code = codeByNumber.get(number) ?? 'SERVER_ERROR'
   return new CoordinatorError(code, `${what}: ${zkErrorName(number)}`, index === undefined ? {} : { index })

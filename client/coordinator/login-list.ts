@@ -3,16 +3,15 @@ import { type CoordinatorError, coordinatorErrorFromWireCode } from './errors.ts
 
 interface Login {
   readonly request: ZkRequestOfOp<'auth'>
-  /** The addresses of the servers that have refused this login, but may belong to another cluster. */
+  /** The addresses of the coordinators that have refused this login, but may belong to another cluster. */
   readonly refusedBy: Set<string>
   readonly onDone: () => void
   readonly onFail: (error: CoordinatorError) => void
 }
 
 /**
- * The client's logins. A server forgets them when the connection closes, so they are sent again on each
- * new connection. Replies to auth requests come in their own order, and may overtake replies to other
- * requests.
+ * The client's logins. A coordinator forgets them when the connection closes, so they are sent again on each
+ * new connection. Replies to auth requests arrive in order, but may overtake replies to other requests.
  */
 export class LoginList {
   #logins: Login[] = []
@@ -20,7 +19,7 @@ export class LoginList {
   #sent: Login[] = []
 
   /**
-   * Adds a login. Returns its auth request, and a promise for the server's answer.
+   * Adds a login. Returns its auth request, and a promise for the coordinator's answer.
    *
    * @param isOpen - whether a connection is open, so that the caller sends the request now. Otherwise it is
    * sent when a connection opens.
@@ -64,8 +63,8 @@ export class LoginList {
    * again.
    *
    * @param err - ZooKeeper's error code. It is 0 if the login was accepted.
-   * @param unverified - the address of a server that may belong to another cluster, and the number of all
-   * addresses. Its refusal counts only if most addresses agree. Null if the server has our session.
+   * @param unverified - set if the coordinator may belong to another cluster. It holds that coordinator's
+   * address, and the number of all addresses. The login then fails only once most addresses have refused it.
    */
   onReply(err: number, unverified: { readonly address: string; readonly count: number } | null): void {
     const login = this.#sent.shift()

@@ -21,7 +21,7 @@ export const createNodePlatform = (tls: TlsSource | null): SessionPlatform => ({
 
 function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocketEvents): CoordinatorSocket {
   const socket = dialSocket(address, tls)
-  let corked = false
+  let isCorked = false
   socket.on(socketConnectEventName(tls), () => events.onConnect())
   let closeReason = 'the member closed the connection'
   let isFirstChunk = true
@@ -39,11 +39,11 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
   return {
     /** Sends everything that is written before the next microtask together. */
     write(bytes) {
-      if (!corked) {
-        corked = true
+      if (!isCorked) {
+        isCorked = true
         socket.cork()
         runInMicrotask(() => {
-          corked = false
+          isCorked = false
           socket.uncork()
         })
       }
@@ -51,7 +51,7 @@ function dial(address: Address, tls: TlsSource | null, events: CoordinatorSocket
     },
     /** Sends the buffered bytes now, because the microtask cannot run while long work blocks the event loop. */
     keepAlive() {
-      if (!corked) return
+      if (!isCorked) return
       socket.uncork()
       socket.cork()
     },

@@ -15,15 +15,15 @@ export interface CoordinatorSocketEvents {
 export interface CoordinatorSocket {
   write(bytes: Uint8Array): void
   /**
-   * Called while long work holds the event loop. The socket must send what was written all the same, and it
-   * may send this ping in addition.
+   * Called while long work blocks the event loop. The socket must still send what was written, and it may
+   * send this ping in addition.
    */
   keepAlive?(ping: Uint8Array): void
   /** Ends the connection at once. Unsent bytes may be lost. Idempotent. */
   destroy(): void
 }
 
-/** Tells a process's own ensemble from a foreign one at the same address, by a znode. */
+/** Uses the data of a znode to tell a process's own ensemble from a foreign one at the same address. */
 export interface EnsembleCheck {
   readonly path: string
   /**
@@ -46,7 +46,7 @@ export interface SessionPlatform {
   uniqueId(): string
   dial(address: Address, events: CoordinatorSocketEvents): CoordinatorSocket
   /**
-   * If given, each new session reads that znode before it sends or reports anything else. A foreign
+   * If given, each new session reads the check's znode before it sends or reports anything else. A foreign
    * coordinator is skipped like a dead one.
    */
   readonly ensembleCheck?: EnsembleCheck

@@ -15,43 +15,44 @@ export function readOnEveryChange<Value>(options: {
 }): Stop {
   let isStopped = false
   let isReading = false
-  let hasChangedDuringRead = false
+  let isAnotherReadRequested = false
   /**
    * Whether the value must be read again, because the last read failed or its watch was lost when the session
    * expired.
    */
   let needsRead = false
 
-  const start = (): void => {
+  const requestRead = (): void => {
     if (isStopped) return
-    if (isReading) hasChangedDuringRead = true
-    else run().catch(options.onBug)
+    if (isReading) isAnotherReadRequested = true
+    else readAndDeliver().catch(options.onBug)
   }
-  const run = async (): Promise<void> => {
+  const readAndDeliver = async (): Promise<void> => {
     isReading = true
-    hasChangedDuringRead = false
+    isAnotherReadRequested = false
     needsRead = false
-    let read: { readonly value: Value } | null = null
+    let result: { readonly value: Value } | null = null
     try {
-      read = { value: await options.read(start) }
+      result = { value: await options.read(requestRead) }
     } catch (error) {
       if (!isCoordinatorError(error)) throw error
       if (error.code === 'CLOSED') stop()
       needsRead = true
     }
     isReading = false
-    if (read && !isStopped) options.deliver(read.value)
-    if (hasChangedDuringRead) start()
+    if (result !== null && !isStopped) options.deliver(result.value)
+    if (isAnotherReadRequested) requestRead()
   }
   const stopListening = options.onState((state) => {
     if (state === 'expired') needsRead = true
     if (state === 'closed') stop()
-    if (state === 'connected' && (needsRead || isReading)) start()
+    // A read that is under way may still fail with the old connection, so request another one after it.
+    if (state === 'connected' && (needsRead || isReading)) requestRead()
   })
   const stop = () => {
     isStopped = true
     stopListening()
   }
-  start()
+  requestRead()
   return stop
 }

@@ -1,7 +1,12 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { isBytes } from '../../protocol/is-bytes.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
-import { ADD_WATCH_MODES, LINEARIZABLE_SYNC_PATHS, WATCHER_TYPES } from '../../protocol/zookeeper/ops.ts'
+import {
+  ADD_WATCH_MODES,
+  ANY_VERSION,
+  LINEARIZABLE_SYNC_PATHS,
+  WATCHER_TYPES,
+} from '../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { normalizedChroot, parseCoordinatorAddresses } from './addresses.ts'
 import type {
@@ -40,7 +45,6 @@ import { type CallNameAndSignal, CoordinatorSession } from './session.ts'
 import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
 
 const SESSION_TIMEOUT_MS = 6_000
-const ANY_VERSION = -1
 /** The error of a `multi` names at most this many of its steps. */
 const NAMED_STEPS_MAX = 8
 const NO_DATA = new Uint8Array(0)
@@ -57,24 +61,24 @@ export function openCoordinatorClient(
   platform: SessionPlatform,
 ): CoordinatorClient {
   const { servers } = options
-  const parsed = () => parseCoordinatorAddresses(typeof servers === 'function' ? servers() : servers)
-  const { chroot } = parsed()
-  const prefix = options.chroot === undefined ? chroot : normalizedChroot(options.chroot)
+  const parseServers = () => parseCoordinatorAddresses(typeof servers === 'function' ? servers() : servers)
+  const chrootInServers = parseServers().chroot
+  const chroot = options.chroot === undefined ? chrootInServers : normalizedChroot(options.chroot)
   const session = new CoordinatorSession({
     platform,
-    addresses: () => parsed().addresses,
+    addresses: () => parseServers().addresses,
     sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,
     renewExpired: options.renewExpired ?? false,
-    chroot: prefix,
+    chroot,
   })
-  const client = new SessionClient({ session, chroot: prefix, acl: options.acl ?? OPEN_ACL_UNSAFE, platform })
+  const client = new SessionClient({ session, chroot, acl: options.acl ?? OPEN_ACL_UNSAFE, platform })
   // A failed login is ignored here. The application still notices it, because the requests that need the
   // login fail too.
   for (const { scheme, auth } of options.auth ?? []) client.addAuth(scheme, auth).catch(() => {})
   return client
 }
 
-/** Keeps a session alive from inside long work, which holds the event loop. Call it many times a second. */
+/** Keeps a session alive during long work that blocks the event loop. Call it many times a second. */
 export function keepSessionAlive(client: CoordinatorClient): void {
   if (client instanceof SessionClient) client.keepAlive()
 }
@@ -151,13 +155,14 @@ class SessionClient implements CoordinatorClient {
     checkCoordinatorOptionFields('ensurePath', options, ZNODE_CALL_OPTION_FIELDS)
     const names = path.split('/').filter((name) => name !== '')
     for (const i of names.keys()) {
-      const part = `/${names.slice(0, i + 1).join('/')}`
+      const subpath = `/${names.slice(0, i + 1).join('/')}`
       try {
-        await this.create(part, null, options)
+        await this.create(subpath, null, options)
       } catch (error) {
         if (isCoordinatorError(error, 'NODE_EXISTS')) continue
         // The server checks permissions before existence, so NO_AUTH may be returned for a znode that exists.
-        if (!isCoordinatorError(error, 'NO_AUTH') || (await this.exists(part, options)) === null) throw error
+        if (!isCoordinatorError(error, 'NO_AUTH')) throw error
+        if ((await this.exists(subpath, options)) === null) throw error
       }
     }
   }
@@ -216,6 +221,7 @@ class SessionClient implements CoordinatorClient {
       begin: (kind: OneShotWatchKind) => {
         if (watch === undefined || signal?.aborted) return
         watches.add(kind, path, watch)
+        // If the persistent watch was stopped during the read, the server needs this watch after all.
         if (!isSetAtServer && !watches.isCovered(path)) this.#session.registerWatches(path)
       },
     }
@@ -283,7 +289,7 @@ class SessionClient implements CoordinatorClient {
     const { watches } = this.#session
     // Callbacks are kept in a set. Wrap the function, so that adding it twice creates two separate watches.
     const callback: WatchCallback = (event) => deliver(event)
-    // The server would replace a recursive watch of the same path by this one. So ask for that one again.
+    // A new watch replaces a recursive watch of the same path at the server. So ask for a recursive one then.
     const hasRecursiveWatch = () => watches.isCovered(serverPath, ['persistentRecursive'])
     const serverKind = hasRecursiveWatch() ? 'persistentRecursive' : kind
     const endAdding = watches.beginAdding(kind, serverPath)
@@ -295,6 +301,7 @@ class SessionClient implements CoordinatorClient {
         () => {
           endAdding()
           watches.add(kind, serverPath, callback)
+          // If the recursive watch was stopped meanwhile, the server still needs this watch.
           if (serverKind !== kind && !hasRecursiveWatch()) this.#session.registerWatches(serverPath)
           const stop = () => this.#stopWatch(kind, serverPath, callback)
           if (options.signal?.aborted) stop() // the caller has got an error, so it cannot stop the watch

@@ -52,6 +52,7 @@ interface PendingCall {
   readonly onFail: (error: CoordinatorError) => void
 }
 
+const NO_SESSION_ID = 0n
 const NO_PASSWORD = new Uint8Array(16)
 /** Largest `setWatches` request. Other ZooKeeper clients use the same limit. */
 const SET_WATCHES_BYTES_MAX = 128 * 1024
@@ -63,7 +64,7 @@ const OPEN_TIMEOUT_DOUBLINGS_MAX = 10
 const PENDING_CALLS_MAX = 100_000
 /** An xid is a signed 32-bit integer. The negative ones are reserved. */
 const XID_MAX = 0x7fffffff
-/** The heartbeat runs this often in one session timeout. */
+/** The heartbeat runs this many times in one session timeout. */
 const HEARTBEATS_PER_TIMEOUT = 12
 const HEARTBEAT_MS_MIN = 5
 
@@ -80,21 +81,21 @@ export class CoordinatorSession {
   /** Whether the connection has a session that we have accepted, so that requests can be sent. */
   #isSessionReady = false
   #nextAddress: number
-  /** The connections that have failed since the last reply. */
+  /** The number of connections that have failed since the last reply. */
   #failures = 0
   /** How many more addresses get only `SHORT_ATTEMPT_MS`. */
   #shortAttemptsLeft: number
   #redialTimer: TimerHandle | null = null
   #heartbeat: TimerHandle | null = null
-  /** When the heartbeat last ran, and whether long work has held the event loop since. */
   #heartbeatAtMs = 0
+  /** Whether long work has blocked the event loop since the last heartbeat. */
   #wasLoopBlocked = false
   #xid = 0
   /** Requests without an answer, in order. */
   #sent: PendingCall[] = []
   /** Requests that wait for a connection. */
   #waiting: PendingCall[] = []
-  #sessionId = 0n
+  #sessionId = NO_SESSION_ID
   #password: Uint8Array = NO_PASSWORD
   #timeoutMs: number
   /** How long it took to open the last connection. */
@@ -225,7 +226,7 @@ export class CoordinatorSession {
     if (this.#state === 'closed') return
     if (this.#isSessionReady && this.#state === 'connected') {
       const closing = this.request('closeSession', {}, { what: 'close' }, () => null).catch(() => null)
-      // From here on nothing else may be sent, and replies are ignored.
+      // Refuse new requests while we wait for the reply to `closeSession`.
       this.#setState('closed')
       await new Promise<void>((resolve) => {
         const timer = this.#platform.timers.after(CLOSE_WAIT_MS, resolve)
@@ -271,7 +272,7 @@ export class CoordinatorSession {
 
   // ---- connections ----
 
-  /** Connects to the next address. It asks for our session if we have one, unless an expiry is being checked. */
+  /** Connects to the next address. It resumes our session, if any, unless an expiry is being checked. */
   #dial(): void {
     const addresses = this.#addresses()
     const address = addresses[this.#nextAddress % addresses.length]
@@ -289,7 +290,7 @@ export class CoordinatorSession {
         protocolVersion: 0,
         lastZxidSeen: wantsTemporarySession ? 0 : this.#lastZxid,
         timeoutMs: this.#requestedTimeoutMs,
-        sessionId: wantsTemporarySession ? 0n : this.#sessionId,
+        sessionId: wantsTemporarySession ? NO_SESSION_ID : this.#sessionId,
         password: wantsTemporarySession ? NO_PASSWORD : this.#password,
         readOnly: false,
       },
@@ -333,7 +334,8 @@ export class CoordinatorSession {
 
   #onOpen(response: ConnectResponse, address: Address): void {
     const { ensembleCheck } = this.#platform
-    if (response.timeoutMs <= 0) {
+    const hasExpired = response.timeoutMs <= 0
+    if (hasExpired) {
       if (ensembleCheck === undefined || this.#checking !== null) this.#onExpired()
       else this.#verifyExpiry()
       return
@@ -344,7 +346,7 @@ export class CoordinatorSession {
     this.#heartbeat = this.#platform.timers.every(heartbeatMs, () => this.#onHeartbeat())
     this.#sendUnsentLogins()
     // Only our own ensemble can resume our session, so that needs no check.
-    const isResumed = this.#sessionId !== 0n && this.#checking === null
+    const isResumed = this.#sessionId !== NO_SESSION_ID && this.#checking === null
     if (isResumed) this.#useSession(response)
     else if (ensembleCheck !== undefined) this.#checkEnsemble(ensembleCheck, response, address)
     else if (this.#logins.isWaiting && this.#addresses().length > 1) {
@@ -378,7 +380,7 @@ export class CoordinatorSession {
     this.#dial()
   }
 
-  /** Reads the znode that identifies the ensemble. If we then do not use the session, it expires by itself. */
+  /** Reads the znode that identifies the ensemble. A session that we then reject expires by itself. */
   #checkEnsemble(check: EnsembleCheck, response: ConnectResponse, address: Address): void {
     this.#checking ??= 'new-session'
     const onReply = (err: number, body: JuteReader) => {
@@ -430,14 +432,14 @@ export class CoordinatorSession {
 
   #onClose(connection: CoordinatorConnection, reason: string): void {
     if (connection !== this.#connection) return
-    const wasOpen = this.#isSessionReady
+    const wasSessionReady = this.#isSessionReady
     this.#forgetConnection()
     const sent = this.#sent
     this.#sent = []
     for (const { onFail } of sent)
       onFail(new CoordinatorError('CONNECTION_LOSS', `connection lost (${reason})`))
     if (this.#state === 'closed' || this.#state === 'expired') return
-    if (wasOpen) this.#setState('disconnected')
+    if (wasSessionReady) this.#setState('disconnected')
     this.#failures += 1
     // Try each coordinator once without a pause. If all of them fail, fail the queued requests and back off.
     const count = this.#addresses().length
@@ -451,7 +453,7 @@ export class CoordinatorSession {
 
   #onExpired(): void {
     this.#drop('the session has expired')
-    this.#sessionId = 0n
+    this.#sessionId = NO_SESSION_ID
     this.#password = NO_PASSWORD
     this.#lastZxid = 0
     this.watches.clear()
@@ -494,7 +496,7 @@ export class CoordinatorSession {
     const connection = this.#connection
     if (!connection) return
     const nowMs = this.#platform.timers.nowMs()
-    // Replies that arrived during long work are still unread, so that time counts only at the next beat.
+    // Replies that arrived during long work are still unread, so do not count that time as silence yet.
     const readUntilMs = this.#wasLoopBlocked ? this.#heartbeatAtMs : nowMs
     this.#heartbeatAtMs = nowMs
     this.#wasLoopBlocked = false

@@ -102,8 +102,9 @@ export class ClientWatchTable {
   }
 
   /**
-   * Begins to remove the recursive watch of this path. @returns a function to call when the server has
-   * forgotten it.
+   * Begins to remove the recursive watch of this path.
+   *
+   * @returns a function to call when the server has removed the watch.
    */
   beginRemoving(path: string): () => void {
     this.#beingRemoved.add(path)
@@ -118,7 +119,7 @@ export class ClientWatchTable {
   fire(event: WatcherEvent): void {
     const type = TYPE_NAMES[event.type]
     if (type === undefined) return
-    const parent = event.path.slice(0, event.path.lastIndexOf('/')) || '/'
+    const parent = parentOf(event.path)
     const changesWatchedParent = (type === 'created' || type === 'deleted') && this.#isRecursive(parent)
     // Under a recursive watch, persistent watches get `children-changed` from the child's own event instead.
     const isAlsoDerived = type === 'children-changed' && this.#isRecursive(event.path)
@@ -128,24 +129,24 @@ export class ClientWatchTable {
   }
 
   /**
-   * Calls the callbacks that watch the path `at` for this type of event.
+   * Calls the callbacks that watch `serverPath` for this type of event.
    *
    * @param options.includesPersistent - whether to call the callbacks of persistent watches too, or only
-   * those of one-shot watches. It is false if the former get this event in another way (see `fire`).
+   * those of one-shot watches. It is false if persistent watches get this event in another way (see `fire`).
    */
   #notify(
     type: WatchEvent['type'],
-    at: string,
+    serverPath: string,
     { includesPersistent }: { includesPersistent: boolean },
   ): void {
     const callbacks = new Set<WatchCallback>()
     for (const kind of FIRED_BY[type]) {
-      for (const callback of this.#tables[kind].get(at) ?? []) callbacks.add(callback)
-      this.#tables[kind].delete(at)
+      for (const callback of this.#tables[kind].get(serverPath) ?? []) callbacks.add(callback)
+      this.#tables[kind].delete(serverPath)
     }
     if (includesPersistent)
-      for (const callback of this.#persistentCallbacks(type, at)) callbacks.add(callback)
-    const path = at.slice(this.#chroot.length) || '/'
+      for (const callback of this.#persistentCallbacks(type, serverPath)) callbacks.add(callback)
+    const path = serverPath.slice(this.#chroot.length) || '/'
     for (const callback of callbacks) callback({ type, path })
   }
 
@@ -153,9 +154,9 @@ export class ClientWatchTable {
     yield* this.#tables.persistent.get(path) ?? []
     const recursive = this.#tables.persistentRecursive
     if (type === 'children-changed' || recursive.size === 0) return
-    for (let at = path; ; at = at.slice(0, at.lastIndexOf('/')) || '/') {
-      yield* recursive.get(at) ?? []
-      if (at === '/') return
+    for (let ancestor = path; ; ancestor = parentOf(ancestor)) {
+      yield* recursive.get(ancestor) ?? []
+      if (ancestor === '/') return
     }
   }
 
@@ -192,6 +193,8 @@ export class ClientWatchTable {
     return kinds.length === 0 ? null : batch
   }
 }
+
+const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) || '/'
 
 /** A path is encoded as a length of 4 bytes, and at most 3 bytes of UTF-8 for each UTF-16 code unit. */
 const encodedPathBytesMax = (path: string): number => 4 + path.length * 3

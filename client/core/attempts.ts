@@ -64,7 +64,8 @@ const TOO_MANY_WRITES = {
  * Sends a request to the server that the newest map names. If that is not possible yet, the request waits.
  */
 export function dispatchRequest(state: ClientState, request: PendingRequest, out: ClientOutbox): void {
-  // The next tick fails the request. If it failed at once, a caller's retry loop would block the event loop.
+  // While the servers refuse our login, the next tick fails the request. If it failed at once, a caller's
+  // retry loop would block the event loop.
   if (findLockout(state) !== null) return backOffBeforeRetry(state, request, { requestsMap: false }, out)
   const { operation } = request
   switch (operation.type) {
@@ -199,8 +200,8 @@ export const asksForPrefixDelegation = (operation: SubmittedOperation): boolean 
   (operation.command.mirror?.round ?? 0) > 0
 
 /**
- * Returns the head if a mirror asks for a delegation. Writes wait for that request, so it goes there even if
- * the head is slow. While the head is down, another replica keeps the mirror up to date.
+ * Returns the head if a mirror asks for a delegation. Writes wait for that request, so it goes to the head
+ * even if the head is slow. While the head is down, another replica keeps the mirror up to date.
  */
 function headForMirror(
   { health }: ClientState,
@@ -313,7 +314,7 @@ const onlyReads = ({ operation }: PendingRequest): boolean =>
   operation.command.type === 'transaction' &&
   operation.command.writes.length === 0
 
-/** Gives a write its room in the send window, and its request number if writes have any. */
+/** Gives a write its room in the send window, and a request number if the client uses sessions. */
 function admit(state: ClientState, request: PendingRequest, session: ChainSession<PendingRequest>): void {
   request.isInWindow = true
   request.windowBytes = request.operation.bytes
@@ -414,7 +415,7 @@ export function sendRequestAttempt(
   out.send(server, buildAttemptMessage(request, call, delegate))
 }
 
-/** Records the attempt in flight, and when it needs attention. */
+/** Records the attempt in flight, its timeout, and when a tick must next check it. */
 export function noteAttemptSent(
   state: ClientState,
   request: PendingRequest,
@@ -431,9 +432,10 @@ export function noteAttemptSent(
   // timeout of the attempt.
   const isLongPoll = operation.type === 'read' && operation.command.type === 'changes'
   const waitMs = isLongPoll ? operation.command.waitMs : 0
-  const waitsUntilDeadline = request.operation.type === 'status' || !isRequestSafeToRetry(state, request)
+  const waitsUntilDeadline = operation.type === 'status' || !isRequestSafeToRetry(state, request)
   const { limits, health } = state
-  // A connection loses nothing, so a repeat would only queue behind the work that delays this attempt.
+  // Wait longer during an outage. If the transport loses no messages, a retry would only queue behind the
+  // work that delays this attempt.
   const outageMs = state.mayLoseMessages ? 0 : 2 * state.outages.pauseMs(request, sentAtMs)
   const attemptMs = waitMs + Math.max(limits.tryTimeoutMs, health.latencyBoundMs(server), outageMs)
   request.attemptUntilMs = waitsUntilDeadline
@@ -500,8 +502,8 @@ export function backOffBeforeRetry(
 }
 
 /**
- * Returns the backoff that a long outage demands, or 0. It leaves time for another attempt. A server without
- * a connection needs no such protection, because the transport has a backoff for dialling.
+ * Returns the backoff during a long outage, or 0. It is short enough to leave time for another attempt. It is
+ * 0 after a lost connection too, because the transport has its own backoff for dialling.
  */
 export function outageBackoffMs({ outages, nowMs }: ClientState, request: PendingRequest): number {
   if (request.lastFailure?.code === 'CONNECTION_LOST') return 0
@@ -603,7 +605,7 @@ export function failRequest(
   }
 }
 
-/** Passes the end of a request to its caller, or to the mirror that has made it. */
+/** Passes the outcome of a request to its caller, or to the mirror that made the request. */
 function report(
   state: ClientState,
   request: PendingRequest,
@@ -632,8 +634,8 @@ function failQueue(
   if (failure.code === 'FORBIDDEN') session.mayOpen = false
   for (const request of session.queue.splice(0)) {
     if (!state.waiting.has(request)) continue
-    const goesElsewhere = state.routing.endOf(request.chain) !== null
-    if (!goesElsewhere && needsNumber(state, request, session)) failRequest(state, request, failure, out)
+    const isChainRemoved = state.routing.endOf(request.chain) !== null
+    if (!isChainRemoved && needsNumber(state, request, session)) failRequest(state, request, failure, out)
     else dispatchRequest(state, request, out)
   }
 }

@@ -7,7 +7,7 @@ export class CallRing<Request extends { readonly call: number }> {
     this.#requests = new Array<Request | null>(size).fill(null)
   }
 
-  /** Whether a request with this call can be added. If not, it must go through the state machine. */
+  /** Whether a request with this call can be added. If not, the request must go through the state machine. */
   hasRoomFor(call: number): boolean {
     return this.#requests[call % this.#requests.length] === null
   }

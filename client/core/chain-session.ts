@@ -12,10 +12,10 @@ import { SendWindow } from './send-window.ts'
 /**
  * This client's state for one chain. It has three parts:
  * - The session, in which writes are numbered. The head recognises a retried write by its number, and applies
- *   it only once (docs/internals/chain.md, trap 13).
+ *   it only once (docs/internals/PROTOCOL.md, trap 13).
  * - The flow control of writes: `window`, `queue` and `progress`.
  * - The newest seq that the client has seen. Reads that are not strong send it, so that they never return an
- *   older state (docs/internals/chain.md).
+ *   older state (docs/internals/chain.md#weak-reads).
  */
 export class ChainSession<Request> {
   /**
@@ -40,7 +40,7 @@ export class ChainSession<Request> {
   readonly window = new SendWindow()
   /** The state from which `resends.ts` decides whether a write is resent. */
   readonly progress = {
-    /** The newest attempt that was answered. */
+    /** The id of the newest attempt that was answered. */
     call: 0,
     /** When the current wait for an answer began. */
     atMs: Number.NEGATIVE_INFINITY,
@@ -69,7 +69,7 @@ export class ChainSession<Request> {
     this.#answered.clear()
   }
 
-  /** Gives up the open session, because the chain may know its id as that of another client's session. */
+  /** Gives up the open session, because after a restore the chain may give its id to another client. */
   abandon(): void {
     this.abandonedId = this.id ?? this.abandonedId
     this.id = null
@@ -88,9 +88,9 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Whether this unanswered write will soon block all new writes. A session may use only `#numbersMax` request
-   * numbers above its lowest unanswered one. The method returns true if over half of these numbers are used,
-   * and many later writes have already been answered.
+   * Whether this unanswered write will soon block all new writes. A session may use only `#numbersMax`
+   * request numbers above its lowest unanswered one. The method returns true if over half of these numbers
+   * are used, and many later writes have already been answered.
    */
   isStalledBy(requestNumber: SessionRequestNumber): boolean {
     return (
@@ -144,9 +144,9 @@ export class ChainSession<Request> {
   }
 
   /**
-   * Forgets the newest uncommitted seq that the client has seen. It is called after a read has timed out. The
-   * reason: a replica delays an eventual or bounded read until its log has reached that seq. But the
-   * uncommitted entry is lost if the head fails (PROTOCOL, trap 19). Then reads could wait for a long time.
+   * Forgets the newest uncommitted seq that the client has seen. It is called after a read has timed out. A
+   * replica delays an eventual or bounded read until its log has reached that seq. But the uncommitted entry
+   * is lost if the head fails (docs/internals/PROTOCOL.md, trap 19), and reads could then wait for long.
    */
   forgetUncommitted(): void {
     this.#seenUncommitted = NO_SEQ

@@ -1,8 +1,7 @@
 /**
- * The client's cache for strong reads (docs/internals/chain.md). When the head answers a read, it can
- * grant a delegation, which is a short lease on the key. No write of the key commits until the delegation
- * expires or the client returns it. So the cached value is the newest committed one, and a cached read is
- * linearizable.
+ * The client's cache for strong reads (docs/internals/chain.md). When the head answers a read, it can grant a
+ * delegation, which is a short lease on the key. No write of the key commits until the delegation expires or
+ * the client returns it. So the cached value is the newest committed one, and a cached read is linearizable.
  *
  * The client counts the delegation's time from when it sent the read, and subtracts a tenth
  * (`CLOCK_DRIFT_FRACTION_MAX`), because its clock may be slow. The replica counts the whole time, from a
@@ -22,11 +21,11 @@ import { type CacheFill, type ClientState, getChainSession, type PendingRequest 
 
 /** The head counts as distant if its reads take this much longer than those of another replica. */
 const DISTANT_MS = 5
-/** The most unanswered reads that only fetch a delegation. Beyond it, the oldest is forgotten. */
+/** The limit on unanswered reads that only fetch a delegation. Beyond it, the oldest is forgotten. */
 const CACHE_FILLS_MAX = 1024
 /**
- * A cache hit renews the key's delegation if the delegation has less than this share
- * of its length left. A delegation without cache hits is not renewed, and expires.
+ * A cache hit renews the key's delegation if the delegation has less than this share of its length left. A
+ * delegation without cache hits is not renewed, and expires.
  */
 const RENEW_BELOW_SHARE = 0.6
 const RENEW_INTERVAL_MS_MIN = 200
@@ -61,7 +60,7 @@ export function keyOfStrongGet(operation: SubmittedOperation): Key | null {
 
 /**
  * Returns whether a cache miss should ask for a delegation. If the cache lacks the credit for that (see
- * `ReadCache.addCredit`), this call earns it some, so that it tries again after enough misses.
+ * `ReadCache.addCredit`), this call adds a little, so that the client asks again after enough misses.
  */
 export function decideToSeekDelegation({ cache, routing }: ClientState): boolean {
   if (cache === null || !routing.delegates) return false
@@ -72,11 +71,11 @@ export function decideToSeekDelegation({ cache, routing }: ClientState): boolean
 
 /**
  * Asks for a delegation of a read's key, if it is worth it. Only the head grants one. If the read policy
- * prefers other replicas, or the head is distant, the caller must not wait for it. A second read then fills
- * the cache. A read of several keys also fills it by further reads, one for each key.
+ * prefers other replicas, or the head is distant, the caller must not wait for the head. A second read then
+ * fills the cache. For a read of several keys, one extra read per key fills the cache.
  *
  * @param chosen - the replica that the read would go to without a cache.
- * @returns the head if the read itself must go there and ask, otherwise null.
+ * @returns the head if the read itself must go there and ask for the delegation, otherwise null.
  */
 export function seekDelegation(
   state: ClientState,
@@ -148,8 +147,7 @@ export function tryAnswerFromCache(
   const { cache } = state
   if (cache === null) return false
   if (operation.type === 'write') {
-    // A write cannot commit while any client holds a delegation. So give our own
-    // delegations back before the write is sent.
+    // A write cannot commit while any client holds a delegation. So return our own delegations first.
     for (const key of keysOfCommand(operation.command)) returnDelegation(state, key, cache.take(key), out)
     return false
   }
@@ -181,7 +179,7 @@ export function tryAnswerFromCache(
 }
 
 /**
- * Answers a strong `get` of one key from the cache, without an operation.
+ * Answers a strong `get` of one key from the cache, without creating an operation or a request.
  *
  * @returns null if the key is absent, and undefined if a replica must be asked.
  */
@@ -207,8 +205,8 @@ function noteHit(cache: ReadCache, cached: CachedKey, nowMs: number): boolean {
 }
 
 /**
- * Renews all delegations from one replica. Reading one key again is enough, because
- * each new delegation extends all others from the same replica.
+ * Renews all delegations from one replica. Reading one key again is enough, because each new delegation
+ * extends all others from the same replica.
  */
 function renewDelegations(
   state: ClientState,
@@ -218,7 +216,7 @@ function renewDelegations(
   out: ClientOutbox,
 ): void {
   const { server, chain } = expiry
-  // The next read replaces the one in flight, so wait as long as this replica may need for its answer.
+  // A new renewal would replace the one in flight, so wait as long as this replica may need to answer.
   const intervalMs = Math.max(RENEW_INTERVAL_MS_MIN, state.health.latencyBoundMs(server))
   if (nowMs - expiry.renewedAtMs < intervalMs) return
   // Delegations cannot be renewed once newer ones from the same replica have replaced them.
@@ -230,9 +228,7 @@ function renewDelegations(
 
 const replicaName = (server: string, chain: ChainId) => `${server} ${chain}`
 
-/**
- * Caches the answer to a read, if the replica has granted a delegation with it.
- */
+/** Caches the answer to a read, if the replica has granted a delegation with it. */
 export function cacheDelegatedRead(
   state: ClientState,
   { request, call, from }: { readonly request: PendingRequest; readonly call: number; readonly from: string },
@@ -242,9 +238,8 @@ export function cacheDelegatedRead(
   if (state.cache === null || result.type !== 'values') return
   const { chain, operation } = request
   const command = cacheableCommand(operation)
-  // A delegation starts at the time when the read was sent. If the read was
-  // retried, we know the send time only of its latest attempt. So a delegation in the reply to an earlier
-  // attempt counts as expired, and is given back.
+  // A delegation starts at the time when the read was sent. We know that time only for the latest attempt.
+  // So a delegation in the reply to an earlier attempt counts as expired, and is given back.
   const sentAtMs = call === request.call ? request.sentAtMs : Number.NEGATIVE_INFINITY
   if (command !== null && chain !== null)
     cacheOrReturnDelegation(state, { call, server: from, sentAtMs, chain, command }, result, out)
@@ -277,9 +272,9 @@ function cacheOrReturnDelegation(
 }
 
 /**
- * Handles a new delegation. All older delegations from the same replica are
- * extended, so that they expire together with the new one. They are not extended if a write of a cached key
- * may have committed without our knowledge. That is possible in two cases:
+ * Handles a new delegation. All older delegations from the same replica are extended, so that they expire
+ * together with the new one. They are not extended if a write of a cached key may have committed without our
+ * knowledge. That is possible in two cases:
  * - The older delegations have already expired.
  * - A `recall`, with which the replica takes a delegation back, was lost.
  *
@@ -324,10 +319,7 @@ export function onDelegationRecall(
   out.send(from, { type: 'returned', call, chain, key })
 }
 
-/**
- * Empties the cache and gives all its delegations back, so that no write has to wait for
- * this client.
- */
+/** Empties the cache and returns all its delegations, so that no write has to wait for this client. */
 export function returnAllDelegations(state: ClientState, out: ClientOutbox): void {
   for (const [key, cached] of state.cache?.takeAll() ?? []) returnDelegation(state, key, cached, out)
 }

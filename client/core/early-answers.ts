@@ -1,7 +1,7 @@
 /**
  * Decides where the client listens for early answers (docs/internals/chain.md). A member that commits a
  * write before the head does can answer it sooner. But the second answer costs CPU time, so the client
- * listens only while it measurably gains.
+ * listens only while that measurably saves time.
  *
  * One write of each chain is timed at a time. If several in a row are slow, the client tries to listen. It
  * goes on while nearly all early answers are well ahead of the head's, and otherwise pauses.
@@ -42,7 +42,7 @@ interface Registration {
   readonly call: number
   readonly session: SessionId
   readonly route: ChainRoute
-  /** The request numbers and calls of the recent writes, at the number modulo the session's window. */
+  /** The request numbers and calls of recent writes, indexed by request number modulo `sessionWindowMax`. */
   readonly numbers: number[]
   readonly calls: number[]
   /** Only writes sent after this time can lower the score. Earlier ones may precede the registration. */
@@ -55,7 +55,7 @@ interface ChainListening {
   readonly timed: { call: number; sentAtMs: number; earlyAtMs: number }
   /** The number of slow writes in a row while the client does not listen. */
   slowWrites: number
-  /** Rates the gain while the client listens. It starts at `slowWrites`, and listening ends at 0. */
+  /** Rates the time that early answers save. It starts at `slowWrites`, and listening ends at 0. */
   score: number
   pauseMs: number
   pausedUntilMs: number
@@ -65,12 +65,12 @@ interface ChainListening {
 const NO_CALL = 0
 /** An early answer must save this share of a write's time. */
 const SAVED_SHARE_MIN = 1 / 8
-/** The way back to the head is only a part of a write's time, so a faster write cannot save enough. */
+/** A faster write cannot save enough, because the ack's way to the head is only a part of its latency. */
 const SLOW_WRITE_MS = 4 * SAVED_MS_MIN
 /** The client listens after this many slow writes in a row. One is not enough: it may have had to connect. */
 const SLOW_WRITES_TO_LISTEN = 3
 const SCORE_MAX = 12
-/** A write without a gain takes this much from the score. A write with a gain adds one. */
+/** A timed write that saves too little lowers the score by this much. One that saves enough adds one. */
 const MISS_PENALTY = 4
 /** The pause after listening has saved too little time. It doubles each time. */
 const PAUSE_FIRST_MS = 1_000
@@ -129,7 +129,7 @@ export class EarlyAnswers {
     return call
   }
 
-  /** Notes the head's answer to a write, which may have ended already. */
+  /** Notes the head's answer to a write. An early answer may have completed that write already. */
   onHeadAnswer(state: ListeningClient, call: number, out: ClientOutbox): void {
     const chain = this.#byCall.get(call)
     if (chain?.timed.call !== call) return
@@ -149,7 +149,7 @@ export class EarlyAnswers {
     }
   }
 
-  /** A member forgets the listeners whose connections break. */
+  /** Forgets the registrations at this peer, as the peer itself does when a connection breaks. */
   onDown(state: ListeningClient, peer: string): void {
     for (const chain of this.#chains.values()) {
       if (chain.registration?.server !== peer) continue
@@ -158,9 +158,7 @@ export class EarlyAnswers {
     }
   }
 
-  /**
-   * Listens at the best member of a route. In each epoch this is repeated, because members may have changed.
-   */
+  /** Listens at our own server, or else at the tail. It runs again for each new route or session. */
   #listen(
     state: ListeningClient,
     chain: ChainListening,
@@ -172,7 +170,7 @@ export class EarlyAnswers {
     const ownMember = others.find((member) => member.server === this.#options.ownServer)
     const server = (ownMember ?? others.at(-1))?.server
     const previousServer = chain.registration?.server
-    // A server that has left the chain may be dead, and has forgotten its listeners anyway.
+    // A server that has left the chain may be dead, and has forgotten our registration anyway.
     const isStillMember = others.some((member) => member.server === previousServer)
     if (isStillMember) this.#stopListening(chain, out)
     else this.#forgetRegistration(chain)

@@ -27,7 +27,7 @@ export type RequestDestination =
   | { readonly type: 'slot'; readonly slot: number }
   | { readonly type: 'chain'; readonly chain: ChainId }
 
-/** Stands for one mirror in events and effects. The caller creates it. Handles are compared by identity. */
+/** Identifies one mirror in events and effects. The caller creates it. Handles are compared by identity. */
 export interface MirrorHandle {
   readonly prefix: Key
   readonly bytesMax: number
@@ -50,8 +50,8 @@ export interface ReadOperation extends OperationBase {
   readonly consistency: Consistency
   readonly policy: ReadPolicy
   /**
-   * The mirror that answers this strong `get` of one key if it can. A `scan` then stands for all its keys,
-   * and gets the result `mirrored`.
+   * The mirror that answers this strong `get` of one key if it can. A `scan` with a mirror asks for all
+   * the mirror's keys, and gets the result `mirrored`.
    */
   readonly mirror?: MirrorHandle
 }
@@ -101,9 +101,9 @@ export type ClientStateMachineEvent =
       readonly from: string
       readonly message: ServerToClientMessage
     }
-  /** The link to this peer broke, so messages in flight may be lost. */
+  /** The connection to this peer broke, so messages in flight may be lost. */
   | { readonly type: 'down'; readonly nowMs: Millis; readonly peer: string; readonly reason: string }
-  /** This peer has refused the password. It has got nothing since its last `down`, and another `down` follows. */
+  /** This peer has refused the password. Nothing has reached it since the last `down`. A `down` follows. */
   | { readonly type: 'login-refused'; readonly nowMs: Millis; readonly peer: string; readonly reason: string }
   /** A timer tick. It must come every few milliseconds while any request is outstanding. */
   | { readonly type: 'tick'; readonly nowMs: Millis }
@@ -152,9 +152,9 @@ export interface ClientOutbox {
   /** Ends an operation. Each operation gets exactly one `complete` or `fail`. */
   complete(id: RequestId, result: OperationResult): void
   fail(id: RequestId, error: StoreError): void
-  /** Tells that a mirror has applied a committed change. The item is null if the key was deleted. */
+  /** Reports that a mirror has applied a committed change. The item is null if the key was deleted. */
   onMirrorChange?(mirror: MirrorHandle, key: Key, item: MirrorItem | null): void
-  /** Tells that a mirror has handled an event, which may have changed its condition. */
+  /** Reports that a mirror has handled an event, which may have changed its condition. */
   onMirrorAdvance?(mirror: MirrorHandle): void
   onMirrorEnd?(mirror: MirrorHandle, error: StoreError): void
 }

@@ -1,7 +1,7 @@
 /**
  * The first attempt of a strong `get` bypasses the state machine (docs/internals/chain.md). It has no
- * operation, request or deadline. Unless it gets a prompt and plain answer, the state machine takes the
- * attempt over, and goes on as if it had sent it. Writes always go through the state machine.
+ * operation, request or deadline. If the answer is late, an error or a collection, the state machine takes
+ * the attempt over and treats it as its own. Writes always go through the state machine.
  */
 
 import type { ServerToClientMessage } from '../../protocol/client-messages.ts'
@@ -30,15 +30,15 @@ export interface FastReadOptions {
   readonly timeoutMs: number
 }
 
-/** @typeParam Caller - whatever the owner needs to answer the caller of a read. */
+/** @typeParam Caller - whatever the runtime needs to answer the caller of a read. */
 export interface FastPathOutbox<Caller> extends ClientOutbox {
   /** Ends a read with a plain value, or with null if the key is absent. `at` is the commit point. */
   completeFastRead(caller: Caller, found: VersionedValue | null, at: Seq): void
-  /** Returns the id under which the state machine will complete or fail this read: `abortId`, or a new one. */
+  /** Returns the id under which the state machine will end this read: `abortId`, or a new one. */
   register(caller: Caller, abortId?: RequestId): RequestId
 }
 
-/** The time at which a batch of reads was sent. Until it has left, this is the latest known time. */
+/** When a batch of reads was sent. While the batch is unsent, this is the time of the last event. */
 interface SendTime {
   atMs: number
 }
@@ -75,7 +75,7 @@ export class FastPath<Caller> {
     return this.#ring.count
   }
 
-  /** Whether some reads have not left yet. The owner must call `onSent` when they do. */
+  /** Whether some reads have not left yet. The runtime must call `onSent` when they do. */
   get hasUnsent(): boolean {
     return this.#sendTime !== null
   }
@@ -123,7 +123,7 @@ export class FastPath<Caller> {
     step(this.#state, event, this.#out)
   }
 
-  /** Gives the state machine the reads that an event concerns. @returns true if it need not get the event. */
+  /** Hands over the reads that an event concerns. @returns true if the event is fully handled. */
   #intercept(event: ClientStateMachineEvent): boolean {
     const { nowMs } = event
     // The last read of an unsent batch may have begun long after the first. It must not time out early.

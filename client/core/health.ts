@@ -4,7 +4,7 @@ import type { Millis } from '../../protocol/ids.ts'
  * The state of the client's connection to a peer.
  * - `none`: the peer has not answered since the connection last broke, or has never answered.
  * - `doubted`: it has answered on this connection, but not since it was last suspected.
- * - `good`: it has answered since then.
+ * - `good`: it has answered on this connection, and has not been suspected since.
  */
 type Contact = 'none' | 'doubted' | 'good'
 
@@ -19,21 +19,21 @@ interface Peer {
   deviationMs: number
   /** When the peer last replied to a request. */
   heardAtMs: number
-  /** The newest attempt that the peer has answered. */
+  /** The id of the newest attempt that the peer has answered. */
   answeredCall: number
   /** When the peer last got a hedged read. */
   hedgedToAtMs: number
   suspectUntilMs: number
   /** Reads prefer other replicas until this time, even if the peer answers. */
   slowUntilMs: number
-  /** The length of the last such pause, or 0. */
+  /** For how long the peer was last avoided because it was slow, or 0. */
   slowPauseMs: number
 }
 
 /** A replica that was slow once is avoided for this fraction of `suspectMs`. */
-const FIRST_SLOW_SHARE = 1 / 8
+const SLOW_PAUSE_FACTOR_MIN = 1 / 8
 /** A replica that is slow again and again is avoided for up to this multiple of `suspectMs`. */
-const LAST_SLOW_FACTOR = 4
+const SLOW_PAUSE_FACTOR_MAX = 4
 
 /** Each moving average covers about this many answers. */
 const OVERALL_LATENCY_SAMPLES = 64
@@ -112,22 +112,22 @@ export class ServerHealthTracker {
   }
 
   /**
-   * Avoids this peer for a while, because another one has answered a read for it. The pause doubles if the
-   * peer is slow again soon after the last pause.
+   * Avoids this peer for a while, because another replica has answered a hedged read first. The pause
+   * doubles if the peer is slow again soon after the last pause.
    */
   markSlow(name: string): void {
     const peer = this.#peer(name)
     if (peer.slowUntilMs > this.#nowMs) return
     const isSlowAgain = peer.slowPauseMs > 0 && this.#nowMs < peer.slowUntilMs + 2 * this.#suspectMs
     peer.slowPauseMs = isSlowAgain
-      ? Math.min(peer.slowPauseMs * 2, this.#suspectMs * LAST_SLOW_FACTOR)
-      : this.#suspectMs * FIRST_SLOW_SHARE
+      ? Math.min(peer.slowPauseMs * 2, this.#suspectMs * SLOW_PAUSE_FACTOR_MAX)
+      : this.#suspectMs * SLOW_PAUSE_FACTOR_MIN
     peer.slowUntilMs = this.#nowMs + peer.slowPauseMs
   }
 
   /**
-   * Whether a hedged read may go to this peer. If so, its time is recorded. A suspect peer gets only one in
-   * `pauseMs`. That shows whether it answers again, and adds no load if all replicas are stalled.
+   * Whether a hedged read may go to this peer. If so, the time is recorded. A suspect peer gets only one such
+   * read per `pauseMs`. That shows whether it answers again, and adds little load if all replicas stall.
    */
   tryStartHedge(name: string, pauseMs: number): boolean {
     const peer = this.#peer(name)

@@ -50,7 +50,7 @@ export class HotKeys {
     this.#health = health
   }
 
-  /** Returns the tail if this strong read is to go there, and null if the policy is to choose. */
+  /** Returns the tail if this strong read should go there, or null if the read policy chooses. */
   redirect(key: Key, route: ChainRoute, policy: ReadPolicy): ServerId | null {
     const hot = this.#keys.size === 0 ? undefined : this.#keys.get(key)
     if (
@@ -84,7 +84,7 @@ export class HotKeys {
     if (hot.dirtyShare < WEIGHT / 2) this.#keys.delete(key)
   }
 
-  /** A full table forgets its oldest key. If that is still hot, it is back after a few reads. */
+  /** Adds a key. A full table forgets its oldest key, which returns after a few reads if it is still hot. */
   #add(key: Key, hot: HotKey): void {
     forgetOldest(this.#keys, KEYS_MAX - 1)
     this.#keys.set(key, hot)

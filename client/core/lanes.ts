@@ -1,7 +1,7 @@
 /**
  * A lane is a queue of unfinished writes that must be applied in the order of their calls
- * (docs/internals/sessions.md). Each slot is a lane, unless the caller chooses other lanes. A write with keys in several
- * slots is in several lanes.
+ * (docs/internals/sessions.md). Each slot is a lane, unless the caller chooses other lanes. A write with
+ * keys in several slots is in several lanes.
  */
 import { keysOfCommand } from '../../protocol/command-keys.ts'
 import { ShortLivedMap } from '../../protocol/short-lived-map.ts'
@@ -29,16 +29,12 @@ export class Lanes<Write> {
    * twice, and a map is slower.
    */
   readonly #lastOfSlot = new Array<LanePosition<Write> | null>(SLOT_COUNT).fill(null)
-  /**
-   * The newest write in each lane that a caller has defined. The default lanes, one
-   * per hash slot, are in `#lastOfSlot`. Empty lanes have no entry.
-   */
+  /** The newest unfinished write in each lane that a caller has defined. Empty lanes have no entry. */
   readonly #lastOfOther = new ShortLivedMap<number, LanePosition<Write>>()
 
   /**
-   * Appends a write to its lanes. By default there is one lane for each hash slot
-   * of its keys. One lane per key would not be enough, because a script may also write undeclared keys in the
-   * same slots.
+   * Appends a write to its lanes. By default there is one lane for each hash slot of its keys. One lane per
+   * key would not be enough, because a script may also write undeclared keys in the same slots.
    */
   join(operation: WriteOperation, write: Write): LanePosition<Write>[] {
     return lanesOf(operation).map((lane) => this.#append(lane, write))
@@ -52,9 +48,7 @@ export class Lanes<Write> {
     return position
   }
 
-  /**
-   * Removes a finished write from one lane, and links its two neighbours.
-   */
+  /** Removes a finished write from one lane, and links its two neighbours. */
   leave({ lane, previous, next }: LanePosition<Write>): void {
     if (previous !== null) previous.next = next
     if (next !== null) next.previous = previous

@@ -24,8 +24,8 @@ export function chooseMemberForWrite(
   const { operation } = request
   const policy = ('policy' in operation ? operation.policy : null) ?? 'spread'
   const failedServer = request.lastFailure === null ? null : request.server
-  // Large writes gain nothing from sharing a message. Each goes to the next member, so that all links are used.
-  // Every member takes both reads and writes, so writes share the router's round-robin for reads.
+  // Every member takes both reads and writes, so writes share the router's round-robin for reads. Large
+  // writes gain nothing from batching, so each goes to the next member, which spreads the network load.
   if (operation.bytes >= LARGE_WRITE_BYTES) routing.planReplicaSwitch(state.nowMs)
   else routing.planNextRead(state)
   const preferred = routing.chooseReader(route, policy, health, failedServer)

@@ -14,8 +14,8 @@ export interface ClientLimits {
    */
   readonly tryTimeoutMs: number
   /**
-   * A read asks another replica too, once its server has been silent for a few times its usual latency, and
-   * at least this long. A value of `tryTimeoutMs` or more turns that off.
+   * A read is hedged (sent to another replica too) once its server has been silent for a few times its usual
+   * latency, and at least this long. A value of `tryTimeoutMs` or more turns hedging off.
    */
   readonly hedgeMinMs: number
   /** The first pause between two attempts of a request. Later pauses are longer. */
@@ -54,7 +54,7 @@ export const DEFAULT_CLIENT_LIMITS: ClientLimits = {
   mirrorUnreadMs: 1_500,
 }
 
-/** @throws {RangeError} the bounds contradict each other. */
+/** @throws {RangeError} if a limit is not positive, or two limits contradict each other. */
 export function checkClientLimits(limits: ClientLimits): ClientLimits {
   for (const [name, value] of Object.entries(limits)) {
     if (!(value > 0)) throw new RangeError(`client limits: ${name} must be positive`)

@@ -3,7 +3,7 @@
  * ways:
  * - A server that redirects a request attaches its map.
  * - The client requests a map periodically, and when it cannot route a request.
- * - The server that was asked last sends a map unasked when a server is added.
+ * - The server that was asked last sends a map by itself when a server is added.
  */
 import type { ClusterMap } from '../../protocol/cluster.ts'
 import type { ChainId } from '../../protocol/ids.ts'
@@ -122,7 +122,7 @@ export function onClusterMapArrived(state: ClientState, from: string): void {
   state.mapWanted = !state.routing.hasMap
 }
 
-/** Closes the connection to an address given to `connect`, once it has answered, even if it was late. */
+/** Closes the connection to an address given to `connect`, once it has sent a map, even a late one. */
 export function releaseBootstrapPeer(state: ClientState, peer: string, out: ClientOutbox): void {
   if (state.routing.hasMap && state.mapRequest?.peer !== peer && state.bootstrap.includes(peer))
     out.release(peer)

@@ -1,5 +1,5 @@
 /**
- * Tracks for how long a chain has let all reads, or all writes, of this client fail
+ * Tracks for how long all reads, or all writes, of this client have been failing at a chain
  * (docs/internals/server.md#overload). Quick retries and hedges make a failover short. But if a thousand
  * clients keep them up, they alone overload the servers. So the pauses grow with the length of the outage.
  * A backoff for each request would not do, because every new request begins with the shortest pause.
@@ -9,10 +9,10 @@ import type { SubmittedOperation } from './events.ts'
 
 /** A failover usually ends within this time. A shorter outage slows nothing down. */
 const FAILOVER_MS = 3_000
-/** A pause is this share of the outage so far. */
+/** A pause is this share of the outage's length so far. */
 const PAUSE_SHARE = 1 / 4
 export const OUTAGE_PAUSE_MS_MAX = 5_000
-/** Retries are quick for this long after a new configuration, which a server may get after the client. */
+/** Retries are quick for this long after a new configuration, which may reach the servers a little later. */
 const NEW_CONFIG_MS = 500
 /** An outage is forgotten if nothing has failed for this long, as in a client that has become idle. */
 const FORGOTTEN_MS = 15_000

@@ -1,18 +1,18 @@
 /**
- * The phases of a request, and what each event does in each phase. Together with `mayWriteHaveBeenApplied`, this
- * table shows that a write cannot be applied twice:
+ * The phases of a request, and what each event does in each phase. Together with `mayWriteHaveBeenApplied`,
+ * this table shows that a write cannot be applied twice:
  *
  * 1. A write is sent again only by `send`, `retry` and `retry-if-harmless`.
  * 2. `send` and `retry` are used before the first attempt, after an attempt that had no effect, or to repeat
  *    a write under its identity.
  * 3. After an attempt with an unknown outcome, only `retry-if-harmless` is used. It repeats a write only
  *    under its identity (session and request number). The head recognises the identity and repeats its first
- *    answer (docs/internals/chain.md, trap 13).
+ *    answer (docs/internals/PROTOCOL.md, trap 13).
  */
 export type RequestPhase =
   /**
    * The write waits for its turn. The client's session with the chain is not open yet, too many request
-   * numbers are in use, or the send window is full.
+   * numbers are in use, or the send window is full. A read that waits for its mirror has this phase too.
    */
   | 'queued'
   /**

@@ -4,9 +4,9 @@ import { SlabAllocator } from '../../protocol/slab.ts'
 
 /** Size limits of the client's read cache. */
 export interface CacheLimits {
-  /** The most keys. Default: 10,000. */
+  /** The maximum number of keys. Default: 10,000. */
   readonly keysMax: number
-  /** The most bytes. Default: 64 MiB. */
+  /** The maximum size of all cached answers. Default: 64 MiB. */
   readonly bytesMax: number
 }
 
@@ -26,7 +26,7 @@ export interface DelegationExpiry {
   readonly server: string
   readonly chain: ChainId
   untilMs: number
-  /** The length of the newest delegation, which the replica's operator bounds. */
+  /** The length of the newest delegation. The replica decides it. */
   lengthMs: number
   /**
    * How many `recall` messages ("stop caching this key") we have received from the replica. If the replica
@@ -37,7 +37,7 @@ export interface DelegationExpiry {
   renewedAtMs: number
 }
 
-/** The delegation of a cached key: the replica's lease on it. */
+/** The delegation of one cached key. */
 export interface KeyDelegation {
   readonly expiry: DelegationExpiry
   /** The id of the read whose reply has granted it, and the time at which that read was sent. */
@@ -63,7 +63,7 @@ export interface CachedKey extends KeyDelegation {
  * that the user may have lost the permission to read the key, and only a replica can check that.
  */
 const KEPT_MS_MAX = 5_000
-/** Size of an answer without its key and value. */
+/** The size of an answer without its key and value. */
 const ENTRY_BYTES = 256
 
 /**
@@ -79,7 +79,7 @@ const DEBT_MAX = 4
 const CREDIT_LIMIT_MIN = 1024
 
 /**
- * The client's cache of strong reads. Each entry is valid while a replica's lease on its key lasts. When the
+ * The client's cache of strong reads. Each entry is valid while the delegation of its key lasts. When the
  * cache is full, it evicts a key that has had no hit for a while (the CLOCK algorithm).
  */
 export class ReadCache {
@@ -92,7 +92,7 @@ export class ReadCache {
   readonly #keys = new Map<Key, CachedKey>()
   #bytes = 0
   readonly #slab = new SlabAllocator()
-  /** The credit at the beginning, which is enough to fill the cache. It never grows beyond that. */
+  /** The initial and highest credit. It is enough to fill the cache. */
   readonly #creditMax: number
   #credit: number
 
@@ -199,7 +199,7 @@ export class ReadCache {
     return evicted
   }
 
-  /** Removes the answers for a key. */
+  /** Removes the answers for a key, and returns them. */
   take(key: Key): CachedKey | null {
     const cached = this.#keys.get(key)
     if (cached === undefined) return null
@@ -208,7 +208,7 @@ export class ReadCache {
     return cached
   }
 
-  /** Removes all answers. */
+  /** Removes all answers, and returns them. */
   takeAll(): (readonly [Key, CachedKey])[] {
     const all = [...this.#keys]
     this.#keys.clear()

@@ -6,7 +6,11 @@
 import type { Failure } from '../../protocol/commands.ts'
 import type { ClientState } from './state.ts'
 
-/** Returns the failure of all requests if most servers refuse the login and none is connected, or else null. */
+/**
+ * Detects a *lockout*: most servers refuse the login, and none is connected.
+ *
+ * @returns the error with which all requests then fail, or null if there is no lockout.
+ */
 export function findLockout({ loginRefusals, routing, health }: ClientState): Omit<Failure, 'type'> | null {
   if (loginRefusals.size === 0) return null
   const { servers } = routing

@@ -11,8 +11,8 @@ import type { ClientState, PendingRequest } from './state.ts'
 const PAUSE_FACTOR_MAX = 8
 
 /**
- * Lets an attempt that has timed out go on waiting, if a resend would not help. For a write, this also updates
- * the session's `progress`, and may probe the server.
+ * Lets an attempt that has timed out go on waiting, if a resend would not help. For a write, this also
+ * updates the session's `progress`, and may probe the server.
  *
  * @returns false if the caller must give the attempt up.
  */
@@ -26,20 +26,21 @@ export function tryExtendWait(state: ClientState, request: PendingRequest, out: 
     return health.answeredCall(server) < call && nowMs - health.heardAtMs(server) < limits.tryTimeoutMs
 
   const { progress } = session
-  // The head answers writes in order, unless a client caches their keys. So this one, or its answer, is
-  // probably lost if a later one was answered.
+  // The head answers writes in order, unless a client caches their keys. So this write, or its answer, is
+  // probably lost if a later write was answered.
   if (state.mayLoseMessages && progress.call > call) return false
   if (nowMs - progress.atMs < limits.tryTimeoutMs * 2 ** progress.resends) return true
   const waitedMs = nowMs - Math.max(progress.atMs, request.sentAtMs)
   if (!state.mayLoseMessages && waitedMs < expectedSilenceMs(state, request)) return true
   progress.atMs = nowMs
   if (state.mayLoseMessages) {
-    // Resend only one write. If that resend is answered, and not the first attempt, the others follow.
+    // Resend only this write. If the resend is answered, `progress.call` passes the other writes, and they
+    // are resent too.
     if (2 ** progress.resends < PAUSE_FACTOR_MAX) progress.resends++
     return false
   }
-  // A connection loses nothing unless it breaks. Send something small, so that the transport notices if it
-  // has gone silent, and find out whether the chain has another head.
+  // A connection loses nothing unless it breaks. Send something small, so that the transport notices if the
+  // server has gone silent. Also find out whether the chain has another head.
   out.send(server, { type: 'map-request', call: state.nextCall++ })
   requestClusterMapIfDue(state, out)
   return true

@@ -64,10 +64,10 @@ const FIRST_CURSOR_LIMIT = 1_000
 const STAY_OUTSTANDING_MIN = 16
 const STAY_MS = 20
 /**
- * A client with fewer requests in flight stays, too, while its reads take less than this time. Slower
- * replicas are distant or saturated. Whole batches then save little, and a few clients could leave other
- * replicas idle. The limit must not be much lower, because split batches make reads slower on a slow machine,
- * and a client would then never keep to one replica.
+ * A client with fewer requests in flight also stays with one replica while its reads take less than this
+ * time. Slower replicas are distant or saturated. Batching then saves little, and a few clients that stay
+ * could leave other replicas idle. The limit must not be much lower: on a slow machine, reads that are spread
+ * over the replicas would always exceed it, and the client would never begin to stay.
  */
 const STAY_LATENCY_MS_MAX = STAY_MS / 2
 /**
@@ -91,7 +91,7 @@ export class RequestRouter {
   #cursor: number
   #switchedReplicaAtMs = Number.NEGATIVE_INFINITY
   #plannedAtMs = Number.NEGATIVE_INFINITY
-  #keepsSameReplica = false
+  #staysWithReplica = false
   /**
    * The id of our cluster: the configured one, or else that of the first map. Maps of other clusters are
    * ignored.
@@ -103,13 +103,13 @@ export class RequestRouter {
   resetCount = 0
   /** Grows whenever the configuration of a chain is replaced. */
   changeCount = 0
-  /** Whether one chain owns all slots, so that no key must be hashed to find its chain. */
+  /** Whether one chain owns all slots, so that no key needs to be hashed to find its chain. */
   hasOneChain = false
   /**
    * Which replicas answer strong reads in this cluster: any, only the head, or only the tail. This overrides
    * the client's read policy.
    */
-  #readers: MembersServingStrongReads = 'any'
+  #strongReadMembers: MembersServingStrongReads = 'any'
   /** Whether the replicas of this cluster grant delegations: leases that let a client cache a key. */
   delegates = false
   /** Whether a client may listen for early answers (see `early-answers.ts`). */
@@ -172,17 +172,15 @@ export class RequestRouter {
   }
 
   /**
-   * Returns the id of the last move of keys to or from this chain. A scan sends this id with its requests, so
-   * that the chain can refuse the scan if keys have moved again since.
+   * Returns the number of the last move of slots to or from this chain. A scan sends it with its requests, so
+   * that the chain can refuse the scan if slots have moved again since.
    */
   lastMoveOf(chain: ChainId): number {
     const route = this.#chains.get(chain)
     return route === undefined ? 0 : lastSlotMoveNumber(route.config)
   }
 
-  /**
-   * Returns the seq at which the changes of a removed chain end, or null if the chain was not removed.
-   */
+  /** Returns the seq at which the changes of a removed chain end, or null if the chain was not removed. */
   endOf(chain: ChainId | null): number | null {
     const config = chain === null ? undefined : this.#chains.get(chain)?.config
     return config?.removed ? (config.givenUpTo ?? 0) : null
@@ -218,7 +216,7 @@ export class RequestRouter {
       this.#fillSlots()
       this.#forgetUnknownServers(map, setAddress)
     }
-    this.#readers = map.readers ?? 'any'
+    this.#strongReadMembers = map.readers ?? 'any'
     this.delegates = map.delegates ?? false
     this.answersEarly = map.answersEarly ?? false
     this.isLeaderless = map.writers === 'any'
@@ -289,8 +287,8 @@ export class RequestRouter {
   }
 
   #readersAmong(serving: readonly ServerId[]): readonly ServerId[] {
-    if (this.#readers === 'any') return serving
-    return this.#readers === 'head' ? serving.slice(0, 1) : serving.slice(-1)
+    if (this.#strongReadMembers === 'any') return serving
+    return this.#strongReadMembers === 'head' ? serving.slice(0, 1) : serving.slice(-1)
   }
 
   #fillSlots(): void {
@@ -309,7 +307,7 @@ export class RequestRouter {
   }
 
   /**
-   * Decides whether the next `chooseReader` keeps to the same replica as the last one. `outstandingCount` must
+   * Decides whether the next `chooseReader` stays with the replica of the last read. `outstandingCount` must
    * already include the read.
    */
   planNextRead({ nowMs, outstandingCount, health }: ClientLoad): void {
@@ -318,13 +316,13 @@ export class RequestRouter {
     const gainsByStaying =
       outstandingCount >= STAY_OUTSTANDING_MIN ||
       (isBusy && health.readLatencyMs > 0 && health.readLatencyMs < STAY_LATENCY_MS_MAX)
-    this.#keepsSameReplica = gainsByStaying && nowMs - this.#switchedReplicaAtMs < STAY_MS
+    this.#staysWithReplica = gainsByStaying && nowMs - this.#switchedReplicaAtMs < STAY_MS
     this.#plannedAtMs = nowMs
   }
 
   /** Makes the next `chooseReader` advance the round-robin, whatever the load is. */
   planReplicaSwitch(nowMs: number): void {
-    this.#keepsSameReplica = false
+    this.#staysWithReplica = false
     this.#plannedAtMs = nowMs
   }
 
@@ -370,7 +368,7 @@ export class RequestRouter {
   ): ServerId | null {
     const count = candidates.length
     // Leave a replica that has failed a read. Otherwise the retries would alternate between two replicas.
-    if (!this.#keepsSameReplica || candidates[(this.#cursor - 1) % count] === avoid) {
+    if (!this.#staysWithReplica || candidates[(this.#cursor - 1) % count] === avoid) {
       this.#cursor++
       this.#switchedReplicaAtMs = this.#plannedAtMs
     }

@@ -1,6 +1,6 @@
 /**
  * Asking another member costs messages and CPU time, so it must save at least this much time. If all members
- * run on one machine, it saves less.
+ * run on one machine, the saving stays below this limit.
  */
 export const SAVED_MS_MIN = 2
 

@@ -15,7 +15,7 @@ const QUICK_SHARE = 1 / 8
 export class SendWindow {
   usedBytes = 0
   #limitBytes = INITIAL_WINDOW_BYTES
-  /** How long the last write has waited. */
+  /** How long the last write waited for its answer, or for its deadline. */
   latencyMs = 0
 
   get isFull(): boolean {
@@ -36,7 +36,7 @@ export class SendWindow {
     const quickMs = timeoutMs * QUICK_SHARE
     if (latencyMs > quickMs) this.#limitBytes = Math.max(WINDOW_BYTES_MIN, this.#limitBytes - bytes / 2)
     else if (this.isHalfFull) {
-      // Growth shows in the latency only a round trip later, so it slows down before the answers are slow.
+      // A larger window raises the latency only a round trip later, so grow less before answers become slow.
       const isBarelyQuick = latencyMs >= quickMs / 2
       this.#limitBytes += isBarelyQuick ? bytes / 4 : bytes
     }

@@ -33,7 +33,7 @@ export interface PendingRequest {
   wakeAtMs: number
   /** When the attempt in flight times out. */
   attemptUntilMs: number
-  /** The attempts of a read after which another replica was asked too, oldest first. */
+  /** The attempts of a read that were hedged (`unanswered-attempts.ts`), oldest first. */
   hedged: readonly SentAttempt[]
   /**
    * The id of the attempt in flight, which the server's reply repeats. It is 0 while no attempt is in flight.
@@ -61,21 +61,16 @@ export interface PendingRequest {
   /** Number of immediate retries since the last backoff. */
   immediateRetries: number
   backoffs: number
-  /**
-   * The servers that have already discarded the changes that this request of a watch asks for.
-   */
+  /** The servers that have already discarded the changes that this request of a watch asks for. */
   serversWithoutChanges: readonly string[]
   session: ChainSession<PendingRequest> | null
   sessionId: SessionId | null
   requestNumber: SessionRequestNumber | null
   /** Whether the write was admitted to the send window of `session`. */
   isInWindow: boolean
-  /** The bytes that it takes there. A `held` message from the head frees them early. */
+  /** The bytes that the write takes in the send window. A `held` message from the head frees them early. */
   windowBytes: number
-  /**
-   * The write's position in each of its lanes (see `lanes.ts`). Empty for a
-   * request that is not ordered, such as a read.
-   */
+  /** The write's position in each of its lanes (see `lanes.ts`). Empty if the request is not ordered. */
   positions: readonly LanePosition<PendingRequest>[]
   lastFailure: { readonly code: ErrorCode; readonly message: string } | null
   /** The session that an internal `open-session` request opens. It is null for all other requests. */
@@ -104,7 +99,7 @@ export type MirrorCondition =
 /** A copy of all keys with one prefix, which answers strong reads. `mirrors/mirror.ts` implements it. */
 export interface ClientMirror {
   readonly handle: MirrorHandle
-  /** The newest known state of each key. It stays while the keys are read again, as after a slot move. */
+  /** The newest known state of each key. The items stay while the keys are read again after a slot move. */
   readonly items: MirrorItems
   readonly condition: MirrorCondition
   /** Whether `items` has all keys. Otherwise a key that it lacks may exist. */
@@ -122,16 +117,14 @@ export interface ClientMirror {
   /** Answers the application's `sync` in constant time. @returns false if the chains must be asked. */
   trySync(nowMs: number): boolean
   /**
-   * Answers a strong read of the key with this name, which lacks the prefix.
+   * Answers a strong read of the key with this name. A name is a key without the prefix.
    *
    * @returns null if the key is absent, and undefined if the chain must be asked.
    */
   find(name: string, nowMs: number): MirrorItem | null | undefined
   /** Takes a strong `get` of one key of the prefix, or a `scan`, which stands for all keys at once. */
   onRead(state: ClientState, request: PendingRequest, out: ClientOutbox): void
-  /**
-   * Handles the answers to the mirror's own reads, and sends the next ones. It also runs at each tick.
-   */
+  /** Handles the answers to the mirror's own reads, and sends the next ones. It also runs at each tick. */
   advance(state: ClientState, out: ClientOutbox): void
   /** Returns the delegation of one chain, or of all. The mirror goes on, and asks for new ones. */
   returnDelegation(state: ClientState, out: ClientOutbox, chain?: ChainId | null): void
@@ -186,8 +179,8 @@ export interface ClientState {
    */
   readonly unblocked: PendingRequest[]
   /**
-   * Sessions in which a request number has become free. Their queued writes are numbered and sent once the
-   * current event has been handled.
+   * Sessions in which a request number or room in the send window has become free. Their queued writes are
+   * sent once the current event has been handled.
    */
   readonly draining: ChainSession<PendingRequest>[]
   /** The read cache, or null if caching is off. */
@@ -203,8 +196,8 @@ export interface ClientState {
   /** The mirrors that have something to do once the current event has been handled. */
   readonly dueMirrors: Set<MirrorHandle>
   /**
-   * A delegation or a mirror's listing that was requested up to this time is not trusted. Two events set it:
-   * a suspension of the machine, during which the clock stops, and a new generation or history of the cluster.
+   * A delegation or a mirror's listing that was requested up to this time is not trusted. It is set when the
+   * machine was suspended, which stops the clock, and when the cluster has a new generation or history.
    */
   distrustedAtMs: number
   nowMs: Millis
@@ -219,11 +212,11 @@ export interface ClientState {
   /** Whether to ask for a map as soon as `mapNotBeforeMs` has come. */
   mapWanted: boolean
   mapNotBeforeMs: number
-  /** When the last map that we asked for has arrived. */
+  /** When the last map that we asked for arrived. */
   mapAtMs: number
-  /** The server that sent the last map, and so will announce new servers. Null if we have no link to it. */
+  /** The server that sent the last map, and so will announce new servers. Null if it is not connected. */
   mapFrom: string | null
-  /** Requests for a map that have failed in a row. */
+  /** The number of requests for a map that have failed in a row. */
   mapFailures: number
   /** The position of the round-robin over the servers that are asked for a map. */
   mapCursor: number

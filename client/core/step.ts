@@ -4,7 +4,7 @@
  * outbox.
  *
  * A strong read may be tried anywhere, any number of times. A write is tried again only under its identity
- * (session and request number), for which the head repeats the first result (docs/internals/chain.md,
+ * (session and request number), for which the head repeats the first result (docs/internals/PROTOCOL.md,
  * trap 13). Without an identity, as in a cluster without a leader, a write that got no answer ends as
  * indefinite.
  */
@@ -114,9 +114,7 @@ export function step(state: ClientState, event: ClientStateMachineEvent, out: Cl
   dispatchUnblockedWrites(state, out)
 }
 
-/**
- * Advances each mirror that is due. If that makes a mirror due again, it waits for the next tick.
- */
+/** Advances each mirror that is due. A mirror that becomes due again meanwhile waits for the next tick. */
 function advanceMirrors(state: ClientState, out: ClientOutbox): void {
   for (const handle of [...state.dueMirrors]) state.mirrors.get(handle)?.advance(state, out)
   state.dueMirrors.clear()
@@ -177,8 +175,8 @@ function onSubmit(
 
 /**
  * Ends requests as their deadlines would: they are never sent again, and later writes no longer wait for
- * them. One event names all requests of a signal. With one event each, the end of one write would send the
- * write that waits behind it, although that write is aborted too.
+ * them. One event names all requests of an `AbortSignal`. With one event each, the end of one write would
+ * send the write that waits behind it, although that write is aborted too.
  */
 function onAbort(
   state: ClientState,
@@ -263,13 +261,15 @@ function onMapReply(
   if (state.routing.isLeaderless) onLeaderlessMemberReached(state, from, out)
 }
 
-/** Sends the writes that have waited for a member of a leaderless cluster to answer (`leaderless-writes.ts`). */
+/** Sends the writes that have waited until a member answers (`leaderless-writes.ts`). */
 function onLeaderlessMemberReached(state: ClientState, server: string, out: ClientOutbox): void {
   const wasConnected = state.health.contact(server) !== 'none'
   state.health.onMapReply(server)
   if (wasConnected) return
-  for (const request of [...state.waiting])
+  for (const request of [...state.waiting]) {
+    if (request.phase === 'queued') continue // it waits for the send window, and would be queued twice
     if (request.operation.type === 'write' && request.server === null) dispatchRequest(state, request, out)
+  }
 }
 
 /** Ends a write that another member has committed. The head's answer follows, and is ignored. */
@@ -279,8 +279,8 @@ function onEarlyAnswer(state: ClientState, from: string, answer: EarlyAnswer, ou
   const request = state.calls.get(call)
   // A write with an earlier attempt in doubt waits for the head, which also settles that attempt.
   if (request?.call !== call || request.unanswered !== null || request.inDoubt) return
-  // Some results name no version, such as that of a condition that has found its key deleted. The members
-  // above may still show the state before it.
+  // Some results name no version, such as that of a condition that has found its key deleted. But the members
+  // nearer to the head may still show the state before this write, so remember its seq.
   // Mutant: early-answer-forgets-version
   request.session?.sawCommitted(answer.at)
   noteWriteProgress(state, request, call)
@@ -391,14 +391,14 @@ function onMap(state: ClientState, map: ClusterMap, out: ClientOutbox): void {
   for (const request of [...state.waiting]) {
     if (!state.waiting.has(request) || REQUEST_PHASE_TRANSITIONS[request.phase]['newer-map'] !== 'send')
       continue
-    if (request.lastFailure?.code === 'OVERLOADED') continue
+    if (request.lastFailure?.code === 'OVERLOADED') continue // a new configuration does not end an overload
     if (hadMap && !reconfigured.has(request.chain) && request.chain !== null) continue
-    request.backoffs = 0 // the new head may get the configuration a moment after this client
+    request.backoffs = 0 // retry quickly, because the new head may get the configuration a moment later
     dispatchRequest(state, request, out)
   }
 }
 
-/** Empties the cache, and ignores the delegations that have been asked for until now. */
+/** Empties the cache, and ignores all delegations that were requested up to now. */
 function distrustDelegations(state: ClientState, out: ClientOutbox): void {
   state.distrustedAtMs = state.nowMs
   returnAllDelegations(state, out)
@@ -434,14 +434,14 @@ function onFailed(state: ClientState, call: number, failure: Failure, out: Clien
   }
   endRequestAttempt(request, { mayBeAnswered: false })
   if (code !== 'OUT_OF_ORDER') request.lastFailure = failure
-  // A head that leaves refuses a mirror's request, and waits for its delegation.
+  // A head that is leaving the chain refuses a mirror's request, and waits until the delegation is returned.
   const { operation } = request
   if (code === 'NOT_SERVING' && asksForPrefixDelegation(operation))
     mirrorOf(state, operation)?.returnDelegation(state, out, request.chain)
   if (code === 'OTHER_CLUSTER') return onOtherCluster(state, request, failure, out)
   if (code === 'SESSION_EXPIRED') return onSessionExpired(state, request, out)
   if (code === 'POSITION_LOST') return onPositionLost(state, request, failure, out)
-  // Ask no other replica. Its log may have passed the position by now, and it would skip changes.
+  // Do not ask another replica. Its log may have grown past the position again, and would skip changes.
   if (code === 'LOG_SET_BACK') return failRequest(state, request, { ...failure, code: 'POSITION_LOST' }, out)
   switch (ERRORS[code].retry) {
     case 'never':
@@ -622,9 +622,9 @@ function onTick(state: ClientState, out: ClientOutbox): void {
     if (request.wakeAtMs <= nowMs && request.call === call) due.push(request)
   for (const request of state.waiting) if (request.wakeAtMs <= nowMs) due.push(request)
   for (const request of due) {
-    const isOver =
+    const hasEnded =
       request.phase === 'in-flight' ? !state.calls.has(request.call) : !state.waiting.has(request)
-    if (!isOver) onDue(state, request, out)
+    if (!hasEnded) onDue(state, request, out)
   }
   if (state.outstandingCount > 0 && nowMs - state.mapAtMs > state.limits.mapAgeMaxMs) state.mapWanted = true
   sendClusterMapRequest(state, out)
@@ -675,7 +675,7 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
   const failure = failureAtDeadline(state, request)
   state.outages.onFailure(request, state.nowMs)
   if (awaitedRequest(request).phase === 'in-flight' && state.outages.pauseMs(request, state.nowMs) > 0) {
-    // In a long outage an attempt may last until the deadline, so this takes the place of its timeout.
+    // In a long outage an attempt may last until the deadline, so do here what its timeout would have done.
     if (request.operation.type === 'read') request.session?.forgetUncommitted()
     if (state.outages.tryAdmitMapRequest(request, state.nowMs)) requestClusterMapIfDue(state, out)
   }
@@ -687,7 +687,7 @@ function onDeadline(state: ClientState, request: PendingRequest, out: ClientOutb
 const awaitedRequest = (request: PendingRequest): PendingRequest =>
   (request.phase === 'queued' ? request.session?.opening : null) ?? request
 
-/** Says why a request has missed its deadline. The error of an earlier attempt explains more than a timeout. */
+/** Says why a request has missed its deadline. It prefers an earlier attempt's error to a bare timeout. */
 function failureAtDeadline(state: ClientState, request: PendingRequest): Omit<Failure, 'type'> {
   const { lastFailure, phase, server } = awaitedRequest(request)
   const refusal = findLockout(state) ?? state.loginRefusals.get(server ?? '')

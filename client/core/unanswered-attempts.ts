@@ -3,12 +3,12 @@
  *
  * A read is *hedged* (Dean and Barroso, "The Tail at Scale"): it asks another replica too, and the first
  * answer wins. Both attempts are ordinary reads that began after the call, so either answer keeps every
- * guarantee. Departs: a read is hedged only if its server has answered nothing else meanwhile either. A
+ * guarantee. Departs: a read is hedged only if its server has answered nothing else meanwhile. A
  * server that is overloaded, or that waits for the tail because of some keys, still answers other requests.
  *
- * A write has only one server to ask. It asks the other members for the map instead. They then send the next
- * configuration as soon as they have it, and the write follows the head (`onMap` in `step.ts`).
- * Without a leader, the write must go on waiting, but later writes avoid the silent member.
+ * A write can go only to the head, so the client asks the other members for the map instead. They send the
+ * next configuration as soon as they have it, and the write follows the head (`onMap` in `step.ts`). Under a
+ * leaderless protocol, the write must go on waiting, but later writes avoid the silent member.
  */
 
 import { endRequestAttempt, sendRequestAttempt } from './attempts.ts'
@@ -33,7 +33,7 @@ export function checkUnansweredAttempt(state: ClientState, request: PendingReque
     if (isLate && state.outages.pauseMs(request, state.nowMs) === 0)
       hedge(state, request, { operation, route, server }, out)
   } else if (route.isLeaderless) {
-    // On narrow links every member is silent for about as long as a write takes.
+    // On a slow network, even a healthy member is silent for about as long as a write takes.
     if (isLate && silentMs >= 2 * (request.session?.window.latencyMs ?? 0)) health.suspect(server)
   } else if (
     silentMs >= Math.max(limits.hedgeMinMs * WRITE_SILENCE_FACTOR, expectedSilenceMs(state, request))
@@ -69,7 +69,7 @@ function hedge(
 
 /**
  * Learns from the first answer to a hedged read. The replicas that were asked before the winner are slow. If
- * the winner is one of those attempts, the hedge was wasted, and its latency makes the next read wait longer.
+ * an earlier attempt wins, the hedge was wasted, and that attempt's latency delays the next hedge.
  */
 export function recordHedgedReadWinner(state: ClientState, { hedged }: PendingRequest, winner: number): void {
   for (const { call, server, sentAtMs } of hedged) {
@@ -78,7 +78,7 @@ export function recordHedgedReadWinner(state: ClientState, { hedged }: PendingRe
   }
 }
 
-/** Asks a chain's other members for the map, at most once in `tryTimeoutMs` or an outage's pause. */
+/** Asks a chain's other members for the map, at most once in `tryTimeoutMs`, and less often in an outage. */
 function askOtherMembers(
   state: ClientState,
   request: PendingRequest,

@@ -5,8 +5,7 @@ import { checkOptionsAndGetSignal, type RecipeOptions, retryOnConnectionLoss } f
 
 /**
  * Updates a znode from its current content, safely under concurrent updates: read, compute, write if the
- * version is unchanged, otherwise start again (ZooKeeper §2.3, the conditional `setData`; the lecture's
- * *mini-transaction*). It uses no lock.
+ * version is unchanged, otherwise start again (ZooKeeper §2.3, the conditional `setData`). It uses no lock.
  *
  * @param change - computes the new content from the old one, which is null if there is no such znode. It is
  * called again after each lost race, so it must have no side effects. Null leaves the znode as it is.
@@ -90,11 +89,11 @@ async function mayHaveHappened(
   path: string,
   version: number | null,
 ): Promise<boolean> {
-  const now = await retryOnConnectionLoss(async () => {
+  const stat = await retryOnConnectionLoss(async () => {
     await client.sync(path)
     return client.exists(path)
   })
-  return version === null ? now !== null : now?.version !== version
+  return version === null ? stat !== null : stat?.version !== version
 }
 
 const encoder = new TextEncoder()

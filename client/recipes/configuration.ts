@@ -53,9 +53,10 @@ export async function publishWithReady(
   await retryOnConnectionLoss(async () => {
     // Send all requests without waiting for replies, because ZooKeeper applies a session's requests in order.
     // If a reply is lost, repeat all of them.
-    const steps = [ignoreError('NO_NODE', client.delete(ready))]
-    for (const [name, data] of Object.entries(parts)) steps.push(writePart(client, `${path}/${name}`, data))
-    const results = await Promise.allSettled(steps)
+    const requests = [ignoreError('NO_NODE', client.delete(ready))]
+    for (const [name, data] of Object.entries(parts))
+      requests.push(writePart(client, `${path}/${name}`, data))
+    const results = await Promise.allSettled(requests)
     for (const result of results) if (result.status === 'rejected') throw result.reason
     await ignoreError('NODE_EXISTS', client.create(ready, null))
   }, signal)
@@ -138,7 +139,7 @@ export function watchConfiguration(
     try {
       configuration = await retryOnConnectionLoss(() => tryReadWithReady(client, path), stopping.signal)
     } catch (error) {
-      // A read may fail, as in `watchData`, for example because the session has ended.
+      // Ignore a failed read, as `watchData` does. For example, the session may have ended.
       if (stopping.signal.aborted || isCoordinatorError(error)) return
       throw error
     }
@@ -157,8 +158,8 @@ export function watchConfiguration(
  * Replaces a configuration with one transaction, and deletes parts that are not named. Any number of writers
  * may do so.
  *
- * @throws {CoordinatorError} `CONNECTION_LOSS` with outcome `indefinite`: it may have been replaced. Trying
- * again is safe unless others write, too.
+ * @throws {CoordinatorError} `CONNECTION_LOSS` with outcome `indefinite`: the configuration may have been
+ * replaced. Trying again is safe unless others write, too.
  */
 export async function publishAtOnce(
   client: CoordinatorClient,
@@ -194,7 +195,7 @@ export async function publishAtOnce(
 /**
  * Reads what `publishAtOnce` wrote, all of it from one transaction.
  *
- * @throws {CoordinatorError} `NO_NODE`: there is none.
+ * @throws {CoordinatorError} `NO_NODE`: nothing has been published at `path`.
  */
 export function readAtOnce(
   client: CoordinatorClient,

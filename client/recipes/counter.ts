@@ -11,7 +11,7 @@ const numberOf = (data: Uint8Array | null): number => (data === null ? 0 : Numbe
  * counts as 0; its parent must exist.
  *
  * @returns the new sum. If all callers add the same positive `delta`, each gets a different sum.
- * @throws {CoordinatorError} as `update`: after `CONNECTION_LOSS` `delta` may or may not have been added.
+ * @throws {CoordinatorError} as `update` does. After `CONNECTION_LOSS`, `delta` may have been added.
  * @throws {TypeError} the znode holds no whole number.
  */
 export async function addTo(

@@ -32,7 +32,7 @@ import {
 
 const READY = 'ready'
 
-interface Round {
+interface BarrierRound {
   /** Path of the barrier. */
   readonly path: string
   readonly round: number
@@ -92,8 +92,8 @@ async function waitForOpenRound(
 ): Promise<number> {
   for (;;) {
     const round = await retryOnConnectionLoss(() => readRound(client, path), options.signal)
-    const { ready, names } = await retryOnConnectionLoss(() => readBarrier(client, path), options.signal)
-    if (!ready) return round
+    const { isReady, names } = await retryOnConnectionLoss(() => readBarrier(client, path), options.signal)
+    if (!isReady) return round
     // If all processes of the running round have died, end the round for them.
     if (names.length === 0) await endRound(client, { path, round }, options)
     else await waitUntilDeleted(client, `${path}/${READY}`, options)
@@ -108,10 +108,10 @@ async function readRound(client: CoordinatorClient, path: string): Promise<numbe
 async function readBarrier(
   client: CoordinatorClient,
   path: string,
-): Promise<{ ready: boolean; names: readonly string[] }> {
+): Promise<{ isReady: boolean; names: readonly string[] }> {
   const children = await client.getChildren(path)
   return {
-    ready: children.includes(READY),
+    isReady: children.includes(READY),
     names: sortBySequenceNumber(children.filter((name) => name !== READY)),
   }
 }
@@ -146,7 +146,7 @@ function registrationCreator(
 
 async function waitUntilReady(
   client: CoordinatorClient,
-  { path, round, count }: Round & { readonly count: number },
+  { path, round, count }: BarrierRound & { readonly count: number },
   options: WaitOptions,
 ): Promise<void> {
   const { names } = await retryOnConnectionLoss(() => readBarrier(client, path), options.signal)
@@ -158,7 +158,7 @@ async function waitUntilReady(
 
 async function makeReady(
   client: CoordinatorClient,
-  { path, round }: Round,
+  { path, round }: BarrierRound,
   { signal }: WaitOptions,
 ): Promise<void> {
   const steps: MultiStep[] = [
@@ -178,7 +178,7 @@ async function makeReady(
  */
 async function endRound(
   client: CoordinatorClient,
-  { path, round, ownPath }: Round & { readonly ownPath?: string },
+  { path, round, ownPath }: BarrierRound & { readonly ownPath?: string },
   { signal }: WaitOptions,
 ): Promise<void> {
   const steps: MultiStep[] = [
@@ -201,7 +201,7 @@ class Participant implements Inside {
 
   constructor(
     client: CoordinatorClient,
-    { path, round, ownPath }: { readonly path: string; readonly round: number; readonly ownPath: string },
+    { path, round, ownPath }: BarrierRound & { readonly ownPath: string },
   ) {
     this.#client = client
     this.#path = path
@@ -222,7 +222,7 @@ class Participant implements Inside {
     const ownName = ownPath.slice(path.length + 1)
     for (;;) {
       const { names } = await retryOnConnectionLoss(() => readBarrier(client, path), signal)
-      // The round is read after the names, so that they cannot be those of the next round.
+      // Read the round after the names. If it is still our round, the names belong to it too.
       const presentRound = await retryOnConnectionLoss(() => readRound(client, path), signal)
       if (presentRound !== round) return
 

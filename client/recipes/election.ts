@@ -59,6 +59,7 @@ export function leaderOf(
           return { data, token: stat.czxid }
         } catch (error) {
           if (!isCoordinatorError(error, 'NO_NODE')) throw error
+          // Either the election has no znode, or the leader has just left and we must read again.
           if ((await client.exists(path)) === null) return null
         }
       }

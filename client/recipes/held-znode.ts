@@ -1,5 +1,5 @@
 /**
- * The ephemeral znode that represents a lock, a leadership or a position in a queue. The session may expire
+ * The ephemeral znode that represents a lock, a leadership or a group membership. The session may expire
  * at the servers before this client notices; see `HeldZnode.signal`.
  */
 
@@ -60,7 +60,7 @@ export class HeldZnode implements AsyncDisposable {
   readonly token: number
   readonly #client: CoordinatorClient
   readonly #lost = new AbortController()
-  readonly #stop: Stop
+  readonly #stopWatchingSession: Stop
   readonly #sessionId: bigint
   #released = false
 
@@ -69,7 +69,7 @@ export class HeldZnode implements AsyncDisposable {
     this.#sessionId = client.session.sessionId
     this.path = path
     this.token = token
-    this.#stop = this.#watchSession(keepWhileCutOff)
+    this.#stopWatchingSession = this.#watchSession(keepWhileCutOff)
   }
 
   /**
@@ -105,7 +105,7 @@ export class HeldZnode implements AsyncDisposable {
   /** Aborts `signal`. @internal */
   lose(reason: CoordinatorError): void {
     if (this.#released || this.#lost.signal.aborted) return
-    this.#stop()
+    this.#stopWatchingSession()
     this.#lost.abort(reason)
   }
 
@@ -140,7 +140,7 @@ export class HeldZnode implements AsyncDisposable {
    */
   async release(): Promise<void> {
     this.#released = true
-    this.#stop()
+    this.#stopWatchingSession()
     const isCertainlyOurs = !this.signal.aborted && this.#client.session.sessionId === this.#sessionId
     const deleted = deleteOwnZnode(this.#client, { path: this.path, czxid: this.token, isCertainlyOurs })
     await waitAtMost(this.#client, this.#client.session.timeoutMs, deleted)
@@ -176,9 +176,9 @@ export async function enqueueAndAwaitTurn(
         await retryOnConnectionLoss(() => client.getChildren(parent), signal),
       )
       if (!queue.includes(own)) throw new CoordinatorError('NO_NODE', `${path} was deleted while it waited`)
-      const before = blockedBy(own, queue)
-      if (before === null) return await HeldZnode.of(client, path, options)
-      await waitUntilDeleted(client, `${parent}/${before}`, options)
+      const blocker = blockedBy(own, queue)
+      if (blocker === null) return await HeldZnode.of(client, path, options)
+      await waitUntilDeleted(client, `${parent}/${blocker}`, options)
     }
   }
   return createZnodeOnceAndUse(

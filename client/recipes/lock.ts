@@ -36,10 +36,10 @@ export async function acquireLock(
 
 /**
  * The paper's first lock (ZooKeeper §2.4, *Simple Locks*): one znode that everybody tries to create, and
- * everybody watches. It is here for comparison. Each release wakes up all waiters, of which one succeeds: the
- * fastest, not the first.
+ * everybody watches. It is here for comparison. Each release wakes up all waiters. The fastest one gets the
+ * lock, whether or not it has waited longest.
  *
- * @param path - the lock's znode itself. Its parent exists.
+ * @param path - the lock's znode itself. Its parent must exist.
  */
 export async function acquireSimpleLock(
   client: CoordinatorClient,

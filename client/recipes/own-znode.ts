@@ -100,9 +100,7 @@ export async function waitAtMost(client: CoordinatorClient, ms: number, work: Pr
   }
 }
 
-/**
- * Creates a sequential znode with a unique id in its name below `parent`, which is created if it is missing.
- */
+/** Returns the creator of a sequential znode with a unique id in its name. It creates a missing `parent`. */
 export function sequentialZnodeCreator(
   client: CoordinatorClient,
   options: {
@@ -187,7 +185,7 @@ export async function deleteOwnZnode(
         await client.sync(path)
         if ((await client.exists(path))?.czxid !== czxid) return
       }
-      mustCheckOwner = true
+      mustCheckOwner = true // if this reply is lost, another client may create the same path before the retry
       await client.delete(path)
     }, signal)
   } catch (error) {

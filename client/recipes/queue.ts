@@ -1,6 +1,6 @@
 /**
- * A queue, first in first out, that loses no item when a consumer dies (ZooKeeper's recipes, *Queues*, with
- * their gaps closed).
+ * A queue, first in first out, that loses no item when a consumer dies (adapted from *Queues* in
+ * ZooKeeper's recipes).
  *
  * The usual recipe deletes an item and then works on it. If the consumer dies in between, or the reply to its
  * `delete` is lost, nobody does the work. Here a consumer first claims an item with an ephemeral znode, and
@@ -9,6 +9,7 @@
  * the work conditional (docs/using/RECIPES.md).
  */
 
+import { ANY_VERSION } from '../../protocol/zookeeper/ops.ts'
 import type { CoordinatorClient, ZnodeData } from '../coordinator/api.ts'
 import { isCoordinatorError } from '../coordinator/errors.ts'
 import { checkCoordinatorOptionFields } from '../coordinator/option-fields.ts'
@@ -27,8 +28,6 @@ import {
   type WaitOptions,
   waitForWatch,
 } from './retry-and-wait.ts'
-
-const ANY_VERSION = -1
 
 /** An item that `dequeue` has claimed for this client. */
 export interface QueueItem {
@@ -185,9 +184,9 @@ class ClaimedItem implements QueueItem {
   }
 
   /**
-   * Whether the client still uses the session that claimed the item. The claim is an ephemeral znode, which is
-   * deleted when that session ends. A later session must not delete the claim's path, because another consumer
-   * may have created its own claim there.
+   * Whether the client still uses the session that claimed the item. The claim is an ephemeral znode, which
+   * is deleted when that session ends. A later session must not delete the claim's path, because another
+   * consumer may have created its own claim there.
    */
   get #isSameSession(): boolean {
     return this.#client.session.sessionId === this.#sessionId

@@ -30,8 +30,7 @@ export async function acquireWriteLock(
  * herd effect, because all of them get the lock.
  *
  * Departs: after a wait, the ZooKeeper paper's pseudocode checks its old list of waiters again, and so finds
- * the same writer for ever. We read the list again after each wait, as the correction in the paper's FAQ
- * does.
+ * the same writer for ever. We read the list again after each wait.
  *
  * @throws as `acquireLock`.
  */

@@ -11,11 +11,11 @@ import {
 } from './retry-and-wait.ts'
 
 /**
- * Creates the znode in which a master will publish its address (ZooKeeper §2.4, *Rendezvous*). Whoever starts
- * master and workers gives them the path.
+ * Creates the znode in which a master will publish its address (ZooKeeper §2.4, *Rendezvous*). The process
+ * that starts the master and the workers gives them the path.
  *
- * @param options.ephemeral - deletes it with this client's session, so that master and workers see that there
- * is nothing left to do. Default: false.
+ * @param options.ephemeral - deletes the znode with this client's session, so that the master and the workers
+ * see that there is nothing left to do. Default: false.
  */
 export async function openRendezvous(
   client: CoordinatorClient,
@@ -40,11 +40,11 @@ export async function openRendezvous(
 export async function announce(
   client: CoordinatorClient,
   path: string,
-  where: ZnodeData,
+  address: ZnodeData,
   options: RecipeOptions = {},
 ): Promise<void> {
   await retryOnConnectionLoss(
-    () => client.setData(path, where),
+    () => client.setData(path, address),
     checkOptionsAndGetSignal('announce', options),
   )
 }
@@ -52,8 +52,8 @@ export async function announce(
 /**
  * Waits until the master has published its address.
  *
- * @throws {CoordinatorError} `NO_NODE`: the znode was deleted, or never created; and the errors of every
- * wait.
+ * @throws {CoordinatorError} `NO_NODE`: the znode was deleted, or never created. Also `SESSION_EXPIRED`,
+ * `CLOSED`, or the signal's reason.
  */
 export async function meet(
   client: CoordinatorClient,

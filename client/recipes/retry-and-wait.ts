@@ -91,6 +91,7 @@ export async function waitForWatch(
   }
 }
 
+/** Replaces `Promise.withResolvers`, which Node.js 20 lacks. */
 function withResolvers() {
   let resolve = () => {}
   let reject: (reason: unknown) => void = () => {}

@@ -64,11 +64,11 @@ interface CancelledOrders {
 }
 
 /**
- * Deletes all orders to move slots, so that the manager takes the present move back. It also ends the removal
+ * Deletes all orders to move slots, so that the manager undoes the present move. It also cancels the removal
  * of chains that still have slots, because the manager would move those slots without an order.
  *
- * This is one transaction with a change of the cluster's znode, whose version every write of a manager
- * checks. So no manager with an older view can end the move afterwards.
+ * The same transaction changes the cluster's znode. A manager checks the version of that znode whenever it
+ * writes a configuration. So no manager with an older view can complete the move afterwards.
  */
 export async function cancelSlotMoveOrders(client: CoordinatorClient): Promise<CancelledOrders> {
   await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
@@ -96,15 +96,15 @@ export async function cancelSlotMoveOrders(client: CoordinatorClient): Promise<C
 
 /**
  * Chooses the `count` chains that the cluster is to have. It prefers chains that own hash slots, then older
- * chains. New chains get unused names.
+ * chains. New chains get unused ids.
  */
 function chooseChains(
   { chainCount }: ClusterOptions,
   znodes: ReadonlyMap<string, ChainZnode>,
   count: number,
 ): ChainId[] {
-  const names = chainIdsForCount(chainCount + count).filter((chain) => !znodes.get(chain)?.config?.removed)
+  const usable = chainIdsForCount(chainCount + count).filter((chain) => !znodes.get(chain)?.config?.removed)
   const rank = (chain: ChainId) => (znodes.get(chain)?.config?.slots.length ? 0 : 1)
-  const preferred = [...names].sort((a, b) => rank(a) - rank(b)).slice(0, count)
-  return names.filter((chain) => preferred.includes(chain))
+  const preferred = [...usable].sort((a, b) => rank(a) - rank(b)).slice(0, count)
+  return usable.filter((chain) => preferred.includes(chain))
 }

@@ -7,7 +7,6 @@ export interface ChainZnode {
   readonly chain: string
   /** The configuration, or null if the znode holds no valid one. */
   readonly config: ChainConfig | null
-  /** dataVersion of the znode. */
   readonly dataVersion: number
 }
 

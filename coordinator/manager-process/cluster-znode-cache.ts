@@ -85,7 +85,7 @@ export class ClusterZnodeCache {
   /**
    * Brings the cache up to date.
    *
-   * @throws {CoordinatorError} the connection broke: what was read stays, the rest is read the next time.
+   * @throws {CoordinatorError} if the connection broke. The next call reads only what is still stale.
    */
   async refresh(): Promise<TreeView> {
     if (this.#view === null || this.isStale) {
@@ -98,8 +98,8 @@ export class ClusterZnodeCache {
   }
 
   /**
-   * Whether any znode has changed since it was read. A znode that was missing also counts as changed, because
-   * no watch would report its creation.
+   * Whether any znode has changed since it was read. A missing znode without a watch also counts as
+   * changed, because nothing would report its creation.
    */
   get isStale(): boolean {
     for (const { isStale } of this.#data.values()) if (isStale) return true
@@ -167,8 +167,8 @@ export class ClusterZnodeCache {
   }
 
   /**
-   * Reads a fence and, if it is raised, then the server's lease. In this order, the lease is the last one
-   * that the server can have. Other leases are not watched, so a renewal does not wake the manager.
+   * Reads a fence and then, if it is raised, the server's lease. A fenced server cannot renew, so that lease
+   * is its last one. The leases of other servers are not watched, so a renewal does not wake the manager.
    */
   async #readFence(server: ServerId): Promise<LeaseFenceView | null> {
     const znode = await this.#read(leaseFencePath(server))
@@ -331,7 +331,7 @@ export class ClusterZnodeCache {
     }
   }
 
-  /** Drops the entries of znodes that are no longer read. They would otherwise keep the cache stale for ever. */
+  /** Drops the entries of znodes that are no longer read. They would keep the cache stale for ever. */
   #forgetExcept(chains: readonly ChainId[], fences: TreeView['fences']): void {
     const keptChains = new Set<string>(chains)
     const isChildOf = (parent: string, name: string) =>

@@ -48,8 +48,8 @@ export async function createClusterZnode(
 }
 
 /**
- * Creates the parents of the znodes that servers and managers write. If they exist, it takes one round trip
- * and writes nothing, because every manager does this before it can be elected.
+ * Creates the parents of the znodes that servers and managers write. Every manager does this before it can
+ * be elected, so it must be quick: if the parents exist, it takes one round trip and writes nothing.
  */
 export async function ensureClusterParentZnodes(client: CoordinatorClient): Promise<void> {
   const { servers, incarnations, leases, fences, health, chains, manager, drain, orders, slotOrders } =
@@ -94,7 +94,7 @@ export async function changeClusterOptions(
       ])
       return { ...options, ...changed }
     } catch (error) {
-      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error // BAD_VERSION: a concurrent change, so retry
+      if (!isCoordinatorError(error, 'BAD_VERSION')) throw error // retry after a concurrent change
     }
   }
 }

@@ -40,8 +40,8 @@ export class ManagerElection {
   }
 
   /**
-   * Starts the next step of the election in the background, if one is due: it becomes a candidate, or deletes
-   * the znode of a lost leadership.
+   * Starts the next step of the election in the background, if one is due: this manager becomes a candidate,
+   * or deletes the znode of a lost leadership.
    *
    * @returns whether this manager is the leader.
    * @throws {CoordinatorError} once for each failed election. The next call starts a new one.
@@ -80,8 +80,8 @@ export class ManagerElection {
 
   /**
    * Deletes the election znodes ahead of ours, so that this manager is elected. The manager in the process of
-   * the Raft leader does this. So a manager that dies is replaced as soon as Raft has a new leader, and not
-   * only when its session expires. A deposed manager that is alive may go on for a moment, which is safe.
+   * the Raft leader does this. So if that process dies, its manager is replaced as soon as Raft has a new
+   * leader, before its session expires. A deposed manager that is alive may act for a moment, which is safe.
    *
    * It happens once in each Raft term, so that two coordinators that both believe that they lead do not
    * depose each other's managers again and again.
@@ -112,7 +112,7 @@ export class ManagerElection {
   async #runAsCandidate(): Promise<ElectionState> {
     const { client, name, onChange } = this.#options
     if (this.#hasFailed) await deleteOwnElectionZnodes(client)
-    const held = await enqueueAndAwaitTurn(client, {
+    const znode = await enqueueAndAwaitTurn(client, {
       parent: CLUSTER_ZNODE_PATHS.manager,
       label: 'candidate',
       data: name,
@@ -123,13 +123,13 @@ export class ManagerElection {
         return precedingZnode(own, candidates)
       },
     })
-    held.signal.addEventListener('abort', onChange)
-    return { type: 'elected', znode: held }
+    znode.signal.addEventListener('abort', onChange)
+    return { type: 'elected', znode }
   }
 }
 
 /**
- * Deletes election znodes that this session left behind. A failed `becomeLeader` leaves its znode behind if
+ * Deletes election znodes that this session left behind. A failed election leaves its znode behind if
  * an ACL denies the deletion.
  */
 async function deleteOwnElectionZnodes(client: CoordinatorClient): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * The manager's main loop. It takes part in the election, keeps a copy of the tree, runs the planner, and
+ * The manager's main loop. It takes part in the election, keeps a cache of the tree, runs the planner, and
  * writes the planner's proposals by compare-and-set. The safety of the chains does not depend on this loop: a
  * stale view, two leaders at once or a lost reply can only make a write fail (docs/internals/failover.md).
  */
@@ -75,7 +75,7 @@ interface ManagerEnvironment extends ControlPlaneEnvironment {
   readonly newHistoryId: () => number
   /** The ACL for the cluster's znodes, or null if everybody may do everything. */
   readonly treeAcl: readonly Acl[] | null
-  /** Is shown each plan before it is written. The simulator checks it. */
+  /** Called with each plan before it is written, so that the simulator can check the plan. */
   readonly onPlan?: (view: ManagerClusterView, state: PlannerState, plan: ClusterChangePlan) => void
 }
 
@@ -125,9 +125,7 @@ interface SessionState {
   areAclsRestricted: boolean
   /** The last known content of `/catenary/notes`, or null if it is unknown. */
   notes: string | null
-  /**
-   * When this manager found the tree (see `ManagerClusterView.foundAtMs`), or null if that had no chain yet.
-   */
+  /** When this manager found the tree (`ManagerClusterView.foundAtMs`), or null if it was without chains. */
   foundAtMs: Millis | null
   /** The time of the election and the planner's state, or null while this manager is not the leader. */
   leadership: { readonly electedAtMs: number; readonly state: PlannerState } | null
@@ -143,9 +141,7 @@ export class ManagerLoop implements Manager {
   /** The id of the first cluster that this manager saw. It never manages or creates another cluster. */
   #clusterId: string | null = null
   readonly #scheduler: PlanScheduler
-  /**
-   * True if our copy of the znodes may have missed changes, because the session is new or was disconnected.
-   */
+  /** True if the cache may have missed changes, because the session is new or was disconnected. */
   #isBehind = true
   /** When the connection to the coordinators was lost, or null while there is one. */
   #lostAtMs: number | null = null
@@ -156,7 +152,7 @@ export class ManagerLoop implements Manager {
   #move: SlotMoveStatusNote | null = null
   #lastChange: string | null = null
   #lastLoggedProblem: string | null = null
-  #changes = 0
+  #changeCount = 0
   /** The Raft term in which the coordinator in this process leads, or null. */
   #hostLeaderTerm: number | null = null
 
@@ -166,8 +162,8 @@ export class ManagerLoop implements Manager {
     this.#logger = environment.logger
     this.#scheduler = new PlanScheduler(environment.timers)
     this.#client = this.#openSession()
-    // An error from the coordinators only ends one pass of the loop. Any other error is a bug, such as a
-    // violated invariant.
+    // An error from the coordinators only ends one round. Any other error is a bug, such as a violated
+    // invariant.
     this.#done = this.#run().catch(environment.onBug)
   }
 
@@ -198,7 +194,7 @@ export class ManagerLoop implements Manager {
       demoted: this.#demoted,
       move: this.#move,
       lastChange: this.#lastChange,
-      changes: this.#changes,
+      changes: this.#changeCount,
     }
   }
 
@@ -414,9 +410,9 @@ export class ManagerLoop implements Manager {
    * Closes our session, because it is with the coordinators of another cluster. We have written nothing
    * there. The next session may use another address, and reach our own coordinators.
    */
-  async #leaveOtherCluster(ownClusterId: string, other: string): Promise<null> {
+  async #leaveOtherCluster(ownClusterId: string, otherClusterId: string): Promise<null> {
     this.#logProblem(
-      `the coordinators serve cluster "${other}", and this manager has managed cluster "${ownClusterId}": it does nothing there. To manage that one, restart this manager`,
+      `the coordinators serve cluster "${otherClusterId}", and this manager has managed cluster "${ownClusterId}": it does nothing there. To manage that one, restart this manager`,
     )
     await this.#client.close()
     await this.#scheduler.pause(OTHER_CLUSTER_PAUSE_MS)
@@ -449,9 +445,9 @@ export class ManagerLoop implements Manager {
     this.#environment.onPlan?.(view, leadership.state, plan)
     this.#logNewNotes(plan)
     this.#move = plan.move
-    const isMoving =
+    const isMoveWaiting =
       plan.proposals.length === 0 && [...tree.chains.values()].some(({ config }) => config?.moving)
-    this.#scheduler.isUrgent = isMoving || plan.fences.some(({ isRaised }) => isRaised)
+    this.#scheduler.isUrgent = isMoveWaiting || plan.fences.some(({ isRaised }) => isRaised)
     this.#scheduler.wakeAtMs = plan.wakeAtMs
 
     await this.#writePlan(session, { view, plan, cluster })
@@ -466,8 +462,8 @@ export class ManagerLoop implements Manager {
       cluster,
     }: { view: ManagerClusterView; plan: ClusterChangePlan; cluster: VersionedClusterOptions },
   ): Promise<unknown> {
-    const work = plan.move?.isStalled === false ? [plan.move, ...plan.joins] : plan.joins
-    const progress = work.map((note) => ({ ...note, isProgress: true }))
+    const underWay = plan.move?.isStalled === false ? [plan.move, ...plan.joins] : plan.joins
+    const progress = underWay.map((note) => ({ ...note, isProgress: true }))
     // Write in parallel: requests are pipelined, and the chains do not depend on each other.
     return Promise.all([
       ...plan.fences.map((fence) => this.#writeFence(fence, cluster)),
@@ -485,9 +481,9 @@ export class ManagerLoop implements Manager {
   }
 
   /**
-   * Brings our copy of the znodes up to date after an outage. A reconnected session receives its missed watch
-   * events only after a while. Until then the copy looks current, however old it is. That is dangerous even
-   * with compare-and-set: a new chain could be created on servers that died long ago. So we send a `sync`. It
+   * Brings the cache up to date after an outage. A reconnected session receives its missed watch events only
+   * after a while. Until then the cache looks current, however old it is. That is dangerous even with
+   * compare-and-set: a new chain could be created on servers that died long ago. So we send a `sync`. It
    * brings our coordinator up to date, and the missed events arrive before its reply.
    */
   async #catchUp(): Promise<void> {
@@ -507,7 +503,7 @@ export class ManagerLoop implements Manager {
       await this.#client.multi(buildLeaseFenceTransaction(fence, cluster))
       this.#logger.debug(`the fence of ${fence.server} is ${fence.isRaised ? 'raised' : 'lifted'}`)
     } catch (error) {
-      if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error // the view was old
+      if (!isCoordinatorError(error, 'BAD_VERSION', 'NODE_EXISTS', 'NO_NODE')) throw error // a stale view
     }
   }
 
@@ -523,7 +519,7 @@ export class ManagerLoop implements Manager {
       )
       return
     }
-    this.#changes += 1
+    this.#changeCount += 1
     this.#lastChange = reason
     // In the log, `n1*` does not serve yet, and `n1-` is leaving.
     const members = config.members.map(
@@ -542,7 +538,7 @@ export class ManagerLoop implements Manager {
     const json = chainStatusNotesToJson(notes)
     if (json === session.notes) return
     session.notes = null
-    await this.#put(CLUSTER_ZNODE_PATHS.notes, json)
+    await this.#setOrCreate(CLUSTER_ZNODE_PATHS.notes, json)
     session.notes = json
   }
 
@@ -552,10 +548,11 @@ export class ManagerLoop implements Manager {
     { probations }: ClusterChangePlan,
   ): Promise<void> {
     const json = serverProbationsToJson(probations)
-    if (json !== serverProbationsToJson(stored)) await this.#put(CLUSTER_ZNODE_PATHS.probations, json)
+    if (json === serverProbationsToJson(stored)) return
+    await this.#setOrCreate(CLUSTER_ZNODE_PATHS.probations, json)
   }
 
-  async #put(path: string, json: string): Promise<void> {
+  async #setOrCreate(path: string, json: string): Promise<void> {
     try {
       await this.#client.setData(path, json)
     } catch (error) {
@@ -566,30 +563,30 @@ export class ManagerLoop implements Manager {
 
   async #refuseReset({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.error({ chain }, `refused: ${reason}`)
-    await this.#delete(chainResetOrderPath(chain))
+    await this.#deleteIfPresent(chainResetOrderPath(chain))
   }
 
   async #endHeadOrder({ chain, reason }: ChainStatusNote): Promise<void> {
     this.#logger.info({ chain }, `the order to move the head has ended: ${reason}`)
-    await this.#delete(headChangeOrderPath(chain))
+    await this.#deleteIfPresent(headChangeOrderPath(chain))
   }
 
   async #endSlotMoveOrder({ name, to, slots }: SlotMoveOrder): Promise<void> {
     this.#logger.info({ chain: to }, `the order to move slots ${formatSlotRanges(slots)} to ${to} has ended`)
-    await this.#delete(slotMoveOrderPath(name))
+    await this.#deleteIfPresent(slotMoveOrderPath(name))
   }
 
   async #endLiftOrder(server: string): Promise<void> {
     this.#logger.info(`an operator has lifted the probation of ${server}`)
-    await this.#delete(liftProbationOrderPath(server))
+    await this.#deleteIfPresent(liftProbationOrderPath(server))
   }
 
   async #endBalanceOrder(): Promise<void> {
     this.#logger.info('the servers are as balanced as possible')
-    await this.#delete(BALANCE_ORDER_PATH)
+    await this.#deleteIfPresent(BALANCE_ORDER_PATH)
   }
 
-  async #delete(path: string): Promise<void> {
+  async #deleteIfPresent(path: string): Promise<void> {
     try {
       await this.#client.delete(path)
     } catch (error) {

@@ -12,7 +12,7 @@ import { createManagerMetricsPage } from './metrics.ts'
 import { startManager } from './start-manager.ts'
 import { whyManagerNotReady } from './status.ts'
 
-/** @throws if the http port is in use. */
+/** Starts a manager and its http listener. Throws if the http port is in use. */
 export async function startManagerProcess(
   options: ManagerOptions & {
     readonly logger: Logger
@@ -29,13 +29,13 @@ export async function startManagerProcess(
   },
 ): Promise<{ stop(): Promise<void> }> {
   const {
-    http: listen,
+    http: httpAddress,
     secret = null,
     formerSecret = null,
     tls: tlsFiles = null,
     ...managerOptions
   } = options
-  const tls = await openProcessTls(tlsFiles, { secret, host: listen.host, logger: options.logger })
+  const tls = await openProcessTls(tlsFiles, { secret, host: httpAddress.host, logger: options.logger })
   const accessControl = createAccessControl({ secret, former: formerSecret, tls, logger: options.logger })
   const access = { ...accessControl.tree, ...(tls && { tls: tls.dial }) }
   const addresses = [options.coordinator].flat()
@@ -53,7 +53,7 @@ export async function startManagerProcess(
 
   try {
     const http = await openHttpListener({
-      ...listen,
+      ...httpAddress,
       logins: accessControl.logins,
       certificates: accessControl.certificates,
       tls,

@@ -10,18 +10,18 @@ import {
 } from '../../runtime/metrics/metric-page.ts'
 import type { ManagerStatus } from './status.ts'
 
-interface ManagerView {
+interface MetricsInput {
   /** `manager` is null if there is none in this process. */
   readonly status: { readonly manager: ManagerStatus | null }
 }
 
 /** Defines a gauge of the manager. It has no value if this process runs no manager. */
 const defineManagerGauge = (name: string, help: string, value: (manager: ManagerStatus) => number) =>
-  defineGauge(name, help, ({ status: { manager } }: ManagerView) =>
+  defineGauge(name, help, ({ status: { manager } }: MetricsInput) =>
     manager === null ? null : value(manager),
   )
 
-export const MANAGER_METRICS: readonly MetricFamily<ManagerView>[] = [
+export const MANAGER_METRICS: readonly MetricFamily<MetricsInput>[] = [
   defineManagerGauge('catenary_manager_leads', '1 for the leading manager', ({ leads }) => (leads ? 1 : 0)),
   defineManagerGauge(
     'catenary_manager_connected',
@@ -60,5 +60,5 @@ export const MANAGER_METRICS: readonly MetricFamily<ManagerView>[] = [
   ),
 ]
 
-export const createManagerMetricsPage = (readView: () => ManagerView): PrometheusMetricsPage<ManagerView> =>
-  new PrometheusMetricsPage(MANAGER_METRICS, readView)
+export const createManagerMetricsPage = (read: () => MetricsInput): PrometheusMetricsPage<MetricsInput> =>
+  new PrometheusMetricsPage(MANAGER_METRICS, read)

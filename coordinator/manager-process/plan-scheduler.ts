@@ -4,21 +4,21 @@ import type { Timers } from '../../protocol/timers.ts'
  * After a znode changes, the manager waits this long before it plans, so that it handles a burst of changes
  * together.
  */
-const GATHER_MS = 10
+const DEBOUNCE_MS = 10
 
 /** Decides when the manager plans again: soon after a znode has changed, or when some time has passed. */
 export class PlanScheduler {
   /**
    * Whether clients are waiting for the manager's next decision, as they do during a move of hash slots and
-   * after a fence was raised. The manager then plans without the `GATHER_MS` delay.
+   * after a fence was raised. The manager then plans without the `DEBOUNCE_MS` delay.
    */
   isUrgent = false
-  /** The latest time for the next plan, because a lease ends then. `untilNextRound` resets it. */
+  /** The time at which a fenced lease ends, so that a plan is due. `untilNextRound` resets it. */
   wakeAtMs = Number.POSITIVE_INFINITY
   readonly #timers: Timers
   #isStopped = false
   #isWoken = false
-  #wake: () => void = () => {}
+  #endWait: () => void = () => {}
 
   constructor(timers: Timers) {
     this.#timers = timers
@@ -34,7 +34,7 @@ export class PlanScheduler {
    */
   readonly wakeUp = (): void => {
     this.#isWoken = true
-    this.#wake()
+    this.#endWait()
   }
 
   stop(): void {
@@ -47,7 +47,7 @@ export class PlanScheduler {
     const nowMs = this.#timers.nowMs()
     const untilWakeAtMs = Math.max(0, Math.ceil(this.wakeAtMs - nowMs))
     this.wakeAtMs = Number.POSITIVE_INFINITY
-    const earliestPlanAtMs = nowMs + Math.min(this.isUrgent ? 0 : GATHER_MS, untilWakeAtMs)
+    const earliestPlanAtMs = nowMs + Math.min(this.isUrgent ? 0 : DEBOUNCE_MS, untilWakeAtMs)
     if (!this.#isWoken) await this.#untilWoken(Math.min(ms, untilWakeAtMs))
     await this.pause(earliestPlanAtMs - this.#timers.nowMs())
     this.#isWoken = false
@@ -56,7 +56,7 @@ export class PlanScheduler {
   #untilWoken(ms: number): Promise<void> {
     return new Promise((resolve) => {
       const timer = this.#timers.after(ms, resolve)
-      this.#wake = () => {
+      this.#endWait = () => {
         timer.cancel()
         resolve()
       }

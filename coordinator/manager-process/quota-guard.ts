@@ -29,7 +29,11 @@ interface GuardedQuota {
   readonly deleted: readonly string[]
 }
 
-/** @throws {CoordinatorError} the connection broke. */
+/**
+ * Deletes any quota on `/catenary`, and keeps other clients from setting one.
+ *
+ * @throws {CoordinatorError} if the connection broke.
+ */
 export async function guardQuotaZnode(client: CoordinatorClient, acl: readonly Acl[]): Promise<GuardedQuota> {
   // A client with a chroot (a path prefix) cannot see `/zookeeper/quota`, so it has nothing to guard.
   if ((await client.exists(QUOTA_ROOT_PATH)) === null) return { isGuarded: true, deleted: [] }

@@ -9,8 +9,8 @@ import {
 import { type Manager, ManagerLoop, type ManagerOptions } from './manager-loop.ts'
 
 /**
- * Starts a manager. Several may run: one leads, the others wait. Survives outages of the coordinator by
- * waiting for its return.
+ * Starts a manager. Several may run: one leads, and the others wait. While the coordinators are down, a
+ * manager waits for them.
  *
  * @example
  * const manager = startManager({ coordinator: '127.0.0.1:2181', name: 'coordinator-1', options, logger })

@@ -25,10 +25,11 @@ export const managerStatusSchema = v.object({
   ),
   /** The reason for the last configuration that this manager wrote. */
   lastChange: v.nullable(v.string()),
+  /** The number of configurations that this manager has written. */
   changes: v.number(),
 })
 
-/** @returns null if the manager is ready, else the reason that `/readyz` gives. */
+/** Returns the reason that `/readyz` gives, or null if the manager is ready. */
 export function whyManagerNotReady({ session, cluster }: ManagerStatus): string | null {
   if (session !== 'connected') return `no session with the coordinators: ${session}`
   return cluster === null ? 'the options of the cluster are not known yet' : null

@@ -27,7 +27,7 @@ export function buildConfigWriteTransaction(
   // Also check the version of the cluster's znode. Checking only the chain's znode is not enough: if all
   // znodes were lost and created again, the new chain znode may have the old one's version by chance.
   const steps: MultiStep[] = [{ type: 'check', path: CLUSTER_ZNODE_PATHS.cluster, version }]
-  // Another manager may have lifted the fence of a dropped member, which may have a new lease since.
+  // Another manager may have lifted the fence of a dropped member. That member could then have a new lease.
   // Mutant: drop-ignores-fence
   for (const fence of fenced)
     steps.push({ type: 'check', path: leaseFencePath(fence.server), version: fence.version })

@@ -19,7 +19,7 @@ import {
  * Maximum number of chains that are written in one transaction, because a transaction must fit into one
  * ZooKeeper packet.
  */
-const CHAINS_AT_ONCE = 100
+const CHAINS_PER_TRANSACTION_MAX = 100
 
 /**
  * The cluster's options and chain configurations, as far as they could be recovered after the coordinators
@@ -55,7 +55,7 @@ export async function readZnodesBeforeRecovery(client: CoordinatorClient): Promi
  * when the options name its cluster. So until everything is written, a manager sees no servers and changes
  * nothing. An interrupted run can be repeated. A configuration is not overwritten by an older one.
  *
- * @returns the chains that were written.
+ * @returns the configurations that were written.
  */
 export async function writeRecoveredClusterState(
   client: CoordinatorClient,
@@ -69,8 +69,8 @@ export async function writeRecoveredClusterState(
     const stored = znodeOf(config)?.config
     return !isOurs || !stored || stored.epoch < config.epoch
   })
-  for (let i = 0; i < written.length; i += CHAINS_AT_ONCE) {
-    const batch = written.slice(i, i + CHAINS_AT_ONCE)
+  for (let i = 0; i < written.length; i += CHAINS_PER_TRANSACTION_MAX) {
+    const batch = written.slice(i, i + CHAINS_PER_TRANSACTION_MAX)
     await client.multi(batch.flatMap((config) => stepsToWriteChain(config, clusterId, znodeOf(config))))
   }
   const data = JSON.stringify(mergeClusterOptions(old.cluster?.options, options))
@@ -109,8 +109,8 @@ function stepsToWriteChain(
 /**
  * Keeps the options that the coordinators have, unless the recovered options are newer. That happens if the
  * coordinators have lost an operator's last change. The generation is always the recovered one or higher,
- * because a server that has seen a move ignores coordinators that were set back to before it. If the stored
- * options are those of another cluster, `replaced` names that cluster.
+ * because servers ignore coordinators that report a lower generation than they know. If the stored options
+ * are those of another cluster, `replaced` names that cluster.
  */
 function mergeClusterOptions(stored: ClusterOptions | undefined, recovered: ClusterOptions) {
   const own = stored?.clusterId === recovered.clusterId ? stored : undefined

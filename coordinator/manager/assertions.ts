@@ -6,6 +6,7 @@ import {
   rotateHeadToTail,
   servingMembers,
 } from '../../protocol/chain-config.ts'
+import { NO_EPOCH } from '../../protocol/ids.ts'
 import { invariant } from '../../protocol/invariants.ts'
 import { countSlots, mergeRanges } from '../../protocol/slots.ts'
 import { isOutOfService } from './assess/reports.ts'
@@ -35,6 +36,7 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   const isCreationOrReset = proposal.step === 'create' || proposal.step === 'reset'
   checkEnoughMembersServe(view, proposal)
   const epochIncrease = after.epoch - (before?.epoch ?? 0)
+  // A member that goes on alone may skip the epochs that an absent server could have seen.
   const maySkipEpochs = after.wentOnAlone?.epoch === after.epoch
   invariant(
     'EpochFence',
@@ -91,7 +93,7 @@ function checkHandoffs(view: ManagerClusterView, proposal: ChainConfigProposal, 
     const previous = findSameIncarnation(before, member)
     if (!member.serving || previous?.serving) continue
     const handedOff = previous !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
-    invariant('HandoffBeforeServing', handedOff || isReturn(view, before, member), () =>
+    invariant('HandoffBeforeServing', handedOff || isReturningMember(view, before, member), () =>
       describeProposal(proposal),
     )
   }
@@ -215,7 +217,7 @@ function checkOrderAndDrops(
   const keepsServingMember = servingMembers(before).some(
     (member) => findSameIncarnation(after, member)?.serving === true,
   )
-  const hasReturningMember = servingMembers(after).some((member) => isReturn(view, before, member))
+  const hasReturningMember = servingMembers(after).some((member) => isReturningMember(view, before, member))
   invariant(
     'ServingNeverEmpty',
     keepsServingMember || hasReturningMember,
@@ -227,13 +229,13 @@ function checkOrderAndDrops(
  * Whether `member` is a last member that has come back, for example after a restart, while no serving member
  * can serve the chain. Only then may it serve without a handoff from a predecessor.
  */
-function isReturn(view: ManagerClusterView, before: ChainConfig, member: Member): boolean {
+function isReturningMember(view: ManagerClusterView, before: ChainConfig, member: Member): boolean {
   const held = view.servers.get(member.server)?.holds[before.chain]
   return (
     lastMembersOf(before).includes(member.server) &&
     servingMembers(before).every((other) => isOutOfService(view, before, other)) &&
     isMemberAlive(view, member) &&
-    (held === undefined ? wasNeverUsed(view, before) : held.epoch >= 1)
+    (held === undefined ? wasNeverUsed(view, before) : held.epoch > NO_EPOCH)
   )
 }
 

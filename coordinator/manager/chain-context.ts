@@ -45,9 +45,9 @@ export interface ChainConfigChange {
   readonly members?: readonly Member[]
   readonly joining?: ServerIncarnation | null
   readonly protocolVersion?: number
-  /** The new list of last members. Absent if it does not change. It ends by itself when two members serve. */
+  /** The new list of last members. Absent if it does not change. It is removed once two members serve. */
   readonly lastMembers?: readonly ServerId[]
-  /** Set if one member goes on alone although it may lack acknowledged writes. It is the end of its log. */
+  /** The end of the log of a member that goes on alone although it may lack acknowledged writes. */
   readonly aloneFrom?: LogPosition
   /** Set if an absent server may have seen epochs that the coordinators have lost. They are skipped. */
   readonly skipsEpochs?: true
@@ -64,9 +64,9 @@ export const reportedReplicaState = ({ config, reports }: ChainContext, who: Ser
 
 /**
  * Records that this plan has made a finding about an incarnation, and returns whether it has lasted for
- * `waitMs`. The time starts again after a plan that does not make this call. Such a timer is called a hearing.
+ * `waitMs`. The time starts again after a plan that does not make this call.
  *
- * @param finding - any name that tells this timer from the others of the incarnation.
+ * @param finding - any name that distinguishes this finding from others about the same incarnation.
  */
 export function hasLasted(
   { view, state, config }: ChainContext,
@@ -74,15 +74,15 @@ export function hasLasted(
   finding: string,
   waitMs: number,
 ): boolean {
-  const key = hearingKey(config, who, finding)
-  const sinceMs = state.hearings.get(key)?.sinceMs ?? view.nowMs
-  state.hearings.set(key, { sinceMs, isOpen: true })
+  const key = findingKey(config, who, finding)
+  const sinceMs = state.findings.get(key)?.sinceMs ?? view.nowMs
+  state.findings.set(key, { sinceMs, isRenewed: true })
   return view.nowMs - sinceMs >= waitMs
 }
 
 /**
- * Times a finding as `hasLasted` does. Returns its duration in the first plan that no longer finds it, and null in
- * all others.
+ * Times a finding as `hasLasted` does. In the first plan that no longer makes the finding, it returns how
+ * long the finding has lasted. In all other plans it returns null.
  */
 export function endedAfterMs(
   chain: ChainContext,
@@ -94,9 +94,9 @@ export function endedAfterMs(
     hasLasted(chain, who, finding, 0)
     return null
   }
-  const hearing = chain.state.hearings.get(hearingKey(chain.config, who, finding))
-  return hearing ? chain.view.nowMs - hearing.sinceMs : null
+  const timer = chain.state.findings.get(findingKey(chain.config, who, finding))
+  return timer ? chain.view.nowMs - timer.sinceMs : null
 }
 
-const hearingKey = ({ chain }: ChainConfig, { server, incarnation }: ServerIncarnation, finding: string) =>
+const findingKey = ({ chain }: ChainConfig, { server, incarnation }: ServerIncarnation, finding: string) =>
   `${chain}/${server}/${incarnation}/${finding}`

@@ -1,7 +1,7 @@
 /**
  * The one way in which a member is dropped (docs/internals/leases.md). It needs no help from that member:
  * 1. The manager raises the fence of the member's server. No renewal that is sent from then on succeeds.
- * 2. It reads the length that the last renewal has stated, and waits that long.
+ * 2. It reads the length of the lease from the server's last renewal, and waits that long.
  * 3. It writes the configuration without the member, in a transaction that checks the fence.
  * 4. It lifts the fence when no chain waits to drop that server any more.
  *
@@ -24,7 +24,7 @@ export function recordLeaseFenceTimes(
   { fences, nowMs }: ManagerClusterView,
   { fencesSeen }: PlannerState,
 ): void {
-  // Forget a fence as soon as it is down. If somebody deletes its znode, the versions begin again.
+  // Forget a fence as soon as it is lifted. If somebody deletes its znode, the versions begin again.
   for (const [server, { version }] of fencesSeen) {
     const fence = fences.get(server)
     // Mutant: wait-of-an-earlier-fence
@@ -53,8 +53,8 @@ export function hasFencedLeaseExpired(
 }
 
 /**
- * Holds back each proposal that drops a member whose lease may be alive, and plans the fences. A fence that
- * nothing waits for is lifted, also if another manager has raised it.
+ * Holds back each proposal that drops a member whose lease may still be valid, and plans the fences. A fence
+ * that nothing waits for is lifted, even if another manager has raised it.
  *
  * @param leaving - the servers that are marked as leaving in a chain that can go on without them.
  */

@@ -34,7 +34,8 @@ export interface PlannerLimits {
    */
   readonly spaceHearingMs: number
   /**
-   * A server or link is slow if its delay is this much above the quickest chain's, and `slowFactor` times it.
+   * A server or link is slow if its delay exceeds that of the quickest chain by this much, and is also
+   * `slowFactor` times as long.
    */
   readonly slowMs: number
   readonly slowFactor: number
@@ -50,13 +51,13 @@ export interface PlannerLimits {
   readonly slowProbationMs: number
   /** A probation doubles with each demotion, up to this length. */
   readonly probationMaxMs: number
-  /** A probation ends only after good probes for a quarter of its length, but at most for this long. */
+  /** A probation ends only after good probes for a quarter of its length. This limits that time. */
   readonly goodProbesMaxMs: number
   /** A probation is forgotten this long after its end. The server's next one is then a first one again. */
   readonly probationForgottenMs: number
   /**
-   * After a replacement that gained nothing, a member must be slow for this much longer before it is replaced.
-   * The wait doubles with each such replacement, up to `futileWaitMaxMs`.
+   * After a replacement that gained nothing, a member must be slow for this much longer before it is
+   * replaced. The wait doubles with each such replacement, up to `futileWaitMaxMs`.
    */
   readonly futileWaitMs: number
   readonly futileWaitMaxMs: number
@@ -67,8 +68,8 @@ export interface PlannerLimits {
   /** A join is cancelled once the chain has not needed it for this long. */
   readonly needlessJoinMs: number
   /**
-   * A server that has displaced a joiner, and has joined once more since, must run for this long before it goes
-   * ahead of others again. The time doubles with each further join, up to `holdBackMaxMs`.
+   * A server that has displaced a joiner, and has joined once more since, must run for this long before it
+   * goes ahead of others again. The time doubles with each further join, up to `holdBackMaxMs`.
    */
   readonly holdBackMs: number
   readonly holdBackMaxMs: number
@@ -83,10 +84,7 @@ export interface PlannerLimits {
    * rotation takes longer, it is aborted.
    */
   readonly yieldMs: number
-  /**
-   * After an aborted rotation, the chain does not try again for this long, because
-   * each attempt pauses its writes.
-   */
+  /** After an aborted rotation, a chain waits this long to try again, because each attempt pauses writes. */
   readonly rotationBackoffMs: number
   /**
    * One server joins at most this many chains at a time. Otherwise a restarted server would copy the data of

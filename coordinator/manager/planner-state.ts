@@ -43,7 +43,7 @@ export interface ProbationTimers {
 /** The manager's observations of the slot move that is under way. */
 export interface SlotMoveProgress {
   move: SlotMove
-  /** The newest `steps` that the head of the new chain has reported, or 0. */
+  /** The progress counter `steps` that the head of the receiving chain has last reported, or 0. */
   steps: number
   copiedBytes: number
   /** How long the manager has watched the move without seeing progress. */
@@ -82,10 +82,10 @@ export interface PlannerState {
   /** Since when each chain that is to be removed has had no slots. */
   readonly emptySinceMs: Map<ChainId, number>
   /**
-   * When the manager first saw each condition that has a hearing, and each member that may
-   * go on alone. `isOpen` says whether the last plan has seen it too.
+   * The timers of `hasLasted`: when the manager first made each finding, such as a condition that has a
+   * hearing. `isRenewed` says whether the last plan has made the finding too.
    */
-  readonly hearings: Map<string, { readonly sinceMs: number; isOpen: boolean }>
+  readonly findings: Map<string, { readonly sinceMs: number; isRenewed: boolean }>
   /** The servers and links that make each chain slow, or did so a moment ago. */
   readonly slowness: Map<ChainId, ReadonlyMap<string, SlownessRecord>>
   /** The last demotion of each server from each chain. The key is `chain/server`. */
@@ -93,17 +93,17 @@ export interface PlannerState {
   /** Whether the probations that earlier managers have stored were taken over. */
   hasReadProbations: boolean
   /** When each server that has failed to join a chain may try again. The key is `chain/server`. */
-  readonly backoffs: Map<string, number>
+  readonly joinBackoffs: Map<string, number>
   /**
-   * The servers that have displaced a joiner: how often each has begun to join from then on, and the epoch and
-   * time at which the last join was proposed. The key is `chain/server`.
+   * The servers that have displaced a joiner: how often each has begun to join from then on, and the epoch
+   * and time at which the last join was proposed. The key is `chain/server`.
    */
   readonly displacers: Map<string, { readonly joins: number; readonly epoch: Epoch; readonly atMs: number }>
   /** Until when each server counts as too slow to catch up. The key is `chain/server/incarnation`. */
   readonly outrunUntilMs: Map<string, number>
   /** The member that was asked to leave so that it joins again at the tail, by chain. */
   readonly rejoins: Map<ChainId, ServerId>
-  /** The time at which the old head was asked to stop accepting writes, by chain that changes its head. */
+  /** When the head of each rotating chain was asked to yield, which means to stop accepting writes. */
   readonly yields: Map<ChainId, { readonly epoch: Epoch; readonly sinceMs: number }>
   /** The earliest time at which a chain may try again after an aborted rotation. */
   readonly rotationBackoffs: Map<ChainId, number>
@@ -118,11 +118,11 @@ export const newPlannerState = (limits: Partial<PlannerLimits> = {}): PlannerSta
   leavingSinceMs: new Map(),
   fencesSeen: new Map(),
   emptySinceMs: new Map(),
-  hearings: new Map(),
+  findings: new Map(),
   slowness: new Map(),
   probations: new Map(),
   hasReadProbations: false,
-  backoffs: new Map(),
+  joinBackoffs: new Map(),
   displacers: new Map(),
   outrunUntilMs: new Map(),
   rejoins: new Map(),

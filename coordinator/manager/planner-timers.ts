@@ -19,19 +19,19 @@ export function updatePlannerTimers(view: ManagerClusterView, state: PlannerStat
   for (const chainView of view.chains.values()) {
     if (!chainView.config) continue
     observeLeaving(view, state, chainView.config)
-    observeFailures(view, state, chainView.config, chainView)
+    observeFailedJoins(view, state, chainView.config, chainView)
     observeYielding(view, state, chainView.config)
     if (chainView.config.joining) state.rejoins.delete(chainView.config.chain)
   }
   updateProbations(view, state)
-  // Each plan reopens the hearings that it still needs (`hasLasted`). The others end here.
-  for (const [key, hearing] of state.hearings) {
-    if (!hearing.isOpen) state.hearings.delete(key)
-    hearing.isOpen = false
+  // Each plan renews the findings that still hold (`hasLasted`). The others are forgotten here.
+  for (const [key, finding] of state.findings) {
+    if (!finding.isRenewed) state.findings.delete(key)
+    finding.isRenewed = false
   }
   for (const [key, { atMs }] of state.displacers)
     if (view.nowMs - atMs >= state.limits.holdBackForgottenMs) state.displacers.delete(key)
-  deleteExpired(state.backoffs, view.nowMs)
+  deleteExpired(state.joinBackoffs, view.nowMs)
   deleteExpired(state.outrunUntilMs, view.nowMs)
   deleteExpired(state.rotationBackoffs, view.nowMs)
 }
@@ -59,7 +59,7 @@ function observeYielding(view: ManagerClusterView, { yields }: PlannerState, con
     yields.set(config.chain, { epoch: config.epoch, sinceMs: view.nowMs })
 }
 
-function observeFailures(
+function observeFailedJoins(
   view: ManagerClusterView,
   state: PlannerState,
   config: ChainConfig,
@@ -71,14 +71,14 @@ function observeFailures(
   ]
   for (const who of newcomers) {
     if (currentReplicaReport(reports, config, who)?.state !== 'failed') continue
-    state.backoffs.set(`${config.chain}/${who.server}`, view.nowMs + state.limits.rejoinBackoffMs)
+    state.joinBackoffs.set(`${config.chain}/${who.server}`, view.nowMs + state.limits.rejoinBackoffMs)
   }
 }
 
 /**
  * Whether the manager can sleep until a znode changes: the plan has no work, and no fence, grace period,
- * hearing, slowness or backoff of a join or rotation is being timed. Call it with the arguments and the result
- * of `planClusterChanges`.
+ * finding, slowness or backoff is being timed. Call it with the arguments and the result of
+ * `planClusterChanges`.
  */
 export function canManagerSleep(
   view: ManagerClusterView,
@@ -90,7 +90,7 @@ export function canManagerSleep(
   if (work.some(({ length }) => length > 0) || plan.isBalanced || plan.move !== null) return false
   if ([...view.fences.values()].some(({ isRaised }) => isRaised)) return false
   if (isInManagerElectionGracePeriod(view, state) || mayZnodesBeStale(view, state)) return false
-  return [state.hearings, state.slowness, state.backoffs, state.rotationBackoffs].every(
+  return [state.findings, state.slowness, state.joinBackoffs, state.rotationBackoffs].every(
     ({ size }) => size === 0,
   )
 }

@@ -116,7 +116,7 @@ export function planClusterChanges(
     endedHeadOrders: [],
     isBalanced: false,
   }
-  const view = withoutOtherClusters(unfilteredView, draft)
+  const view = withoutOtherClustersServers(unfilteredView, draft)
   updatePlannerTimers(view, state)
   recordLeaseFenceTimes(view, state)
   planChains(view, state, draft)
@@ -152,17 +152,17 @@ const MISSING_CHAIN: ChainView = {
 /** Plans the reset, the next change or the creation of each chain. */
 function planChains(view: ManagerClusterView, state: PlannerState, draft: Draft): void {
   const loads = new ServerLoads(view)
-  const wanted = chainIdsForCount(view.options.chainCount)
+  const wantedChains = chainIdsForCount(view.options.chainCount)
   const others = [...view.chains.keys()]
-    .filter((chain) => !wanted.includes(chain))
+    .filter((chain) => !wantedChains.includes(chain))
     .sort((a, b) => compareTuples([a], [b]))
   const viewOf = (chain: ChainId) => view.chains.get(chain) ?? MISSING_CHAIN
   const isMissing = (chain: ChainId) => viewOf(chain).dataVersion === MISSING_ZNODE_VERSION
-  const isAnyMissing = wanted.some(isMissing)
+  const isAnyMissing = wantedChains.some(isMissing)
   if (isAnyMissing) trackGatheringServers(view, state)
   const readyToCreate = isAnyMissing && isDoneWaitingForServers(view, state)
 
-  for (const [index, chain] of [...wanted, ...others].entries()) {
+  for (const [index, chain] of [...wantedChains, ...others].entries()) {
     const chainView = viewOf(chain)
     const { config, reset } = chainView
     if (reset) {
@@ -253,7 +253,7 @@ function addProposal(view: ManagerClusterView, proposal: ChainConfigProposal, dr
 }
 
 /** Returns the view without the servers of another cluster, and adds a note about each of them to `draft`. */
-function withoutOtherClusters(view: ManagerClusterView, draft: Draft): ManagerClusterView {
+function withoutOtherClustersServers(view: ManagerClusterView, draft: Draft): ManagerClusterView {
   const servers = [...view.servers.values()]
   const foreign = servers.filter((server) => isServerOfOtherCluster(view, server))
   if (foreign.length === 0) return view
@@ -294,8 +294,8 @@ function describeMissingServers(view: ManagerClusterView): string | null {
   const servers = toServerIds(serversEligibleForNewChain(view))
   const { replicationFactor } = view.options
   if (servers.length < replicationFactor) return `${replicationFactor} servers`
-  const [short] = underfilledSites(view, servers)
-  return short === undefined ? null : `${short.wanted} of its servers in site ${short.site}`
+  const [underfilled] = underfilledSites(view, servers)
+  return underfilled === undefined ? null : `${underfilled.wanted} of its servers in site ${underfilled.site}`
 }
 
 function planCreation(
@@ -390,7 +390,7 @@ function planChange(context: ChainContext, draft: Draft): void {
 
 /**
  * Returns the leaving members whose leases are to end. None is fenced while the chain may still need it. The
- * step `stay` may have chosen other members to leave, so the marks of the new configuration count.
+ * step `stay` may have chosen other members to leave, so the `leaving` flags of the new configuration count.
  */
 function serversToFence(chain: AssessedChain, change: ChainConfigChange | null): ServerId[] {
   if (isChainDown(chain) || !(change?.step === 'stay' || mayDropLeavers(chain))) return []
@@ -402,7 +402,7 @@ function propose(chain: AssessedChain, change: ChainConfigChange, draft: Draft):
   const { view, state, config } = chain
   const { step, reason, demotions = [], rejoins } = change
   const next = applyChange(config, change)
-  // A member that comes first by this change, but may not be the head, yields before it takes any write.
+  // If this change makes a member the head that may not be one, a rotation begins before it takes a write.
   // Mutant: wrong-clock-takes-over
   const yields = headOf(next)?.server !== headOf(config)?.server && mustYield(chain, next)
   const proposal: ChainConfigProposal = {

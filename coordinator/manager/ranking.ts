@@ -1,7 +1,7 @@
 /** Orders candidates by a rank: a tuple in which the first element that differs decides. */
 
 /**
- * Compares two tuples element by element. Unlike `localeCompare`, it gives the same order on every machine.
+ * Compares two tuples of equal length. Unlike `localeCompare`, it gives the same order on every machine.
  */
 export function compareTuples(a: readonly (number | string)[], b: readonly (number | string)[]): number {
   for (const [i, x] of a.entries()) {

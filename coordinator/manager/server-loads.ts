@@ -5,7 +5,7 @@ import type { ManagerClusterView } from './view.ts'
 /** If the chains are smaller than this on average, their sizes are ignored in balancing. */
 const WEIGHED_BYTES_MIN = 16 * 1024 * 1024
 
-/** The number of chains in which a server has each role. */
+/** The number of chains in which a server has each role, and how much data it stores. */
 interface ServerLoad {
   /** The chains of which it is a member, or which it joins. */
   replicas: number
@@ -30,8 +30,8 @@ export class ServerLoads {
   }
 
   /**
-   * Counts a configuration, also one that is only proposed. For the servers in it, it replaces the chain's
-   * earlier configuration. A server that it drops still counts with the earlier one.
+   * Counts a stored or proposed configuration. It replaces the chain's earlier configuration for the servers
+   * that it lists. A dropped server keeps its load from the earlier configuration.
    */
   add(config: ChainConfig): void {
     for (const { server } of [...config.members, ...(config.joining ? [config.joining] : [])])

@@ -1,6 +1,6 @@
 /**
- * The planner's input (`ManagerClusterView`) and its output (`ClusterChangePlan`), and the tests of the input
- * that several stages share.
+ * The planner's input (`ManagerClusterView`) and its output (`ClusterChangePlan`), and the queries on the
+ * input that several stages share.
  */
 import {
   type ChainConfig,
@@ -60,8 +60,8 @@ export interface ManagerClusterView {
   readonly nowMs: Millis
   readonly electedAtMs: Millis
   /**
-   * When this manager found the tree as it is: at its start, in a new session, or after a long outage.
-   * Absent: the manager has known the tree since before it had chains.
+   * When this manager began to follow the znode tree: at its start, in a new session, or after a long outage.
+   * Absent: the manager has followed the tree since before the first chain was created.
    */
   readonly foundAtMs?: Millis
   readonly options: ClusterOptions
@@ -109,7 +109,7 @@ export type ChainConfigChangeKind =
 interface ConfigWrite {
   readonly chain: ChainId
   readonly config: ChainConfig
-  /** The dataVersion that the configuration's znode must still have, or `MISSING_ZNODE_VERSION` to create it. */
+  /** The dataVersion that the chain's znode must still have, or `MISSING_ZNODE_VERSION` to create it. */
   readonly expectedVersion: number
 }
 
@@ -145,7 +145,7 @@ export interface ClusterChangePlan {
   readonly proposals: readonly ChainConfigProposal[]
   /** The fences to raise and to lift. They are written before the proposals. */
   readonly fences: readonly LeaseFenceWrite[]
-  /** When the next lease ends that a drop waits for, or infinity if there is none. */
+  /** The earliest end of a lease that delays the drop of a member, or infinity if there is none. */
   readonly wakeAtMs: number
   /** Chains that are waiting for something, each with the reason. */
   readonly waiting: readonly ChainStatusNote[]
@@ -203,9 +203,9 @@ export const isInManagerElectionGracePeriod = (
 ): boolean => view.nowMs - view.electedAtMs < (limits.graceMs ?? longestSessionTimeoutMs(view))
 
 /**
- * Whether the manager has found the tree so recently that it may be an old copy, and no server has had the
- * time to say so. The registrations are then old, too, so `isStoredEpochStale` cannot tell. No chain may
- * change yet:
+ * Whether the tree may be an old copy: the manager found it so recently that no server has had the time to
+ * report a newer epoch. The registrations in such a copy are old, too, so `isStoredEpochStale` cannot tell.
+ * No chain may change yet, or this could happen:
  * 1. The copy has epoch 17, in which n3 serves. Epoch 19 has dropped n3, and writes have committed since.
  * 2. The manager writes epochs 18 and 19 of its own, for example for a server that joins.
  * 3. The servers register. None has seen an epoch above 19, so n3 may restore the chain without those writes.
@@ -304,7 +304,7 @@ export const reportedDamage = (reports: readonly ReplicaReport[], who: ServerInc
 /**
  * Whether a chain has certainly acknowledged no write. Empty disks do not prove that, because they may have
  * been emptied. But every write passes every serving member, and a process does not forget its data. So a
- * serving member proves it if it has no data, and has run ever since it got its place.
+ * serving member is the proof if it has no data, and has run ever since it became a member.
  */
 export function wasNeverUsed(view: ManagerClusterView, config: ChainConfig): boolean {
   if (hasNeverOwnedSlots(config)) return true

@@ -1,10 +1,11 @@
 import { setTimeout as sleep } from 'node:timers/promises'
 import { ACTIVITY_LIMITS, type ActivityReport, type BusyClient } from '../../protocol/activity.ts'
+import { hex } from '../zookeeper/admin-output.ts'
 import type { ClientConnectionInfo } from '../zookeeper/server-view.ts'
 
 /**
  * Reports the busiest connections of the ZooKeeper port, by reading their counters before and after a window.
- * A connection is named by its session. Nothing is counted by znode.
+ * A connection is named by its session. `keys` stays empty, because requests are not counted per znode.
  */
 export async function reportCoordinatorActivity(
   connections: () => readonly ClientConnectionInfo[],
@@ -16,7 +17,7 @@ export async function reportCoordinatorActivity(
   const clients = Array.from(new Set([...before.keys(), ...connections()]), (connection): BusyClient => {
     const { remote: address, session, traffic } = connection
     const { received = 0, errors = 0 } = before.get(connection) ?? {}
-    const name = `0x${BigInt.asUintN(64, session).toString(16)}`
+    const name = hex(session)
     return {
       client: { listener: 'zookeeper', address, user: '', name, usesOldPassword: false },
       requestsPerSecond: (traffic.received - received) / seconds,

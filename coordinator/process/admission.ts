@@ -18,7 +18,7 @@ import { type AdmissionProblem, describeAdmissionProblem } from './status.ts'
 /** A message without effect. It is sent for the sake of its payload's header, or to make a transport dial. */
 export const GREETING: CoordinatorMessage = { type: 'heard', sessions: [] }
 
-/** Groups Raft's messages. `election` and `replication` are requests; `vote` and `ack` are their replies. */
+/** Message kinds: `election` and `replication` are requests, and `vote` and `ack` are their replies. */
 const RAFT_MESSAGE_KINDS = {
   'pre-vote-request': 'election',
   'vote-request': 'election',
@@ -59,7 +59,7 @@ export class AdmissionGuard {
     this.#logger = logger
   }
 
-  /** Why this member takes no part, or null if it does. */
+  /** Why this member takes no part in Raft, or null if it does. */
   get problem(): AdmissionProblem | null {
     return this.#raft.leader === null ? this.#problem : null
   }
@@ -108,7 +108,7 @@ export class AdmissionGuard {
       if (kind === 'vote' || kind === 'ack') return isSenderAdmitted
       return true
     })
-    // The sender may get no other payload from us if we drop its requests, so it would not learn our directory.
+    // If we drop the sender's requests, it gets no reply from which it could learn our directory.
     const mustNameOwnDirectory = isOwnDirectoryRejected && messages.length < batch.messages.length
     const needsGreeting = isSenderUnawareOfEnsemble || mustNameOwnDirectory
     return { messages, isOwnDirectoryRejected, needsGreeting }

@@ -129,7 +129,7 @@ function describeClusterChange(change: Change, before: string): string {
 const settingsSchema = v.record(v.string(), v.unknown())
 const rosterSchema = v.array(v.object({ number: v.number(), isRemoved: v.optional(v.boolean()) }))
 
-/** Describes the difference for the znodes that are too long to be shown. Returns null for any other. */
+/** Describes what has changed in the settings or the list of nodes, which are too long to show whole. */
 function describeNewContent({ path, data }: Change, before: string): string | null {
   if (path === PATHS.cluster) return describeSettingsChange(before, data)
   if (path === PATHS.nodes) return describeNodeRemoval(before, data)
@@ -158,17 +158,17 @@ function describeNodeRemoval(before: string, after: string): string | null {
   return removed.length === 0 ? null : `remove the node ${removed.map(formatValue).join(', ')}`
 }
 
-function describeUserChange({ kind, path, data }: Change, stored: string): string {
+function describeUserChange({ kind, path, data }: Change, storedJson: string): string {
   const user = `the user ${formatValue(path.slice(PATHS.users.length + 1))}`
   if (kind === 'delete') return `remove ${user}`
-  const before = userFromJson(stored)
+  const before = userFromJson(storedJson)
   const after = userFromJson(data)
   if (after === null) return `store an invalid record for ${user}`
   const grants = `the grants ${JSON.stringify(after.grants.map(grantToText))}`
   if (kind === 'create') return `add ${user}, with ${grants}`
   const keepsPassword = passwordRecordText(before?.record) === passwordRecordText(after.record)
-  const keepsOld = passwordRecordText(before?.oldRecord) === passwordRecordText(after.oldRecord)
-  if (keepsPassword && keepsOld) return `give ${user} ${grants}`
+  const keepsOldPassword = passwordRecordText(before?.oldRecord) === passwordRecordText(after.oldRecord)
+  if (keepsPassword && keepsOldPassword) return `give ${user} ${grants}`
   if (after.oldRecord !== undefined) return `give ${user} a new password beside the old one, and ${grants}`
   if (keepsPassword) return `drop the old password of ${user}, with ${grants}`
   return `give ${user} a new password, and ${grants}`

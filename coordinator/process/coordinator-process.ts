@@ -60,11 +60,11 @@ interface CoordinatorProcessOptions {
   readonly binding?: Binding
   readonly clusterName: string
   readonly transport: string
-  /** The settings of the ZooKeeper listener. */
+  /** The limits and other settings of the ZooKeeper listener. */
   readonly limits?: ZookeeperListenerSettings
   /**
-   * Client addresses of the ensemble to join. Null if this member starts a new ensemble, or already belongs
-   * to one.
+   * Client addresses of the ensemble to join. Null if this coordinator starts a new ensemble, or already
+   * belongs to one.
    */
   readonly join?: readonly string[] | null
   /** Cluster options for this process's manager, or null to run no manager. */
@@ -115,7 +115,7 @@ export async function startCoordinatorProcess(
   let manager: Manager | null = null
   let httpPort = 0
   let leadsInTerm: number | null = null
-  const member = await startCoordinator({
+  const coordinator = await startCoordinator({
     id,
     members,
     haveMembersMoved: options.haveMembersMoved ?? false,
@@ -146,8 +146,8 @@ export async function startCoordinatorProcess(
     },
   })
 
-  const addresses = coordinatorAddresses(member, members, join)
-  const source = ownEnsembleAt(addresses, member)
+  const addresses = coordinatorAddresses(coordinator, members, join)
+  const source = ownEnsembleAt(addresses, coordinator)
   const manage: CoordinatorProcess['manage'] = (settings) => {
     manager = startManager({ coordinator: addresses, name: id, ...settings, access, source, logger })
     manager.onHostLeads(leadsInTerm)
@@ -166,9 +166,9 @@ export async function startCoordinatorProcess(
     logins: accessControl.logins,
     certificates: accessControl.certificates,
     tls,
-    routes: { '/top': jsonRoute(() => reportCoordinatorActivity(() => member.connections)) },
+    routes: { '/top': jsonRoute(() => reportCoordinatorActivity(() => coordinator.connections)) },
     ...httpHandlers({
-      member,
+      coordinator,
       manager: () => manager,
       tls,
       dataPath: data.path,
@@ -177,19 +177,23 @@ export async function startCoordinatorProcess(
   })
   httpPort = advertisedPort(binding, http.port)
   logger.info(
-    { id, client: member.clientAddress, peer: member.peerAddress, http: http.port },
+    { id, client: coordinator.clientAddress, peer: coordinator.peerAddress, http: http.port },
     'coordinator is up',
   )
 
   return {
-    ports: { client: member.clientAddress.port, peer: member.peerAddress?.port ?? null, http: httpPort },
+    ports: {
+      client: coordinator.clientAddress.port,
+      peer: coordinator.peerAddress?.port ?? null,
+      http: httpPort,
+    },
     access,
     manage,
-    report: () => buildReport(member, data.path),
+    report: () => buildReport(coordinator, data.path),
     stop: async () => {
       await manager?.stop()
       await userWatchSession?.close()
-      await member.stop()
+      await coordinator.stop()
       await http.close()
       tls?.close()
       data.close()
@@ -214,22 +218,24 @@ function checkOptions(options: CoordinatorProcessOptions): EnsembleMember {
  * options may still name a coordinator that has been removed, and whose znodes are stale.
  */
 function coordinatorAddresses(
-  member: Coordinator,
+  coordinator: Coordinator,
   configured: readonly EnsembleMember[],
   join: readonly string[] | null,
 ): string[] {
-  const addressesInLog = member.memberAddresses.map(formatAddress)
+  const addressesInLog = coordinator.memberAddresses.map(formatAddress)
   if (addressesInLog.length > 0) return addressesInLog
   const addressesInOptions = configured.map(({ host, clientPort }) =>
-    formatAddress({ host, port: clientPort || member.clientAddress.port }),
+    formatAddress({ host, port: clientPort || coordinator.clientAddress.port }),
   )
   return [...addressesInOptions, ...(join ?? [])]
 }
 
-function buildReport(member: Coordinator, dataPath: string): CoordinatorReport {
-  const status = member.status()
-  const isRefused = status.admission === 'refused'
-  const loss = isRefused ? `${dataPath} is not the directory that the ensemble admitted` : member.damage
+function buildReport(coordinator: Coordinator, dataPath: string): CoordinatorReport {
+  const status = coordinator.status()
+  const loss =
+    status.admission === 'refused'
+      ? `${dataPath} is not the directory that the ensemble admitted`
+      : coordinator.damage
   return { unsynced: whyCoordinatorNotSynced(status), loss }
 }
 
@@ -237,41 +243,41 @@ function buildReport(member: Coordinator, dataPath: string): CoordinatorReport {
  * Keeps this process's sessions from using another ensemble that listens at the address of a member. Another
  * coordinator is used only if its tree names the same cluster as ours.
  */
-const ownEnsembleAt = (addresses: readonly string[], member: Coordinator): CoordinatorSource => ({
+const ownEnsembleAt = (addresses: readonly string[], coordinator: Coordinator): CoordinatorSource => ({
   addresses: () => addresses,
   refusalOf(theirs, address) {
-    const own = clusterIdInZnodeData(member.localZnodeData(CLUSTER_ZNODE_PATHS.cluster))
-    const isOurs = theirs === own || address === formatAddress(member.clientAddress)
+    const own = clusterIdInZnodeData(coordinator.localZnodeData(CLUSTER_ZNODE_PATHS.cluster))
+    const isOurs = theirs === own || address === formatAddress(coordinator.clientAddress)
     return isOurs ? null : 'its tree belongs to a different cluster than this coordinator'
   },
 })
 
 /** Returns the functions that answer the http listener's status, health and metrics requests. */
 function httpHandlers(parts: {
-  readonly member: Coordinator
+  readonly coordinator: Coordinator
   readonly manager: () => Manager | null
   readonly tls: ProcessTlsCertificates | null
   readonly loginCounts: LoginCounts | undefined
   readonly dataPath: string
 }) {
-  const { member, manager, tls, dataPath } = parts
+  const { coordinator, manager, tls, dataPath } = parts
   const status = (): CoordinatorStatus => ({
-    ...member.status(),
+    ...coordinator.status(),
     version: packageVersion(),
-    ensemble: member.memberAddresses.map(formatAddress),
+    ensemble: coordinator.memberAddresses.map(formatAddress),
     disk: diskSpaceAt(dataPath),
     manager: manager()?.status() ?? null,
   })
   return {
     status,
-    unhealthy: () => member.status().failure,
-    unready: () => whyCoordinatorNotReady(member.status()),
-    unsynced: () => whyCoordinatorNotSynced(member.status()),
+    unhealthy: () => coordinator.status().failure,
+    unready: () => whyCoordinatorNotReady(coordinator.status()),
+    unsynced: () => whyCoordinatorNotSynced(coordinator.status()),
     metrics: createCoordinatorMetricsPage(() => ({
       status: status(),
-      operationTimes: member.operationTimes,
-      errorsByCode: member.errorsByCode,
-      syncTimes: member.syncTimes,
+      operationTimes: coordinator.operationTimes,
+      errorsByCode: coordinator.errorsByCode,
+      syncTimes: coordinator.syncTimes,
       loginCounts: parts.loginCounts,
       certificateSeconds: tls?.secondsLeft ?? null,
     })),

@@ -1,6 +1,6 @@
 /**
- * Runs one coordinator in a real process. It gives `CoordinatorMember`, which has the logic, its files,
- * sockets and clocks.
+ * Runs one coordinator in a real process. `CoordinatorMember` has the logic, and this file provides it with
+ * files, sockets and clocks.
  */
 
 import { existsSync, readdirSync } from 'node:fs'
@@ -18,8 +18,7 @@ import { CertificateAuthenticator } from '../../transport/certificates.ts'
 import { CLIENT_DESCRIPTORS_MAX, unidentifiedConnectionsMax } from '../../transport/descriptor-limits.ts'
 import { nodeTimers } from '../../transport/node-timers.ts'
 import { openServerTransport } from '../../transport/open-server.ts'
-import type { RaftMemberId } from '../raft/ids.ts'
-import { asRaftMemberId } from '../raft/ids.ts'
+import { asRaftMemberId, type RaftMemberId } from '../raft/ids.ts'
 import { newestMembership, type RaftMember } from '../raft/membership.ts'
 import { DEFAULT_OUTSIDE_CONNECTION_BOUNDS } from '../zookeeper/connection-slots.ts'
 import type { ClientConnectionInfo } from '../zookeeper/server-view.ts'
@@ -65,7 +64,7 @@ export interface Coordinator {
   stop(options?: { readonly handOver?: boolean }): Promise<void>
 }
 
-/** The longest time for which the start of an ensemble's only voter waits for its own election. */
+/** How long the only voter of an ensemble waits at most, during its start, for its own election. */
 const SOLE_ELECTION_MS_MAX = 1000
 
 /**
@@ -236,27 +235,18 @@ class MemberHost implements Coordinator {
   }
 
   async #openPeers(member: CoordinatorMember): Promise<void> {
-    const {
-      id,
-      clusterName,
-      members,
-      binding = BIND_AS_ADVERTISED,
-      transport: kind = 'tcp',
-      proof,
-      tls: secure = null,
-      logger,
-    } = this.#options
+    const { id, clusterName, members, binding = BIND_AS_ADVERTISED, proof, tls, logger } = this.#options
     const own = findOwnMember(this.#options)
     const { transport, address } = await openServerTransport({
-      transport: kind,
+      transport: this.#options.transport ?? 'tcp',
       self: id,
       cluster: clusterName,
       listen: boundAddress(binding, { host: own.host, port: own.peerPort }),
       listener: 'peer',
       ...proof,
-      secure,
+      secure: tls ?? null,
       // Only processes of the cluster may connect to the peer port, not users of the store.
-      ...(proof === undefined && secure?.mutual && { certificates: new CertificateAuthenticator(null) }),
+      ...(proof === undefined && tls?.mutual && { certificates: new CertificateAuthenticator(null) }),
       events: {
         onPayload: (from, payload, { member: isMember }) => {
           if (!isMember) throw new FrameError('it is not a process of this cluster')

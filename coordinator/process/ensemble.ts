@@ -42,8 +42,8 @@ const FOUNDING = defineRecordLayout('Founding', [
 ])
 
 /**
- * Encodes the founding entry, which gives a new ensemble its identity. If the log has several such entries, the
- * first one is used.
+ * Encodes the founding entry, which gives a new ensemble its identity. If the log has several such entries,
+ * the first one is used.
  */
 export function encodeFoundingEntry({ id, secret }: EnsembleIdentity): Uint8Array {
   const writer = new JuteWriter()

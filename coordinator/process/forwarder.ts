@@ -9,11 +9,11 @@
 
 import { FrameError } from '../../protocol/frame.ts'
 import { JuteError } from '../../protocol/zookeeper/jute.ts'
-import type { ProposalId, RaftMemberId, Term } from '../raft/ids.ts'
-import { asProposalId } from '../raft/ids.ts'
+import { asProposalId, type ProposalId, type RaftMemberId, type Term } from '../raft/ids.ts'
 import {
   decodeZnodeCommand,
   encodeZnodeCommand,
+  NO_SESSION,
   stampCommandWithWallTime,
   type ZnodeCommand,
 } from '../znodes/command.ts'
@@ -21,7 +21,6 @@ import { type EnsembleIdentity, encodeFoundingEntry } from './ensemble.ts'
 
 /** The connection number of a command for which no client waits. */
 const NO_CONNECTION = 0
-const NO_SESSION = 0n
 
 export interface CommandForwarderServices {
   /** Sends a command to the leader, if that is another member. */
@@ -34,7 +33,7 @@ export interface CommandForwarderServices {
   heard(session: bigint): void
   /** Closes a client's connection, because the outcome of its command is unknown. */
   closeClient(connection: number): void
-  /** Asks the owner to propose and send the queued commands at the end of this event loop iteration. */
+  /** Asks the member to propose and send the queued commands at the end of this event loop iteration. */
   scheduleIterationEnd(): void
   wallMs(): number
 }
@@ -46,7 +45,7 @@ interface QueuedProposal {
   readonly from: RaftMemberId | null
   /** The connection that waits for the command, or `NO_CONNECTION`. */
   readonly connection: number
-  /** Called if Raft rejects a proposal of the ensemble itself. Those that are repeated anyway have none. */
+  /** Called if Raft rejects a proposal of the ensemble itself. Absent if the proposal is repeated anyway. */
   readonly onRejected?: (() => void) | undefined
 }
 
@@ -83,7 +82,7 @@ export class CommandForwarder {
    * and are not applied yet.
    */
   readonly #pending = new Map<number, number>()
-  /** The *opening* of each connection, which is the command that opens its session, while it is sent but not yet applied. */
+  /** Each connection's *opening* (the command that opens its session), if it is sent but not yet applied. */
   readonly #openings = new Map<number, ZnodeCommand>()
   /** Connections whose command to open a session may have been lost. */
   readonly #lostOpenings = new Set<number>()
@@ -172,7 +171,7 @@ export class CommandForwarder {
     for (const path of paths) this.#proposeOwn({ type: 'reap', path }, { timeWallMs })
   }
 
-  /** Proposes to abort the running `reconfig`. Calls `onRejected` if Raft does not append that. */
+  /** Proposes to abort the running `reconfig`. Calls `onRejected` if Raft does not append the command. */
   abandonReconfig(onRejected: () => void): void {
     this.#proposeOwn({ type: 'abandon-reconfig' }, { onRejected })
   }
@@ -192,8 +191,8 @@ export class CommandForwarder {
   }
 
   /**
-   * Proposes the founding entry, which gives a new ensemble its id and secret. Calls `onRejected` if Raft does
-   * not append it.
+   * Proposes the founding entry, which gives a new ensemble its id and secret. Calls `onRejected` if Raft
+   * does not append it.
    */
   found(ensemble: EnsembleIdentity, onRejected: () => void): void {
     this.#queuedProposals.push({

@@ -22,13 +22,13 @@ import { dueZxidFloor } from './zxid-floor.ts'
 const CONTAINER_CHECK_MS = 60_000
 const RECONFIG_TIMEOUT_MS = 30_000
 /** A follower that lacks the newest membership is told the leader's address every so many ticks. */
-const ADDRESS_TICKS = 10
+const ADDRESS_INTERVAL_TICKS = 10
 
 interface LeaderParts {
   readonly settings: CoordinatorMemberSettings
   readonly environment: CoordinatorMemberEnvironment
   readonly machine: CoordinatorStateMachine
-  readonly sessions: LeaderSessionExpirer
+  readonly sessionExpirer: LeaderSessionExpirer
   readonly forwarder: CommandForwarder
   readonly raftHost: RaftHost
 }
@@ -68,7 +68,7 @@ export class LeaderDuties {
   onTick(nowMs: number): void {
     this.#expiryDue = true
     this.#ticks += 1
-    if (this.#ticks % ADDRESS_TICKS === 0) this.#sendAddress()
+    if (this.#ticks % ADDRESS_INTERVAL_TICKS === 0) this.#sendAddress()
     this.#raiseZxid()
     const { settings, environment, machine, forwarder, raftHost } = this.#parts
     const { containerCheckMs = CONTAINER_CHECK_MS } = settings
@@ -94,7 +94,7 @@ export class LeaderDuties {
     const { role, memberships, self } = this.#parts.raftHost.raft
     if (role.type !== 'leader') return
     const { index, members } = newestMembership(memberships)
-    // A leader that removes itself is only in the membership before.
+    // A leader that removes itself is listed only in the previous membership.
     const own = [...members, ...(memberships.at(-2)?.members ?? [])].find(({ id }) => id === self)
     for (const [follower, { match }] of role.progress)
       if (own !== undefined && match < index)
@@ -108,7 +108,7 @@ export class LeaderDuties {
   onIterationEnd(nowMs: number): void {
     if (this.#expiryDue) {
       this.#expiryDue = false
-      this.#parts.forwarder.expire(this.#parts.sessions.takeExpired(nowMs))
+      this.#parts.forwarder.expire(this.#parts.sessionExpirer.takeExpired(nowMs))
     }
     this.#foundEnsemble()
     this.#changeMembers(nowMs)
@@ -128,7 +128,7 @@ export class LeaderDuties {
     })
   }
 
-  /** Proposes at most one change of the members. Storing their addresses comes first, and a `reconfig` last. */
+  /** Proposes at most one change of the members: their addresses, else an admission, else a `reconfig`. */
   #changeMembers(nowMs: number): void {
     const { settings, machine, forwarder, raftHost } = this.#parts
     const { role, commit, memberships } = raftHost.raft
@@ -153,7 +153,7 @@ export class LeaderDuties {
   /** Returns the membership that admits further directories, if one is due. */
   #nextAdmission(members: readonly RaftMember[]): readonly RaftMember[] | null {
     const { machine, raftHost } = this.#parts
-    // Until the ensemble has its id, a member of another one could not be told from a new one.
+    // Until the ensemble has its id, a member of another ensemble would look like a new member.
     if (machine.ensemble === null) return null
     if (admitsDirectories(members)) return withNextDirectory(raftHost.raft)
     return withKnownDirectories(raftHost.raft, members)

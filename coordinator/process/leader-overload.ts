@@ -1,7 +1,7 @@
-/** A tick is late if the time since the last one is at least `LATE_MS`, and `LATE_INTERVALS` intervals. */
+/** A tick is late if both `LATE_MS` and `LATE_INTERVALS` tick intervals have passed since the last tick. */
 const LATE_MS = 250
 const LATE_INTERVALS = 5
-/** A pause makes one tick late. Overload makes this many in a row late, for at least `OVERLOAD_MS`. */
+/** A leader is overloaded if this many ticks in a row are late, and together last `OVERLOAD_MS` or more. */
 const OVERLOAD_TICKS = 5
 const OVERLOAD_MS = 3000
 /**

@@ -54,6 +54,7 @@ export function buildMemberStatus(source: MemberStatusSource): CoordinatorMember
   }
 }
 
+/** How many of the newest log entries the status lists. The console draws them. */
 const RECENT_TERMS_MAX = 9
 
 function recentTerms({ log }: RaftNodeState): CoordinatorMemberStatus['recentTerms'] {
@@ -85,7 +86,7 @@ function ephemeralCount({ tree }: CoordinatorStateMachine): number {
 }
 
 /** Collects the numbers that ZooKeeper's admin commands (four-letter words such as `srvr`) report. */
-export function collectZookeeperServerStats({
+export function collectZookeeperServerFacts({
   raft,
   machine,
   elections,

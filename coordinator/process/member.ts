@@ -43,7 +43,7 @@ import { LeaderOverloadDetector } from './leader-overload.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import { type CoordinatorPorts, initialRaftMember } from './member-addresses.ts'
 import type { CoordinatorMemberEnvironment, OpenedRaftStorageAndSnapshot } from './member-environment.ts'
-import { buildMemberStatus, collectZookeeperServerStats, type MemberStatusSource } from './member-status.ts'
+import { buildMemberStatus, collectZookeeperServerFacts, type MemberStatusSource } from './member-status.ts'
 import { type CoordinatorMemberSettings, parseMemberNumber } from './options.ts'
 import type {
   CoordinatorMessage,
@@ -61,8 +61,8 @@ const TREE_BYTES_MAX = 512 * 1024 * 1024
 /** How often a coordinator tells the leader which client sessions were active, so that they do not expire. */
 const SESSION_REPORT_INTERVAL_MS = 100
 /**
- * How often a follower dials its leader again at once, after a link broke. One attempt is not enough: the two
- * connections to a dying process break one after the other, and it may still accept a new one in between.
+ * How many times a follower redials its leader at once after a link broke. One attempt is not enough: the two
+ * links to a dying process break one after the other, and the process may accept a new one in between.
  */
 const REDIALS_MAX = 4
 
@@ -102,7 +102,7 @@ export class CoordinatorMember {
    */
   #leaderlessSinceMs: number | null = null
   #sessionsReportedAtMs = 0
-  /** How often we have dialled the leader again since its last payload. */
+  /** How many times we have dialled the leader again since its last payload. */
   #redials = 0
   /**
    * Requests for a linearizable read that failed because no Raft leader confirmed them. They are retried at
@@ -166,7 +166,7 @@ export class CoordinatorMember {
       settings,
       environment,
       machine: this.#machine,
-      sessions: this.#sessionExpirer,
+      sessionExpirer: this.#sessionExpirer,
       forwarder: this.#forwarder,
       raftHost: this.#raftHost,
     })
@@ -232,7 +232,7 @@ export class CoordinatorMember {
   }
 
   /**
-   * An ensemble id is empty while a coordinator does not know it yet.
+   * Checks the sender of a payload. An ensemble id is empty while a coordinator does not know it yet.
    * @throws {FrameError} if the sender cannot belong to this ensemble.
    */
   #checkSender(
@@ -247,7 +247,7 @@ export class CoordinatorMember {
     // have not received yet. A coordinator that is joining has no ensemble id yet, so it accepts any sender.
     const mayBeUnknownMember =
       ownEnsembleId === '' ? this.#settings.joins === true : ensembleId === ownEnsembleId
-    // A founder that was removed and emptied is told of this ensemble, so that it founds no other.
+    // Accept a removed founder. If it has lost its data, our greeting stops it from founding a new ensemble.
     const isFormerMember = ownEnsembleId !== '' && this.#settings.members.some(({ id }) => id === from)
     if (!isMember && !mayBeUnknownMember && !isFormerMember)
       throw new FrameError('it is not a member of this ensemble')
@@ -309,7 +309,7 @@ export class CoordinatorMember {
     }
   }
 
-  /** The storage reports: every write up to this one would survive a power cut. */
+  /** Called by the storage when every write up to this one would survive a power cut. */
   onDurable(write: DiskWriteId): void {
     this.#raftHost.onDurable(write)
   }
@@ -322,13 +322,13 @@ export class CoordinatorMember {
     if (nowMs - this.#sessionsReportedAtMs >= SESSION_REPORT_INTERVAL_MS) {
       this.#sessionsReportedAtMs = nowMs
       this.#reportActiveSessions(nowMs)
-      // A member of an existing ensemble answers, so that two emptied members do not found a second one.
+      // Ask whether an ensemble exists already, so that two members with lost data do not found another one.
       if (this.#admission.mayFound)
         for (const peer of otherVoters(this.raft)) this.#environment.peers.send(peer, GREETING)
     }
     this.#disconnectClientsIfLeaderless(nowMs)
     this.#duties.onTick(nowMs)
-    if (this.#overload.onTick(nowMs, this.#leader === this.#self)) this.#handOverBecauseOverloaded()
+    if (this.#overload.onTick(nowMs, this.leads)) this.#handOverBecauseOverloaded()
     this.#scheduleIterationEnd()
   }
 
@@ -481,8 +481,8 @@ export class CoordinatorMember {
   }
 
   /**
-   * Binds the data directory to this ensemble, and gives it the format of the cluster in the tree. Fails if it
-   * belongs to another ensemble, because their data must never mix.
+   * Binds the data directory to this ensemble, and raises its format as the cluster's options require. Fails
+   * if the directory belongs to another ensemble, because the data of two ensembles must never mix.
    */
   #updateIdentity(): void {
     const { identity } = this.#environment
@@ -539,7 +539,7 @@ export class CoordinatorMember {
     isPasswordOf: (session, password) =>
       this.#environment.secrets.isPasswordOf(this.#ensemble, session, password),
     view: () => ({
-      facts: collectZookeeperServerStats(this.#statusSource),
+      facts: collectZookeeperServerFacts(this.#statusSource),
       processFacts: this.#environment.processFacts ?? EMPTY_PROCESS_FACTS,
       sessions: [...this.#machine.tree.sessions.values()],
       watches: this.#watches,

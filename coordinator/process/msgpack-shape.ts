@@ -67,7 +67,8 @@ export function checkMsgpackShape(payload: Uint8Array): void {
     const typeByte = readUint(1)
     const count = arrayLength(typeByte, readUint)
     if (count === null) {
-      const bytes = bytesToSkip(typeByte, readUint) // also advances `offset` past a length prefix
+      // These are two statements, because `bytesToSkip` itself advances `offset` past a length prefix.
+      const bytes = bytesToSkip(typeByte, readUint)
       offset += bytes
     } else {
       items += count

@@ -2,30 +2,30 @@
  * Turns the data of one coordinator into a new ensemble with that coordinator as its only member. An operator
  * uses this after a majority is permanently lost. The coordinator must be stopped.
  *
- * Its whole log is treated as committed, because any entry may have been. Entries that only the lost members
- * had are lost. The ensemble gets a new id and secret, so a lost member that returns is ignored, and no
- * session is valid in both ensembles.
+ * Its whole log is treated as committed, because any entry may have been committed. Entries that only the
+ * lost members had are lost. The ensemble gets a new id and secret, so a lost member that returns is ignored,
+ * and no session is valid in both ensembles.
  */
+
 import { existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
+import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
+import { ANY_VERSION, CREATE_FLAGS } from '../../protocol/zookeeper/ops.ts'
 import { openDataDirectory } from '../../storage/directory/data-directory.ts'
 import { IDENTITY_FILE } from '../../storage/directory/directory-identity.ts'
 import { admitsDirectories } from '../raft/directories.ts'
 import type { LogEntry } from '../raft/entry.ts'
 import { asDiskWriteId, asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 import { encodeMembership, type RaftMember } from '../raft/membership.ts'
-import { encodeZnodeCommand, type ZnodeCommandOp } from '../znodes/command.ts'
+import { encodeZnodeCommand, NO_SESSION, type ZnodeCommandOp } from '../znodes/command.ts'
 import { parentPath } from '../znodes/paths.ts'
 import { znodeAt } from '../znodes/tree.ts'
-import { ANY_VERSION } from '../znodes/writes.ts'
 import { NODEJS_ENSEMBLE_CRYPTO } from './ensemble-crypto.ts'
 import { parseMemberNumber } from './options.ts'
 import { openRaftWal } from './raft-wal.ts'
 import { SnapshotFiles, type StoredSnapshot } from './snapshot-files.ts'
 import { CoordinatorStateMachine } from './state-machine.ts'
 
-const NO_SESSION = 0n
 /** Any value would do, because no session expires while the coordinator is stopped. */
 const EDIT_SESSION_TIMEOUT_MS = 1000
 
@@ -42,6 +42,7 @@ interface NewEnsemble {
   readonly member: RaftMember
   /** The other members of the old ensemble. Their messages are ignored from now on. */
   readonly left: readonly string[]
+  /** The number of znodes in the tree. */
   readonly znodes: number
 }
 
@@ -79,7 +80,7 @@ export async function createEnsembleFromDataDirectory(options: NewEnsembleOption
       snapshots.newest,
     )
     try {
-      const state = new OfflineState(parseMemberNumber(id), stored.hardState.term + 1)
+      const state = new OfflineState({ memberNumber: parseMemberNumber(id), term: stored.hardState.term + 1 })
       state.replay(snapshot, stored.entries)
       const { member, left, ensemble } = await makeSoleMember(state, { ...options, dataId: data.dataId })
 
@@ -130,11 +131,11 @@ async function makeSoleMember(
 /** The state machine of a stopped coordinator. Entries are applied to it directly, without Raft. */
 class OfflineState {
   readonly machine = new CoordinatorStateMachine()
-  readonly #member: number
+  readonly #memberNumber: number
   readonly #term: number
 
-  constructor(member: number, term: number) {
-    this.#member = member
+  constructor({ memberNumber, term }: { memberNumber: number; term: number }) {
+    this.#memberNumber = memberNumber
     this.#term = term
   }
 
@@ -153,7 +154,7 @@ class OfflineState {
   async edit(work: (tree: OfflineZnodeTree) => Promise<void>): Promise<void> {
     const { machine } = this
     // No real connection has this number.
-    const owner = { member: this.#member, connection: Number.MAX_SAFE_INTEGER }
+    const owner = { member: this.#memberNumber, connection: Number.MAX_SAFE_INTEGER }
     let session: bigint = NO_SESSION
     let order = 0
     const run = (op: ZnodeCommandOp) =>
@@ -176,7 +177,7 @@ class OfflineState {
             ? { type: 'setData', path, data, version: ANY_VERSION }
             : { type: 'create', path, data, acl, flags: CREATE_FLAGS.persistent },
         ).result
-        if (err !== 0) throw new Error(`${path} could not be written: ZooKeeper's error ${err}`)
+        if (err !== ZK_ERRORS.Ok) throw new Error(`${path} could not be written: ZooKeeper's error ${err}`)
       },
     })
     run({ type: 'closeSession' })

@@ -57,7 +57,7 @@ export interface CoordinatorMemberSettings {
    * once. 0 means no limit. Default: 60.
    */
   readonly maxClientConnections?: number
-  /** Limits on the connections from outside the cluster. Default: as many as a process with plenty of file descriptors allows. */
+  /** Limits on the connections from outside the cluster. Default: `DEFAULT_OUTSIDE_CONNECTION_BOUNDS`. */
   readonly outsideConnections?: OutsideConnectionBounds
   /**
    * ZooKeeper's `jute.maxbuffer`: the maximum size of a packet. A larger packet closes its connection. At
@@ -80,7 +80,7 @@ export interface CoordinatorMemberSettings {
   readonly trusted?: readonly AclIdentity[]
   /** Checks a user's ticket, which gives an admin the `trusted` identities. Default: all are refused. */
   readonly checkTicket?: (login: string) => TicketVerdict
-  /** Is told the verdict of each login with a ticket, for the metrics. */
+  /** Called with the verdict of each login with a ticket, for the metrics. */
   readonly onTicketLogin?: (verdict: TicketVerdict) => void
   /**
    * Whether only `trusted` clients get a session, unless the cluster's settings admit applications. Default:
@@ -139,8 +139,8 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
   /** Where this member listens. Default: at its host and ports in `members`. Port 0 picks a free port. */
   readonly binding?: Binding
   /**
-   * Whether members have moved. Each is then dialled at its address in `members`, until the log changes its
-   * address. Raft's safety does not depend on addresses, because every link checks the peer's id.
+   * Whether the addresses in `members` are newer than those in the log. Each is then used until the log
+   * changes that member's address. This is safe, because every link checks the peer's id.
    */
   readonly haveMembersMoved?: boolean
   /** Returns the port of this process's http listener, which `envi` reports. Default: none is reported. */
@@ -158,8 +158,7 @@ export interface CoordinatorOptions extends CoordinatorMemberSettings {
    */
   readonly fsync?: FsyncPolicy
   /**
-   * The disk failed, or its content can no longer be trusted: this member has stopped taking part. Called
-   * once.
+   * Called once, when this member stops taking part because its disk has failed or cannot be trusted.
    */
   readonly onFailure?: (error: Error) => void
   /** Called when the role changes, with the Raft term in which this member leads, or null if it does not. */

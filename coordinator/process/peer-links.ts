@@ -1,5 +1,5 @@
 /**
- * Batches the messages to other coordinators. At the end of an event loop iteration, each of them gets one
+ * Batches the messages to other coordinators. At the end of an event loop iteration, each peer gets one
  * payload, or several if one would be too large.
  */
 

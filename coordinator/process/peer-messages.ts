@@ -2,6 +2,7 @@
 import { Unpackr } from 'msgpackr'
 import { encodePlainData } from '../../protocol/codec/plain-data.ts'
 import { FrameError } from '../../protocol/frame.ts'
+import { unreachable } from '../../protocol/invariants.ts'
 import { type RaftMessage, raftMessageFromArray, raftMessageToArray } from '../raft/messages.ts'
 import { checkMsgpackShape } from './msgpack-shape.ts'
 
@@ -13,8 +14,8 @@ export type CoordinatorMessage =
    */
   | { readonly type: 'forward'; readonly command: Uint8Array }
   /**
-   * Tells a coordinator that a command that it forwarded was not added to the Raft log. `connection` is the
-   * number of that coordinator's client connection that sent the command.
+   * Tells a follower that its forwarded command was not added to the Raft log. `connection` is the number
+   * of the client connection on which the follower received the command.
    */
   | { readonly type: 'rejected'; readonly connection: number }
   /** Tells the leader which sessions were active since the last such message. */
@@ -25,6 +26,7 @@ export type CoordinatorMessage =
 /** Message codes. Raft's own messages have lower codes. */
 const CODES = { forward: 100, rejected: 101, heard: 102, address: 103 } as const
 
+const SESSION_ID_BYTES = BigInt64Array.BYTES_PER_ELEMENT
 const NO_SESSIONS = new Uint8Array(0)
 
 const unpackr = new Unpackr({ useRecords: false, int64AsType: 'number', copyBuffers: true })
@@ -42,21 +44,23 @@ export function coordinatorMessageToArray(message: CoordinatorMessage): unknown[
       return [CODES.heard, new Uint8Array(BigInt64Array.from(message.sessions).buffer)]
     case 'address':
       return [CODES.address, message.address]
+    default:
+      return unreachable(message)
   }
 }
 
 /** The ids of the data directories at both ends of a payload (admission.ts). */
 export interface PayloadDirectories {
   readonly sender: string
-  /** The receiver's directory in the sender's log, as `admittedDirectory` returns it. */
+  /** The directory that the sender's log admits for the receiver, as `admittedDirectory` returns it. */
   readonly receiver: string | null
 }
 
 /** The part of a payload that says who sends it. */
 export interface CoordinatorPayloadHeader {
   /**
-   * The sender's ensemble id, or empty if it does not know it yet. Payloads from another ensemble must be
-   * ignored.
+   * The sender's ensemble id, or empty if the sender does not know the id yet. Payloads from another
+   * ensemble must be ignored.
    */
   readonly ensembleId: string
   /** A sender that leaves this out is not admitted. */
@@ -78,11 +82,11 @@ export function encodeCoordinatorMessageBatch(
   directories?: PayloadDirectories,
 ): Uint8Array {
   if (directories === undefined) return encodePlainData([ensembleId, ...arrays])
-  const header = [CODES.heard, NO_SESSIONS, directories.sender, directories.receiver]
-  return encodePlainData([ensembleId, header, ...arrays])
+  const emptyHeard = [CODES.heard, NO_SESSIONS, directories.sender, directories.receiver]
+  return encodePlainData([ensembleId, emptyHeard, ...arrays])
 }
 
-/** @throws {FrameError} not a payload of a coordinator. */
+/** @throws {FrameError} if the bytes are not a payload of a coordinator. */
 export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorMessageBatch {
   // Use a plain Uint8Array. msgpackr returns bytes in the class of its input, and the callers do not expect a
   // Buffer.
@@ -98,24 +102,24 @@ export function decodeCoordinatorMessageBatch(payload: Uint8Array): CoordinatorM
   if (typeof ensembleId !== 'string')
     throw new FrameError('a payload must be an array that begins with a name')
   const directories = directoriesIn(rest[0])
-  if (directories === null) return { ensembleId, messages: rest.map(fromWireArray) }
-  return { ensembleId, directories, messages: rest.slice(1).map(fromWireArray) }
+  if (directories === null) return { ensembleId, messages: rest.map(messageFromArray) }
+  return { ensembleId, directories, messages: rest.slice(1).map(messageFromArray) }
 }
 
 function directoriesIn(array: unknown): PayloadDirectories | null {
   const [code, sessions, sender, receiver] = Array.isArray(array) ? array : []
-  const isGreeting = code === CODES.heard && sessions instanceof Uint8Array && sessions.length === 0
-  if (!isGreeting || typeof sender !== 'string' || sender === '') return null
+  const isEmptyHeard = code === CODES.heard && sessions instanceof Uint8Array && sessions.length === 0
+  if (!isEmptyHeard || typeof sender !== 'string' || sender === '') return null
   return receiver === null || typeof receiver === 'string' ? { sender, receiver } : null
 }
 
-/** Ignores further items of the array, which are fields of a later release. */
-function fromWireArray(array: unknown): CoordinatorMessage {
+/** Decodes one message. Extra items of the array are fields of a later release, and are ignored. */
+function messageFromArray(array: unknown): CoordinatorMessage {
   const [code, value] = Array.isArray(array) ? array : []
   if (code === CODES.address && typeof value === 'string') return { type: 'address', address: value }
   if (code === CODES.forward && value instanceof Uint8Array) return { type: 'forward', command: value }
   if (code === CODES.rejected && Number.isSafeInteger(value)) return { type: 'rejected', connection: value }
-  if (code === CODES.heard && value instanceof Uint8Array && value.length % 8 === 0) {
+  if (code === CODES.heard && value instanceof Uint8Array && value.length % SESSION_ID_BYTES === 0) {
     return { type: 'heard', sessions: [...new BigInt64Array(value.slice().buffer)] }
   }
   const message = raftMessageFromArray(array)

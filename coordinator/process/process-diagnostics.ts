@@ -14,12 +14,13 @@ import type { NameValuePairs, ProcessFacts } from '../zookeeper/server-view.ts'
 import { zookeeperListenerLimits } from './listener-limits.ts'
 import { type CoordinatorOptions, type EnsembleMember, findOwnMember, parseMemberNumber } from './options.ts'
 
+const walPath = ({ data }: CoordinatorOptions) => join(data.path, 'wal')
+const snapshotsPath = ({ data }: CoordinatorOptions) => join(data.path, 'snapshots')
+
 export function collectProcessDiagnostics(
   options: CoordinatorOptions,
   { clientPort, isDamaged }: { readonly clientPort: () => number; readonly isDamaged: () => boolean },
 ): ProcessFacts {
-  const walPath = join(options.data.path, 'wal')
-  const snapshotsPath = join(options.data.path, 'snapshots')
   return {
     configuration: () => configurationOf(options, clientPort()),
     environment: () => [
@@ -38,13 +39,13 @@ export function collectProcessDiagnostics(
       ['os.memory.max', `${megabytes(os.totalmem())}MB`],
       ['process.memory', `${megabytes(residentBytes())}MB`],
     ],
-    dataBytes: () => bytesIn(snapshotsPath),
-    logBytes: () => bytesIn(walPath),
+    dataBytes: () => bytesIn(snapshotsPath(options)),
+    logBytes: () => bytesIn(walPath(options)),
     fileDescriptors,
   }
 }
 
-/** The number of open file descriptors and their limit, as Linux reports them. */
+/** The number of open file descriptors and their limit, or null on a system without `/proc`. */
 function fileDescriptors(): { readonly open: number; readonly max: number } | null {
   const open = namesIn('/proc/self/fd').length
   return open === 0 ? null : { open, max: DESCRIPTORS_MAX ?? 0 }
@@ -52,13 +53,12 @@ function fileDescriptors(): { readonly open: number; readonly max: number } | nu
 
 function configurationOf(options: CoordinatorOptions, clientPort: number): NameValuePairs {
   const { sessionTimeout, maxClientConnections, packetBytesMax, tickMs } = zookeeperListenerLimits(options)
-  const { path } = options.data
   return [
     ['clientPort', clientPort],
-    ['dataDir', join(path, 'snapshots')],
-    ['dataDirSize', bytesIn(join(path, 'snapshots'))],
-    ['dataLogDir', join(path, 'wal')],
-    ['dataLogSize', bytesIn(join(path, 'wal'))],
+    ['dataDir', snapshotsPath(options)],
+    ['dataDirSize', bytesIn(snapshotsPath(options))],
+    ['dataLogDir', walPath(options)],
+    ['dataLogSize', bytesIn(walPath(options))],
     ['tickTime', tickMs],
     ['maxClientCnxns', maxClientConnections],
     ['minSessionTimeout', sessionTimeout.minMs],

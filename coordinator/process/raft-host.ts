@@ -85,10 +85,11 @@ export interface RaftHostCallbacks {
 interface RaftHostOptions {
   readonly self: RaftMemberId
   readonly voters: readonly RaftMemberId[]
-  /** The id of our data directory, and `voters` with their addresses. Default: none is admitted. */
+  /** The id of our data directory. Without it, a new ensemble admits no directories (raft/directories.ts). */
   readonly directory?: string
+  /** The `voters` with their addresses. */
   readonly founders?: readonly RaftMember[]
-  /** The list of coordinators that was stored with the snapshot, or null if there is none. */
+  /** The membership that was stored with the snapshot, or null if there is none. */
   readonly membership: Membership | null
   readonly limits: Partial<RaftLimits>
   /** Whether the leader sends each new commit index at once. Default: true. */
@@ -122,7 +123,7 @@ export class RaftHost implements RaftOutbox {
    * iteration.
    */
   #reads: ReadIndexRequestId[] = []
-  #stopped = false
+  #isStopped = false
 
   constructor(options: RaftHostOptions) {
     this.#storage = options.storage
@@ -146,22 +147,22 @@ export class RaftHost implements RaftOutbox {
   }
 
   stop(): void {
-    this.#stopped = true
+    this.#isStopped = true
   }
 
   get isStopped(): boolean {
-    return this.#stopped
+    return this.#isStopped
   }
 
   step(event: RaftEvent): void {
-    if (!this.#stopped) step(this.raft, event, this)
+    if (!this.#isStopped) step(this.raft, event, this)
   }
 
   propose(commands: readonly RaftProposal[]): void {
     if (commands.length > 0) this.step({ type: 'propose', commands })
   }
 
-  /** Proposes a new list of members. Check `raft.memberships` to see whether it was accepted. */
+  /** Proposes a new membership. Check `raft.memberships` to see whether it was accepted. */
   changeMembership(members: readonly RaftMember[]): void {
     this.step({ type: 'change-membership', id: MEMBERSHIP_PROPOSAL_ID, members })
   }
@@ -176,7 +177,7 @@ export class RaftHost implements RaftOutbox {
   }
 
   onDurable(write: DiskWriteId): void {
-    if (this.#stopped) return
+    if (this.#isStopped) return
     this.#messages.onDurable(write)
     this.step({ type: 'durable', write })
     this.#callbacks.scheduleIterationEnd()
@@ -229,8 +230,8 @@ export class RaftHost implements RaftOutbox {
   }
 
   /**
-   * Stores the leader's snapshot on disk first, and only then deletes the log that it replaces. A crash between
-   * the two steps is harmless.
+   * Stores the leader's snapshot on disk first, and only then deletes the log that it replaces. A crash
+   * between the two steps is harmless.
    */
   installSnapshot(chunk: SnapshotChunkFromDisk, write: DiskWriteId): void {
     const payload = this.#stage(chunk)
@@ -239,7 +240,7 @@ export class RaftHost implements RaftOutbox {
     this.#storage.installed(write, chunk.meta)
   }
 
-  /** @returns the whole snapshot, if this chunk was the last one. */
+  /** Stores a chunk. Returns the snapshot's payload if this chunk was the last one, and otherwise null. */
   #stage(chunk: SnapshotChunkFromDisk): Uint8Array | null {
     return this.#stopOnDiskError(() => {
       this.#snapshots.stage(chunk)
@@ -253,11 +254,11 @@ export class RaftHost implements RaftOutbox {
    * acknowledged.
    */
   #stopOnDiskError<Result>(access: () => Result | null): Result | null {
-    if (this.#stopped) return null
+    if (this.#isStopped) return null
     try {
       return access()
     } catch (error) {
-      this.#stopped = true
+      this.#isStopped = true
       this.#callbacks.failed(asError(error))
       return null
     }
@@ -265,7 +266,7 @@ export class RaftHost implements RaftOutbox {
 
   /** Compacts the log, after this member's own snapshot has become durable. */
   onCompacted(meta: SnapshotMeta): void {
-    if (this.#stopped) return
+    if (this.#isStopped) return
     this.#storage.compacted(meta)
     this.step({ type: 'compacted', meta })
   }

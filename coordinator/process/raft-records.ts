@@ -3,6 +3,7 @@
  * and vote) or of the Raft log. A restart replays them in order.
  */
 
+import { unreachable } from '../../protocol/invariants.ts'
 import type { LogEntry, SnapshotMeta } from '../raft/entry.ts'
 import type { HardState } from '../raft/events.ts'
 import type { LogIndex } from '../raft/ids.ts'
@@ -11,7 +12,7 @@ import { asLogIndex, asRaftMemberId, asTerm } from '../raft/ids.ts'
 export type RaftRecord =
   | { readonly type: 'hard-state'; readonly hardState: HardState }
   | { readonly type: 'entry'; readonly entry: LogEntry }
-  /** This index and all after it are dropped. */
+  /** The entry at index `from` and all later entries are dropped. */
   | { readonly type: 'truncate'; readonly from: LogIndex }
   /** A snapshot from the leader has replaced the whole log. */
   | { readonly type: 'installed'; readonly meta: SnapshotMeta }
@@ -45,6 +46,8 @@ export function encodeRaftRecordPayload(record: RaftRecord): Uint8Array {
     case 'installed':
     case 'compacted':
       return encodePayload(record.meta.lastIndex, record.meta.lastTerm, EMPTY)
+    default:
+      return unreachable(record)
   }
 }
 
@@ -53,7 +56,7 @@ export function decodeRaftRecord(type: number, payload: Uint8Array): RaftRecord 
   if (payload.length < NUMBERS_BYTES) return null
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   const first = view.getFloat64(0)
-  const second = view.getFloat64(8)
+  const second = view.getFloat64(FLOAT64_BYTES)
   const rest = payload.subarray(NUMBERS_BYTES)
   const meta: SnapshotMeta = { lastIndex: asLogIndex(first), lastTerm: asTerm(second) }
   switch (type) {
@@ -79,9 +82,10 @@ export function decodeRaftRecord(type: number, payload: Uint8Array): RaftRecord 
   }
 }
 
-const NUMBERS_BYTES = 16
-const numberBytes = new Uint8Array(NUMBERS_BYTES)
-const numbers = new DataView(numberBytes.buffer)
+const FLOAT64_BYTES = 8
+const NUMBERS_BYTES = 2 * FLOAT64_BYTES
+const scratch = new Uint8Array(NUMBERS_BYTES)
+const scratchView = new DataView(scratch.buffer)
 const EMPTY = new Uint8Array(0)
 const COMMAND_MARKER = 1
 const encoder = new TextEncoder()
@@ -89,10 +93,10 @@ const decoder = new TextDecoder()
 
 /** Every payload is two big-endian float64 numbers followed by `rest`. An unused number is 0. */
 function encodePayload(first: number, second: number, rest: Uint8Array): Uint8Array {
-  numbers.setFloat64(0, first)
-  numbers.setFloat64(8, second)
+  scratchView.setFloat64(0, first)
+  scratchView.setFloat64(FLOAT64_BYTES, second)
   const bytes = new Uint8Array(NUMBERS_BYTES + rest.length)
-  bytes.set(numberBytes)
+  bytes.set(scratch)
   bytes.set(rest, NUMBERS_BYTES)
   return bytes
 }

@@ -23,8 +23,8 @@ export interface RaftRecordLog {
    */
   append(type: number, payload: Uint8Array): number
   /**
-   * Appends consecutive entries in fewer records than one for each. A restart must get them as single `entry`
-   * records, which may share a position.
+   * Appends consecutive entries, and may pack several into one record. After a restart, the log must replay
+   * one `entry` record for each of them. These records may share a position.
    */
   appendEntries?(entries: readonly LogEntry[]): void
   /** Records below this position are no longer needed. */
@@ -53,12 +53,12 @@ export class RaftStorage {
   #hardState: HardState = EMPTY_HARD_STATE
   /**
    * Where each range of Raft entries is stored in the write-ahead log, in ascending order. This shows which
-   * records can be deleted after a snapshot: those before the first range that is still needed.
+   * records can be dropped after a snapshot: those before the first range that is still needed.
    */
   #ranges: EntryRange[] = []
   /** Writes that are not reported durable yet. */
   #writes: { readonly write: DiskWriteId; readonly position: number }[] = []
-  /** The entries to drop once the records that replace them are durable. */
+  /** The entries up to `upTo` are dropped once the record at `afterPosition` is durable. */
   #pendingDrop: { readonly afterPosition: number; readonly upTo: LogIndex } | null = null
 
   private constructor(log: RaftRecordLog, logName: string) {
@@ -99,16 +99,16 @@ export class RaftStorage {
           this.#recoverEntry(entries, record.entry, position)
           break
         case 'truncate':
-          truncate(entries, record.from)
+          truncateEntries(entries, record.from)
           this.#truncateRanges(record.from)
           break
         case 'installed':
           entries.length = 0
           this.#ranges = []
-          requiredSnapshot = newer(requiredSnapshot, record.meta)
+          requiredSnapshot = newerSnapshot(requiredSnapshot, record.meta)
           break
         case 'compacted':
-          requiredSnapshot = newer(requiredSnapshot, record.meta)
+          requiredSnapshot = newerSnapshot(requiredSnapshot, record.meta)
           break
       }
     }
@@ -175,7 +175,7 @@ export class RaftStorage {
 
   /**
    * Appends the whole state again: the snapshot's position, term and vote, and the entries after the
-   * snapshot. The log must put these records in the place of all earlier ones, in one atomic step.
+   * snapshot. The log must replace all earlier records with these, in one atomic step.
    */
   restate(meta: SnapshotMeta, entries: readonly LogEntry[]): void {
     this.#ranges = []
@@ -185,8 +185,8 @@ export class RaftStorage {
   }
 
   /**
-   * Schedules the deletion of the log records that a snapshot covers. Those records may include the only copy
-   * of Raft's term and vote, so both are written again first. Nothing is deleted until that new record is
+   * Schedules the drop of the log records that a snapshot covers. Those records may include the only copy
+   * of Raft's term and vote, so both are written again first. Nothing is dropped until that new record is
    * durable. By then every earlier truncation is durable too, so a restart cannot bring truncated entries
    * back.
    */
@@ -225,8 +225,8 @@ export class RaftStorage {
   }
 }
 
-const newer = (a: SnapshotMeta, b: SnapshotMeta): SnapshotMeta => (b.lastIndex > a.lastIndex ? b : a)
+const newerSnapshot = (a: SnapshotMeta, b: SnapshotMeta): SnapshotMeta => (b.lastIndex > a.lastIndex ? b : a)
 
-function truncate(entries: LogEntry[], from: LogIndex): void {
+function truncateEntries(entries: LogEntry[], from: LogIndex): void {
   while ((entries.at(-1)?.index ?? 0) >= from) entries.pop()
 }

@@ -11,7 +11,8 @@ interface RaftWalOptions {
   readonly fsync: FsyncPolicy
   readonly segmentBytesMax?: number
   /**
-   * Every write up to this one would survive a power cut. Never called from inside a method of the storage.
+   * Reports that every write up to `write` would survive a power cut. It is never called from inside a
+   * method of the storage.
    */
   readonly onDurable: (write: DiskWriteId) => void
   readonly onFailure: (error: Error) => void
@@ -23,7 +24,7 @@ interface RaftWalOptions {
  * Opens a member's Raft storage on files and reads what it holds.
  *
  * @param newestSnapshot - the newest snapshot file on disk, to check the log against.
- * @returns the storage, and the log beneath it, for the caller to close.
+ * @returns the storage, the state that it holds, and its write-ahead log, which the caller must close.
  * @throws {WalCorruptError} if the log is corrupt, or there is a gap between the snapshot and the log.
  * @throws {WalForeignError} if the log belongs to another member.
  */

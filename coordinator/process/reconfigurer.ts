@@ -15,10 +15,10 @@ type ReconfigStep =
   /** Abandon the `reconfig`, because the requested members are not available. */
   | { readonly type: 'abandon' }
 
-/** The members that the `reconfig` requests, and those of the newest membership. */
+/** The members that the `reconfig` requests (`goal`), and those of the newest membership (`current`). */
 interface MemberLists {
   readonly goal: readonly RaftMember[]
-  readonly present: readonly RaftMember[]
+  readonly current: readonly RaftMember[]
 }
 
 /**
@@ -29,22 +29,22 @@ const CATCH_UP_MS = 500
 
 export class EnsembleReconfigurer {
   /**
-   * A change is abandoned after this time. That happens if a new member does not catch up, or if too few voters
-   * would be reachable after a removal.
+   * A `reconfig` is abandoned after this time. That happens if a new member does not catch up, or if too few
+   * voters would be reachable after a removal.
    */
   readonly #timeoutMs: number
   /** The members that the running `reconfig` requests, as rows of `/zookeeper/config`. */
   #goalText: string | null = null
-  /** The term in which this leader took up `#goalText`. Its proposals of earlier terms may be lost. */
+  /** The term in which this leader began to work on the goal. Its proposals of earlier terms may be lost. */
   #goalTerm = 0
-  #sinceMs = 0
-  #abandoned = false
+  #goalSinceMs = 0
+  #isAbandoned = false
   /**
    * The voter that is to be removed next, and the leader's heartbeat round at the time of that decision.
    * Replies to later rounds prove that the remaining voters are alive.
    */
   #pendingRemoval: { readonly id: RaftMemberId; readonly term: number; readonly round: number } | null = null
-  /** The last Raft membership in which `#correctElectionPorts` found no port to correct. It is not checked again. */
+  /** The last membership in which `#correctElectionPorts` found nothing to correct. */
   #checkedMembership: Membership | null = null
   readonly #catchUpTests = new Map<
     RaftMemberId,
@@ -58,35 +58,35 @@ export class EnsembleReconfigurer {
   /**
    * Returns what the leader should do now, if anything. Call it often.
    *
-   * @param goalText - the members that the running `reconfig` requests. If it is null, none is running, and
-   * the only possible step corrects the election ports that an earlier one has left.
+   * @param goalText - the members that the running `reconfig` requests. If it is null, no `reconfig` is
+   * running, and the only possible step is to correct election ports.
    */
   next(raft: RaftNodeState, goalText: string | null, nowMs: number): ReconfigStep | null {
     const { role, memberships } = raft
-    const current = newestMembership(memberships)
+    const membership = newestMembership(memberships)
     if (goalText === null || role.type !== 'leader') {
       this.#forgetGoal()
       return role.type === 'leader' && mayChangeMembers(raft, role)
-        ? this.#correctElectionPorts(current)
+        ? this.#correctElectionPorts(membership)
         : null
     }
     if (this.#goalText !== goalText || this.#goalTerm !== raft.term) {
       this.#goalText = goalText
       this.#goalTerm = raft.term
-      this.#sinceMs = nowMs
-      this.#abandoned = false
+      this.#goalSinceMs = nowMs
+      this.#isAbandoned = false
     }
-    if (this.#abandoned) return null
+    if (this.#isAbandoned) return null
     if (!mayChangeMembers(raft, role)) return null
-    const goal = (parseEnsembleRows(goalText) ?? []).map((row) => rowToRaftMember(row, current.members))
-    const step = this.#step(raft, role, { goal, present: current.members }, nowMs)
-    this.#abandoned = step?.type === 'abandon'
+    const goal = (parseEnsembleRows(goalText) ?? []).map((row) => rowToRaftMember(row, membership.members))
+    const step = this.#stepTowardsGoal(raft, role, { goal, current: membership.members }, nowMs)
+    this.#isAbandoned = step?.type === 'abandon'
     return step
   }
 
   /**
-   * Handles the end of the running `reconfig`. An equal one may be applied before the next call of `next`,
-   * which could not tell the two apart by their members.
+   * Handles the end of the running `reconfig`. Another `reconfig` with the same goal may begin before `next`
+   * is called again. Without this call, `next` would mistake it for the old one.
    */
   onReconfigEnded(): void {
     this.#forgetGoal()
@@ -98,38 +98,38 @@ export class EnsembleReconfigurer {
     this.#catchUpTests.clear()
   }
 
-  /** Handles that Raft has rejected the step `abandon`, so that `next` decides again. */
+  /** Lets `next` decide again, because Raft has rejected the proposal to abandon the `reconfig`. */
   onAbandonRejected(): void {
-    this.#abandoned = false
+    this.#isAbandoned = false
   }
 
   /**
    * A `reconfig` may give a member an election port equal to its peer port. This method proposes corrected
    * addresses. They go through the Raft log, so that all coordinators report the same addresses.
    */
-  #correctElectionPorts(current: Membership): ReconfigStep | null {
-    if (current === this.#checkedMembership) return null
-    const members = withDistinctElectionPorts(current.members)
+  #correctElectionPorts(membership: Membership): ReconfigStep | null {
+    if (membership === this.#checkedMembership) return null
+    const members = withDistinctElectionPorts(membership.members)
     if (members !== null) return { type: 'change', members }
-    this.#checkedMembership = current
+    this.#checkedMembership = membership
     return null
   }
 
-  #step(
+  #stepTowardsGoal(
     raft: RaftNodeState,
     leader: LeaderState,
-    { goal, present }: MemberLists,
+    { goal, current }: MemberLists,
     nowMs: number,
   ): ReconfigStep | null {
-    const prepared = withLearners(present, goal)
-    if (!areSameMembers(prepared, present)) return { type: 'change', members: prepared }
-    const futureVoters = present.filter(({ id, voter }) => !voter && isVoterIn(goal, id))
+    const prepared = withLearners(current, goal)
+    if (!areSameMembers(prepared, current)) return { type: 'change', members: prepared }
+    const futureVoters = current.filter(({ id, voter }) => !voter && isVoterIn(goal, id))
     for (const learner of futureVoters) {
       const hasCaughtUp = this.#advanceCatchUpTest(raft, leader, learner.id, nowMs)
-      if (hasCaughtUp) return { type: 'change', members: replaceMember(present, { ...learner, voter: true }) }
+      if (hasCaughtUp) return { type: 'change', members: replaceMember(current, { ...learner, voter: true }) }
     }
     if (futureVoters.length > 0) return this.#abandonIfOverdue(nowMs)
-    return this.#removeVoter(raft, leader, { goal, present }, nowMs)
+    return this.#removeVoter(raft, leader, { goal, current }, nowMs)
   }
 
   /**
@@ -139,10 +139,10 @@ export class EnsembleReconfigurer {
   #removeVoter(
     raft: RaftNodeState,
     leader: LeaderState,
-    { goal, present }: MemberLists,
+    { goal, current }: MemberLists,
     nowMs: number,
   ): ReconfigStep | null {
-    const leaving = present.filter(({ id, voter }) => voter && !isVoterIn(goal, id))
+    const leaving = current.filter(({ id, voter }) => voter && !isVoterIn(goal, id))
     const removed = leaving.find(({ id }) => id !== raft.self) ?? leaving[0]
     if (removed === undefined) return null
     if (this.#pendingRemoval?.id !== removed.id || this.#pendingRemoval.term !== raft.term)
@@ -155,12 +155,12 @@ export class EnsembleReconfigurer {
     if (responsive.length * 2 <= voters.length) return this.#abandonIfOverdue(nowMs) // too few voters replied
     this.#pendingRemoval = null
     const inGoal = goal.find(({ id }) => id === removed.id)
-    const others = present.filter(({ id }) => id !== removed.id)
+    const others = current.filter(({ id }) => id !== removed.id)
     return { type: 'change', members: inGoal === undefined ? others : [...others, inGoal] }
   }
 
   #abandonIfOverdue(nowMs: number): ReconfigStep | null {
-    return nowMs - this.#sinceMs > this.#timeoutMs ? { type: 'abandon' } : null
+    return nowMs - this.#goalSinceMs > this.#timeoutMs ? { type: 'abandon' } : null
   }
 
   /**
@@ -184,17 +184,17 @@ export const mayChangeMembers = (
 ): boolean => newestMembership(memberships).index <= commit && noopIndex <= commit && transfer === null
 
 /**
- * Returns the first step from the members `present` towards `goal`. It adds new members as learners (non-voting
- * members), updates addresses, and drops unwanted learners. The set of voters does not change.
+ * Returns the first step from the members `current` towards `goal`. It adds new members as learners, updates
+ * addresses, and drops unwanted learners. The set of voters does not change.
  */
-function withLearners(present: readonly RaftMember[], goal: readonly RaftMember[]): readonly RaftMember[] {
-  const kept = present.filter(({ id, voter }) => voter || goal.some((member) => member.id === id))
-  const moved = kept.map((member) => {
+function withLearners(current: readonly RaftMember[], goal: readonly RaftMember[]): readonly RaftMember[] {
+  const kept = current.filter(({ id, voter }) => voter || goal.some((member) => member.id === id))
+  const readdressed = kept.map((member) => {
     const inGoal = goal.find(({ id }) => id === member.id)
     return inGoal === undefined ? member : { ...member, address: inGoal.address }
   })
-  const added = goal.filter(({ id }) => !present.some((member) => member.id === id))
-  return [...moved, ...added.map((member) => ({ ...member, voter: false }))]
+  const added = goal.filter(({ id }) => !current.some((member) => member.id === id))
+  return [...readdressed, ...added.map((member) => ({ ...member, voter: false }))]
 }
 
 const isVoterIn = (members: readonly RaftMember[], id: RaftMemberId): boolean =>

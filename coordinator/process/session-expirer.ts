@@ -1,6 +1,6 @@
 /**
- * Runs at the leader, and decides when a session expires. All members report their active sessions to it.
- * Times come from this process's monotonic clock.
+ * Runs at the leader, and decides when a session expires. All members report their active sessions to the
+ * leader. Times come from this process's monotonic clock.
  */
 import type { ZnodeCommandResult } from '../znodes/apply.ts'
 import type { ZnodeCommand } from '../znodes/command.ts'
@@ -37,7 +37,7 @@ export class LeaderSessionExpirer {
   }
 
   heard(session: bigint, nowMs: number): void {
-    if (this.#isLeader) this.#clock.touch(session, nowMs)
+    if (this.#isLeader) this.#clock.recordActivity(session, nowMs)
   }
 
   onApplied({ op }: ZnodeCommand, { opened, closed }: ZnodeCommandResult, nowMs: number): void {
@@ -47,8 +47,8 @@ export class LeaderSessionExpirer {
   }
 
   /**
-   * Returns the sessions that should be expired now, each once per timeout. Call it after the sockets have been
-   * read, and often: a gap of more than `STALL_MS` between two calls extends all deadlines.
+   * Returns the sessions that should be expired now, each once per timeout. Call it after the sockets have
+   * been read, and often: a gap of more than `STALL_MS` between two calls extends all deadlines.
    */
   takeExpired(nowMs: number): readonly bigint[] {
     if (!this.#isLeader) return []

@@ -33,11 +33,12 @@ const STAGED_FILE_NAME = 'incoming.tmp'
 
 /** A snapshot file is corrupt. */
 export class SnapshotCorruptError extends DamagedFilesError {
-  constructor(file: string, what: string) {
+  constructor(path: string, what: string) {
     super(
-      `snapshot ${file} ${what}`,
+      `snapshot ${path} ${what}`,
       'The entries that it replaced are no longer in the log, so this member cannot continue. ' +
-        'Keep its directory: it may hold the last copy. "Corrupt log" in docs/operating/DAMAGED-FILES.md says how to replace it.',
+        'Keep its directory: it may hold the last copy. ' +
+        '"Corrupt log" in docs/operating/DAMAGED-FILES.md says how to replace it.',
     )
     this.name = 'SnapshotCorruptError'
   }
@@ -80,7 +81,7 @@ export class SnapshotFiles {
   }
 
   /**
-   * Compares the newest snapshot with its checksum, in small pieces.
+   * Compares the newest snapshot with its checksum. The file is streamed, so it is never in memory whole.
    * @throws {SnapshotCorruptError}, or any error of the file system.
    */
   async checkNewest(): Promise<void> {
@@ -90,8 +91,8 @@ export class SnapshotFiles {
     try {
       const { buffer: header } = await file.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, 0)
       const hash = beginChecksum(header)
-      for await (const part of file.createReadStream({ start: HEADER_BYTES, autoClose: false }))
-        hash.update(part)
+      for await (const bytes of file.createReadStream({ start: HEADER_BYTES, autoClose: false }))
+        hash.update(bytes)
       if (!hash.digest().equals(header.subarray(CHECKSUM_OFFSET)))
         throw new SnapshotCorruptError(path, 'has a wrong checksum')
     } finally {
@@ -157,7 +158,7 @@ export class SnapshotFiles {
     }
   }
 
-  /** Stores a chunk of the leader's snapshot. Each chunk is synced, so that the last sync is short. */
+  /** Stores a chunk of the leader's snapshot. Each chunk is synced, so that no single sync takes long. */
   stage({ offset, bytes }: SnapshotChunkFromDisk): void {
     if (offset === 0) {
       this.#dropStaged()
@@ -176,10 +177,10 @@ export class SnapshotFiles {
    * @throws {SnapshotCorruptError}
    */
   finishStaged(meta: SnapshotMeta): Uint8Array {
-    const file = join(this.#directory, STAGED_FILE_NAME)
-    const payload = verify(file, fs.readFileSync(file), meta)
+    const path = join(this.#directory, STAGED_FILE_NAME)
+    const payload = verify(path, fs.readFileSync(path), meta)
     this.#dropStaged()
-    this.#publish(file, meta)
+    this.#publish(path, meta)
     return payload
   }
 
@@ -233,9 +234,9 @@ const beginChecksum = (header: Uint8Array): Hash =>
  * Checks a whole snapshot file, and returns its payload.
  * @throws {SnapshotCorruptError}, or {@link FormatError} if another release wrote it.
  */
-function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
+function verify(path: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
   if (bytes.length < HEADER_BYTES || !bytes.subarray(0, MAGIC.length).equals(MAGIC))
-    throw new SnapshotCorruptError(file, 'is not a snapshot')
+    throw new SnapshotCorruptError(path, 'is not a snapshot')
   const format = bytes.readUInt32BE(FORMAT_OFFSET)
   const payload = bytes.subarray(HEADER_BYTES)
   if (format !== FORMAT) {
@@ -245,18 +246,18 @@ function verify(file: string, bytes: Buffer, meta: SnapshotMeta): Uint8Array {
     const header = Buffer.from(bytes.subarray(0, HEADER_BYTES))
     header.writeUInt32BE(FORMAT, FORMAT_OFFSET)
     if (beginChecksum(header).update(payload).digest().equals(header.subarray(CHECKSUM_OFFSET)))
-      throw new SnapshotCorruptError(file, 'has a damaged format number')
-    throw new FormatError(`snapshot ${file}`, format, FORMAT)
+      throw new SnapshotCorruptError(path, 'has a damaged format number')
+    throw new FormatError(`snapshot ${path}`, format, FORMAT)
   }
   if (payload.length !== bytes.readDoubleBE(PAYLOAD_BYTES_OFFSET))
-    throw new SnapshotCorruptError(file, 'has the wrong length')
+    throw new SnapshotCorruptError(path, 'has the wrong length')
   const checksum = beginChecksum(bytes).update(payload).digest()
   if (!checksum.equals(bytes.subarray(CHECKSUM_OFFSET, HEADER_BYTES)))
-    throw new SnapshotCorruptError(file, 'has a wrong checksum')
+    throw new SnapshotCorruptError(path, 'has a wrong checksum')
   if (
     bytes.readDoubleBE(LAST_INDEX_OFFSET) !== meta.lastIndex ||
     bytes.readDoubleBE(LAST_TERM_OFFSET) !== meta.lastTerm
   )
-    throw new SnapshotCorruptError(file, `does not belong to entry ${meta.lastIndex}`)
+    throw new SnapshotCorruptError(path, `does not belong to entry ${meta.lastIndex}`)
   return payload
 }

@@ -3,6 +3,7 @@ import type { CoordinatorMemberEnvironment } from './member-environment.ts'
 import type { CoordinatorMemberSettings } from './options.ts'
 import type { CoordinatorStateMachine, StateMachineSnapshot } from './state-machine.ts'
 
+// By default, a snapshot is due after this many entries or bytes have been applied.
 const SNAPSHOT_ENTRIES = 25_000
 const SNAPSHOT_BYTES = 64 * 1024 * 1024
 
@@ -15,18 +16,18 @@ interface SnapshotTakerOptions {
   readonly failed: (error: Error) => void
 }
 
-/** Periodically writes a snapshot of the state machine, so that the log does not grow for ever (Raft §7). */
+/** Writes snapshots of the state machine, so that the log does not grow for ever (Raft §7). */
 export class SnapshotTaker {
   readonly #options: SnapshotTakerOptions
   #isBusy = false
-  #stopped = false
+  #isStopped = false
 
   constructor(options: SnapshotTakerOptions) {
     this.#options = options
   }
 
   stop(): void {
-    this.#stopped = true
+    this.#isStopped = true
   }
 
   /** Starts a snapshot if enough entries or bytes were applied since the last one. */
@@ -44,7 +45,7 @@ export class SnapshotTaker {
    * block the clients.
    */
   #encodeNextSlice(snapshot: StateMachineSnapshot, slices: Uint8Array[]): void {
-    if (this.#stopped) return
+    if (this.#isStopped) return
     const step = snapshot.next()
     if (step.type === 'cancelled') this.#isBusy = false
     else if (step.type === 'end') this.#write(snapshot.meta, slices)

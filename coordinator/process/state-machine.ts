@@ -41,7 +41,7 @@ const NO_OP_COMMAND: ZnodeCommand = {
   op: { type: 'noop' },
 }
 
-/** The header of a snapshot. The encoded znodes come after it. */
+/** The first record of a snapshot's header. The encoded znodes come after the header. */
 const HEADER = defineRecordLayout('StateHeader', [
   ['format', 'int'],
   ['ensembleId', 'ustring'],
@@ -49,7 +49,7 @@ const HEADER = defineRecordLayout('StateHeader', [
 ])
 const FORMAT = 2
 const HEADER_LENGTH_BYTES = 4
-/** The list of coordinators, and the target list of a `reconfig` in progress. */
+/** The second record of the header: the membership, and the members that a running `reconfig` requests. */
 const MEMBERS = defineRecordLayout('Members', [
   ['index', 'long'],
   ['members', 'buffer'],
@@ -208,6 +208,7 @@ export class CoordinatorStateMachine {
     const stored = readRecord(reader, MEMBERS)
     const members = decodeMembership(stored.members)
     const tree = decodeTreeSnapshot(payload.subarray(HEADER_LENGTH_BYTES + headerBytes))
+    // The zxid equals the log index, unless it was raised to a floor (zxid-floor.ts).
     invariant(
       'StateMachineSafety',
       tree.zxid === meta.lastIndex || tree.zxid >= ZXID_FLOOR_MIN,

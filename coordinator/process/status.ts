@@ -11,8 +11,8 @@ const number = v.number()
 const text = v.string()
 
 /**
- * Why a coordinator neither votes nor acknowledges. `waiting`: the ensemble has admitted no directory for it
- * yet. `refused`: the ensemble has admitted another one.
+ * Why a coordinator neither votes nor acknowledges. `waiting`: the ensemble has not admitted a data directory
+ * for it yet. `refused`: the ensemble has admitted a different directory.
  */
 export const ADMISSION_PROBLEMS = ['waiting', 'refused'] as const
 export type AdmissionProblem = (typeof ADMISSION_PROBLEMS)[number]
@@ -32,7 +32,7 @@ const memberStatusSchema = v.object({
   member: text,
   /** The error that has stopped this member, or `null` if it is running. */
   failure: v.nullable(text),
-  /** Why this member neither votes nor acknowledges. Absent if it does. */
+  /** Why this member neither votes nor acknowledges. Absent if it takes part normally. */
   admission: v.optional(v.picklist(ADMISSION_PROBLEMS)),
 
   // The state of Raft.
@@ -54,14 +54,14 @@ const memberStatusSchema = v.object({
    */
   logEntries: number,
   logBytes: number,
-  /** Only at the leader: how far each other member's log is known to reach, and how many entries it lacks. */
+  /** Each peer's last matching log index, and how many entries it lacks. Empty except at the leader. */
   peers: v.array(v.object({ member: text, match: number, lag: number })),
 
   // Numbers about the znodes and sessions.
   sessions: number,
   znodes: number,
   ephemerals: number,
-  /** Size of all paths and data; perhaps some seconds old. */
+  /** Size of all paths and data. The number may be some seconds old. */
   dataBytes: number,
 
   // The clients of this member.
@@ -94,7 +94,7 @@ export const coordinatorStatusSchema = v.object({
 export interface CoordinatorReport {
   /** The reason that `/syncedz` gives, or null. */
   readonly unsynced: string | null
-  /** Why its directory is damaged or lost, or null. */
+  /** Why the coordinator's data directory counts as damaged or lost, or null. */
   readonly loss: string | null
 }
 
@@ -111,8 +111,8 @@ export function whyCoordinatorNotReady({
 
 /** @returns null if the coordinator has caught up with its leader, else the reason that `/syncedz` gives. */
 export function whyCoordinatorNotSynced(status: CoordinatorMemberStatus): string | null {
-  // The log is empty right after a snapshot has replaced it, so that counts, too.
   const hasEntryOfLeader = status.recentTerms.at(-1)?.term === status.term
+  // A member whose log has just been replaced by a snapshot has no entry, but has caught up too.
   const isCaughtUp = hasEntryOfLeader || (status.recentTerms.length === 0 && status.snapshotIndex > 0)
   return whyCoordinatorNotReady(status) ?? (isCaughtUp ? null : 'it has not caught up with the leader')
 }

@@ -6,7 +6,7 @@
  * 3. B elects C, which lacks the entry.
  *
  * An admission is a change of one member (thesis §4.1): the old majorities remain majorities, so old and new
- * ones overlap. An admitted directory is never exchanged; its member must be removed first. This file does
+ * ones overlap. An admitted directory is never replaced; its member must be removed first. This file does
  * not decide which messages are dropped (see process/admission.ts).
  *
  * Departs: Raft assumes that a member never loses its disk.
@@ -26,7 +26,7 @@ export const admitsDirectories = (members: readonly RaftMember[]): boolean =>
 export function admittedDirectory({ memberships }: RaftNodeState, id: RaftMemberId): string | null {
   const { members } = newestMembership(memberships)
   if (!admitsDirectories(members)) return null
-  // A member that is being removed is only in the membership before, and must still learn of its removal.
+  // A member that is being removed is only in the previous membership, and must still learn of its removal.
   const member =
     members.find((one) => one.id === id) ?? memberships.at(-2)?.members.find((one) => one.id === id)
   return member?.directory ?? NO_DIRECTORY
@@ -34,7 +34,7 @@ export function admittedDirectory({ memberships }: RaftNodeState, id: RaftMember
 
 /**
  * Whether our own log admits our directory. A member that was added again replays old memberships, in
- * which its id stands for the lost directory. It must not stand for election with those.
+ * which its id still has the lost directory. It must not become a candidate under those memberships.
  */
 // Mutant: stands-for-lost-directory
 export function isSelfAdmitted(raft: RaftNodeState): boolean {
@@ -50,7 +50,7 @@ export function notePeerDirectory(raft: RaftNodeState, peer: RaftMemberId, direc
 
 /**
  * Returns the first membership that admits directories: ours, and those that the others have named.
- * Returns null if they are not a majority, because that membership could never be committed.
+ * Returns null unless a majority of the voters has one, because that membership could never be committed.
  */
 export function withKnownDirectories(
   raft: RaftNodeState,
@@ -62,7 +62,7 @@ export function withKnownDirectories(
   return count * 2 > voters.length ? admitted : null
 }
 
-/** Returns the membership that admits one more member at its first start, or null if none waits. */
+/** Returns the membership that admits one more member at its first start, or null if no member waits. */
 export function withNextDirectory(raft: RaftNodeState): readonly RaftMember[] | null {
   const { members } = newestMembership(raft.memberships)
   const next = members.find(({ id, directory }) => directory === undefined && raft.peerDirectories.has(id))
@@ -75,7 +75,7 @@ function withKnownDirectory(raft: RaftNodeState, member: RaftMember): RaftMember
   return directory === null || directory === undefined ? member : { ...member, directory }
 }
 
-/** Gives each of `members` the directory that it has in `current`, so that no change exchanges one. */
+/** Gives each of `members` the directory that it has in `current`, so that no change replaces one. */
 export function keepingDirectories(
   current: readonly RaftMember[],
   members: readonly RaftMember[],

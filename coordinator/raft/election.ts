@@ -82,9 +82,10 @@ export function onMemberGone(raft: RaftNodeState, member: RaftMemberId, out: Raf
 
 /**
  * Starts a pre-vote if it is our turn to replace a leader that is gone. All voters get that news at the same
- * moment, and would split the vote if all stood at once. So they take turns in the order of their names. The
- * turns repeat, because a pre-vote fails if the others have not had the news yet, or have longer logs. They
- * end after one election timeout, or when a real election begins, which must have time for its disk writes.
+ * moment, and would split the vote if all became candidates at once. So they take turns in the order of
+ * their ids. The turns repeat, because a pre-vote fails if the others have not had the news yet, or have
+ * longer logs. The turns end after one election timeout. They also end when a real election begins, because
+ * that election needs time for its disk writes.
  */
 function startPreVoteInTurn(raft: RaftNodeState, out: RaftOutbox): void {
   const { vacancy } = raft
@@ -185,9 +186,9 @@ export function onPreVoteReply(
 }
 
 /**
- * Returns how long a majority has needed to answer our pre-vote or vote request, or 0 if it is near. Its next
- * answers will take as long, so the wait for them grows by this time. Otherwise members whose round trip
- * is as long as the election timeout would never have a leader.
+ * Returns the ticks that a majority needed to answer our pre-vote or vote request, or 0 if it answered within
+ * half of the minimum election timeout. The next answers will take as long, so the callers wait this much
+ * longer for them. Otherwise members whose round trip is as long as the timeout would never have a leader.
  *
  * Departs: Raft assumes that a round trip is much shorter than the election timeout (Raft §5.6).
  */
@@ -277,7 +278,7 @@ function becomeLeader(raft: RaftNodeState, out: RaftOutbox): void {
   const founders = noopIndex === 1 ? withKnownDirectories(raft, raft.founders) : null
   const command = founders === null ? null : encodeMembership(founders)
   appendToLog(raft, [{ term: raft.term, index: noopIndex, command }], out)
-  raft.peerDirectories.clear() // they may be old, and every member that runs will name its own again
+  raft.peerDirectories.clear() // these may be stale, and every live member will name its directory again
   replicateToAll(raft, leader, out)
 }
 
@@ -289,12 +290,12 @@ export function stepDownIfQuorumLost(raft: RaftNodeState, leader: LeaderState, o
   leader.quorumElapsed += 1
   if (leader.quorumElapsed < raft.limits.electionTicksMin) return
   leader.quorumElapsed = 0
-  let heard = isSelfVoter(raft) ? 1 : 0
+  let heardCount = isSelfVoter(raft) ? 1 : 0
   for (const [id, progress] of leader.progress) {
-    if (progress.heard && raft.voters.includes(id)) heard += 1
+    if (progress.heard && raft.voters.includes(id)) heardCount += 1
     progress.heard = false
   }
-  if (heard < quorumSize(raft)) stepDown(raft, out)
+  if (heardCount < quorumSize(raft)) stepDown(raft, out)
 }
 
 /** Resigns as leader, and stays in the same term. */
@@ -306,8 +307,8 @@ export const stepDown = (raft: RaftNodeState, out: RaftOutbox): void =>
  * the voters may vote for us although their leader is alive (thesis §3.10).
  */
 export function onTimeoutNow(raft: RaftNodeState, from: RaftMemberId, out: RaftOutbox): void {
-  // The leader may have aborted the leadership transfer since it sent this message. Obeying it is still safe,
-  // because it only causes an election.
+  // The leader may have aborted the leadership transfer since it sent this message. Obeying the message is
+  // still safe, because that only causes an election.
   if (raft.role.type !== 'follower' || raft.leader !== from || !mayBecomeCandidate(raft)) return
   startElection(raft, { transfer: true }, out)
 }

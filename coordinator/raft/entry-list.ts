@@ -10,7 +10,7 @@ export const ENTRIES_PER_RUN = 256
 const PACKED_BYTES_MAX = ENTRIES_PER_RUN * 4096
 
 /**
- * The newest entries stay objects until this many newer ones exist, because they are still sent and applied.
+ * At least this many of the newest entries stay objects, because they are still being sent and applied.
  */
 const UNPACKED_MIN = 2 * ENTRIES_PER_RUN
 
@@ -22,6 +22,7 @@ interface PackedRun {
   readonly bytes: Uint8Array
 }
 
+/** `ENTRIES_PER_RUN` consecutive entries. They stay objects if they exceed `PACKED_BYTES_MAX`. */
 type Run = PackedRun | readonly LogEntry[]
 
 /**
@@ -75,8 +76,8 @@ export class PackedLogEntryList {
 
   /** Returns the entries at the positions [from, to), as far as the list holds them. */
   slice(from: number, to: number): LogEntry[] {
-    const packedLength = this.length - this.#newest.length
-    if (from >= packedLength) return this.#newest.slice(from - packedLength, Math.max(0, to - packedLength))
+    const lengthInRuns = this.length - this.#newest.length
+    if (from >= lengthInRuns) return this.#newest.slice(from - lengthInRuns, Math.max(0, to - lengthInRuns))
     const entries: LogEntry[] = []
     for (let position = Math.max(0, from); position < to; position++) {
       const entry = this.at(position)

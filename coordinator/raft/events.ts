@@ -59,14 +59,14 @@ export type RaftEvent =
    */
   | { readonly type: 'transfer-leadership'; readonly to: RaftMemberId }
   /**
-   * Names the followers that must also have an entry before the leader commits it. The list replaces the last
-   * one, and ends with the term. Quorum leases need it, and the coordinators never use it.
+   * Names the followers that must also have an entry before the leader commits it. The list replaces the
+   * previous one, and is valid until the term ends. Only the workbench's quorum leases use this event.
    */
   | { readonly type: 'require-followers'; readonly followers: readonly RaftMemberId[] }
   /**
    * A connection to this member was refused, so its process has ended. If it was the leader, the election
-   * begins without the election timeout. A wrong event is safe. If the leader reads under a lease, that lease
-   * must not rest on the election timeout.
+   * begins without waiting for the election timeout. A false report is safe, unless the leader serves reads
+   * under a lease that relies on the election timeout.
    */
   | { readonly type: 'member-gone'; readonly member: RaftMemberId }
   /**
@@ -90,7 +90,7 @@ export interface SnapshotChunkFromDisk {
 export interface RaftDiskWrite {
   readonly write: DiskWriteId
   readonly hardState?: HardState
-  /** Drop this index and all after it, before `entries` are appended. */
+  /** The entry at this index and all later ones are dropped, before `entries` are appended. */
   readonly truncateFrom?: LogIndex
   readonly entries?: readonly LogEntry[]
 }
@@ -121,9 +121,9 @@ export interface RaftOutbox {
    */
   send(to: RaftMemberId, message: RaftMessage, afterWrite: DiskWriteId): void
   /**
-   * Apply newly committed entries, no-ops included. Indexes are consecutive from the snapshot's `lastIndex +
-   * 1`. Each entry is delivered once, and again only after a restart. The entries are durable on a majority,
-   * but perhaps not yet on this member.
+   * Apply newly committed entries, no-ops included. Indexes are consecutive, and begin after the snapshot's
+   * `lastIndex`. Each entry is delivered once, and again only after a restart. The entries are durable on a
+   * majority, but perhaps not yet on this member.
    */
   commit(entries: readonly LogEntry[]): void
   /**

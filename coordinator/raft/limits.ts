@@ -41,7 +41,7 @@ export interface RaftLimits {
   readonly snapshotRetryTicks: number
   /** Limit on the reads that wait for an answer, on the leader and on each follower. */
   readonly pendingReadsMax: number
-  /** Limit on the rounds that a member has in flight for reads (read-index.ts). */
+  /** Limit on the read rounds that a member has in flight (see read-index.ts). */
   readonly readRoundsInFlightMax: number
   /** A follower refuses a read that waits this many ticks for the leader, or for its log to catch up. */
   readonly readTicksMax: number
@@ -76,7 +76,7 @@ export const DEFAULT_RAFT_LIMITS: RaftLimits = {
  */
 export function checkRaftLimits(limits: RaftLimits): void {
   for (const [name, value] of Object.entries(limits)) {
-    const minimum = name.startsWith('retained') ? 0 : 1
+    const minimum = name.startsWith('retained') ? 0 : 1 // a log may retain nothing behind its snapshot
     if (!Number.isSafeInteger(value) || value < minimum)
       throw new RangeError(`${name}: ${value} is not a whole number >= ${minimum}`)
   }

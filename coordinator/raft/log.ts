@@ -65,15 +65,15 @@ export class RaftLog {
   }
 
   /**
-   * Returns as many entries from index `from` as fit into `room`. The first entry is returned even if it is
+   * Returns as many entries from index `from` as fit into `limits`. The first entry is returned even if it is
    * too large.
    */
-  batch(from: LogIndex, room: { readonly entriesMax: number; readonly bytesMax: number }): LogEntry[] {
+  batch(from: LogIndex, limits: { readonly entriesMax: number; readonly bytesMax: number }): LogEntry[] {
     const start = from - this.#base.lastIndex - 1
-    const stop = Math.min(this.#entries.length, start + room.entriesMax)
+    const stop = Math.min(this.#entries.length, start + limits.entriesMax)
     const bytesBefore = this.#bytesThroughAt(start - 1)
     let end = Math.min(start + 1, stop)
-    while (end < stop && this.#bytesThroughAt(end) - bytesBefore <= room.bytesMax) end += 1
+    while (end < stop && this.#bytesThroughAt(end) - bytesBefore <= limits.bytesMax) end += 1
     return this.#entries.slice(start, end)
   }
 
@@ -114,7 +114,7 @@ export class RaftLog {
     }
   }
 
-  /** Drops this index and all that follow. */
+  /** Drops the entry at `index` and all later entries. */
   truncateFrom(index: LogIndex): void {
     const kept = Math.max(0, index - this.#base.lastIndex - 1)
     this.#entries.truncate(kept)
@@ -135,17 +135,17 @@ export class RaftLog {
 
   /**
    * Returns the index up to which `compact` should delete. The newest entries up to `index` are kept for
-   * lagging followers, as many as fit into the limits in `room`.
+   * lagging followers, as many as fit into `limits`.
    */
   lastIndexToCompact(
     index: LogIndex,
-    room: { readonly entriesMax: number; readonly bytesMax: number },
+    limits: { readonly entriesMax: number; readonly bytesMax: number },
   ): LogIndex {
-    let low = Math.max(this.#base.lastIndex, index - room.entriesMax)
+    let low = Math.max(this.#base.lastIndex, index - limits.entriesMax)
     let high: number = index
     while (low < high) {
       const middle = Math.floor((low + high) / 2)
-      if (this.bytesBetween(asLogIndex(middle), index) <= room.bytesMax) high = middle
+      if (this.bytesBetween(asLogIndex(middle), index) <= limits.bytesMax) high = middle
       else low = middle + 1
     }
     return asLogIndex(high)
@@ -165,8 +165,8 @@ export class RaftLog {
   }
 
   /**
-   * Terms never decrease along a log, so a binary search finds the first index (from `base` on) whose term
-   * fits.
+   * Returns the first index from `base` on whose term fits, or `last + 1`. A binary search can find it,
+   * because terms never decrease along a log.
    */
   #firstWhere(fits: (term: Term) => boolean): LogIndex {
     let low: number = this.#base.lastIndex

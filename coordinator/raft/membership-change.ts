@@ -15,9 +15,8 @@ import type { LeaderState, RaftNodeState } from './state.ts'
 import { appendToLog, isSelfVoter, mostUpToDateVoter } from './state.ts'
 
 /**
- * Proposes a new membership, and answers with `proposed` or `rejectProposal` in the
- * same step. The leader uses the new list immediately. The other members use it when they receive its log
- * entry.
+ * Proposes a new membership, and answers with `proposed` or `rejectProposal` in the same step. The leader
+ * uses the new membership immediately. The other members use it when they receive its log entry.
  */
 export function onChangeMembership(
   raft: RaftNodeState,
@@ -60,11 +59,11 @@ export function advanceMembershipChange(raft: RaftNodeState, leader: LeaderState
   const belongs = (id: RaftMemberId): boolean => members.some((member) => member.id === id)
   for (const id of leader.progress.keys()) if (!belongs(id)) leader.progress.delete(id)
   if (leader.transfer !== null && !belongs(leader.transfer.to)) leader.transfer = null
-  if (isSelfVoter(raft) || index === 0) return
+  if (isSelfVoter(raft) || index === 0) return // the initial membership (index 0) has removed nobody
   // The leader's own removal is committed (thesis §4.2.2). It asks the most up-to-date voter to start an
   // election at once, so that the ensemble need not wait for a timeout.
-  const successor = mostUpToDateVoter(raft)
-  if (successor !== undefined) out.send(successor, { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
+  const target = mostUpToDateVoter(raft)
+  if (target !== undefined) out.send(target, { type: 'timeout-now', term: raft.term }, NO_DISK_WRITE)
   restartElectionTimer(raft)
   stepDown(raft, out)
 }

@@ -63,14 +63,14 @@ export function decodeMembership(command: Uint8Array | null): readonly RaftMembe
   return parseRaftMembers(JSON.parse(decoder.decode(command.subarray(MAGIC.length))))
 }
 
-const rowsSchema = v.array(v.tuple([v.string(), v.boolean(), v.string(), v.optional(v.string())]))
+const memberArraysSchema = v.array(v.tuple([v.string(), v.boolean(), v.string(), v.optional(v.string())]))
 
 /**
  * Parses members from the arrays of `raftMemberToArray`, the form sent with a snapshot. Returns null for
  * invalid input.
  */
 export function parseRaftMembers(raw: unknown): readonly RaftMember[] | null {
-  if (!v.is(rowsSchema, raw)) return null
+  if (!v.is(memberArraysSchema, raw)) return null
   const members = raw.map(([id, voter, address, directory]) => ({
     id: asRaftMemberId(id),
     voter,
@@ -91,8 +91,8 @@ function membershipsIn(entries: readonly LogEntry[]): Membership[] {
 }
 
 /**
- * Number of recent memberships that are kept. Old ones are needed to send a snapshot to
- * a follower: it must come with the membership that was in force at the snapshot's last index.
+ * Number of recent memberships that are kept. Old ones are needed because a snapshot is sent together with
+ * the membership that was in force at its last index.
  */
 const KEPT_MEMBERSHIPS = 64
 
@@ -107,7 +107,7 @@ export function extendMembershipHistory(
   return added.length === 0 ? history : [...history, ...added].slice(-KEPT_MEMBERSHIPS)
 }
 
-/** Drops the memberships at index `from` and later. They were never committed. */
+/** Drops the memberships at index `from` and later, which were never committed. At least one is kept. */
 export function truncateMembershipHistory(
   history: readonly Membership[],
   from: LogIndex,
@@ -131,9 +131,9 @@ export function membershipAt(history: readonly Membership[], lastIndex: LogIndex
 }
 
 /** Counts the members that are voters in one of the two memberships but not in the other. */
-export function countChangedVoters(a: Membership, b: readonly RaftMember[]): number {
-  const before = new Set(votersIn(a))
-  const after = b.filter(({ voter }) => voter).map(({ id }) => id)
+export function countChangedVoters(current: Membership, proposed: readonly RaftMember[]): number {
+  const before = new Set(votersIn(current))
+  const after = proposed.filter(({ voter }) => voter).map(({ id }) => id)
   const shared = after.filter((id) => before.has(id)).length
   return before.size + after.length - 2 * shared
 }

@@ -142,6 +142,7 @@ export interface ReadIndexRequest {
    * restart a reply to an old request is not mistaken for the reply to a new one.
    */
   readonly incarnation: number
+  /** The number of the sender's batch of reads. The reply echoes it. */
   readonly batch: number
 }
 

@@ -6,8 +6,8 @@ export class PendingDiskWrites {
   #issued = NO_DISK_WRITE
   #durable = NO_DISK_WRITE
   #durableLast: LogIndex
-  /** Writes that extend the log, oldest first. */
-  #pending: { readonly write: DiskWriteId; last: LogIndex }[] = []
+  /** The pending writes that extend the log, oldest first. */
+  #logWrites: { readonly write: DiskWriteId; last: LogIndex }[] = []
   #waitedTicks = 0
 
   /** Starts with the entries that a restart found on disk, which are durable. */
@@ -40,7 +40,7 @@ export class PendingDiskWrites {
   /** Returns the id for a new write that extends the log to index `last`. */
   issueLog(last: LogIndex): DiskWriteId {
     const write = this.issue()
-    this.#pending.push({ write, last })
+    this.#logWrites.push({ write, last })
     return write
   }
 
@@ -51,7 +51,7 @@ export class PendingDiskWrites {
    */
   truncated(last: LogIndex): void {
     this.#durableLast = asLogIndex(Math.min(this.#durableLast, last))
-    for (const pending of this.#pending) pending.last = asLogIndex(Math.min(pending.last, last))
+    for (const pending of this.#logWrites) pending.last = asLogIndex(Math.min(pending.last, last))
   }
 
   /**
@@ -60,7 +60,7 @@ export class PendingDiskWrites {
    */
   replaced(last: LogIndex): DiskWriteId {
     this.#durableLast = NO_LOG_INDEX
-    this.#pending = []
+    this.#logWrites = []
     return this.issueLog(last)
   }
 
@@ -74,9 +74,9 @@ export class PendingDiskWrites {
     if (write <= this.#durable) return
     this.#durable = write
     this.#waitedTicks = 0
-    const firstUnfinished = this.#pending.findIndex((pending) => pending.write > write)
-    const finishedCount = firstUnfinished < 0 ? this.#pending.length : firstUnfinished
-    for (const { last } of this.#pending.splice(0, finishedCount)) {
+    const firstUnfinished = this.#logWrites.findIndex((pending) => pending.write > write)
+    const finishedCount = firstUnfinished < 0 ? this.#logWrites.length : firstUnfinished
+    for (const { last } of this.#logWrites.splice(0, finishedCount)) {
       this.#durableLast = asLogIndex(Math.max(this.#durableLast, last))
     }
   }

@@ -12,7 +12,7 @@ export interface SnapshotTransfer {
   offset: number
   /** True while the current chunk is being read from disk. False once the chunk has been sent. */
   reading: boolean
-  /** The number that the reply to the current chunk repeats, or 0 until that chunk has been sent. */
+  /** The serial number of the current chunk, which its reply echoes. It is 0 until the chunk is sent. */
   serial: number
   /** The heartbeat round in which the current chunk was last sent. */
   round: number

@@ -4,8 +4,8 @@
  * share the next round. A follower sends its own clients' reads to the leader in batches, and serves them
  * once it has committed that far.
  *
- * A *read round* is a leader's round of heartbeats, or a follower's batch. The core begins one whenever reads wait
- * and none is in flight. Its owner, which has a clock, may begin more with `beginReadRound`.
+ * A *read round* is a leader's round of heartbeats, or a follower's batch. The core begins one whenever
+ * reads wait and no round is in flight. The runtime, which has a clock, may begin more with `beginReadRound`.
  */
 
 import type { RaftOutbox } from './events.ts'
@@ -33,7 +33,7 @@ const countForwardedReads = ({ reads }: RaftNodeState): number =>
 const countLeaderReads = ({ reads }: LeaderState): number =>
   reads.confirming.reduce((sum, { requests }) => sum + requests.length, reads.waiting.length)
 
-/** Returns this member's read rounds that have no answer yet, oldest first. Only their identity matters. */
+/** Returns this member's read rounds that have no answer yet, oldest first, as opaque objects. */
 export const readRoundsInFlight = ({ role, reads }: RaftNodeState): readonly object[] =>
   role.type === 'leader' ? role.reads.confirming : reads.asked
 
@@ -50,8 +50,8 @@ export function beginReadRound(raft: RaftNodeState, out: RaftOutbox): void {
 
 /**
  * Runs at the leader. A follower asks for the commit index that it must reach before it serves its clients'
- * reads. The leader answers even if the request has an older term: the reads began before now, so the current
- * commit index is new enough for them.
+ * reads. The leader answers even if the request has an older term: the reads began before the request
+ * arrived, so the current commit index is new enough for them.
  */
 export function onReadIndexRequest(
   raft: RaftNodeState,
@@ -155,7 +155,8 @@ export function onReadIndexReply(
   const { reads } = raft
   // Ignore the reply to a batch that we sent before a restart.
   if (reads.asked[0]?.leader !== from || reply.incarnation !== reads.incarnation) return
-  // The reply also answers the earlier batches, whose reads are older still. It may be too old for a later one.
+  // The reply also answers the earlier batches, whose reads are older. It does not answer later batches,
+  // because its index may be too old for their reads.
   // Mutant: index-answers-later-batches
   const count = reads.asked.findIndex(({ batch }) => batch === reply.batch) + 1
   if (count === 0) return

@@ -1,7 +1,7 @@
 /**
  * The leader's side of log replication (Raft §5.3): batching, pipelining, going back after a conflict, and
- * the commit rule (§5.4.2). This file knows nothing of elections. It only starts a snapshot transfer when a
- * follower needs one.
+ * the commit rule (§5.4.2). This file knows nothing of elections. It starts a snapshot transfer when a
+ * follower needs one, and snapshot.ts continues it.
  */
 import { invariant } from '../../protocol/invariants.ts'
 import type { LogEntry } from './entry.ts'
@@ -83,7 +83,7 @@ export function replicateTo(
     sendAppend(raft, leader, to, progress, [], out)
 }
 
-/** Sends a follower the commit index, unless it was sent one of at least `index`. */
+/** Sends the commit index to a pipelining follower, unless `index` or a higher one was already sent. */
 // Mutant: read-waits-for-heartbeat
 export function sendCommitIndexToFollower(
   raft: RaftNodeState,
@@ -249,7 +249,7 @@ export function advanceCommit(raft: RaftNodeState, leader: LeaderState, out: Raf
   // Mutant: commits-older-terms
   if (raft.log.termAt(reached) !== raft.term) return
   commitUpTo(raft, reached, out)
-  if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // their clients wait for the commit index
+  if (raft.hasEagerFollowers) replicateToAll(raft, leader, out) // the followers' clients wait for the commit
 }
 
 export function onRequireFollowers(

@@ -20,7 +20,7 @@ export function onDiskWaitTick(raft: RaftNodeState, out: RaftOutbox): void {
   if (waitedTicks === 0) return
   const isHung = waitedTicks > HUNG_AFTER_ELECTION_TIMEOUTS * raft.limits.electionTicksMax
   if (raft.role.type === 'leader') {
-    // The others have committed entries that our disk lacks, so they are a majority and can elect a leader.
+    // If entries are committed that our disk lacks, the others alone are a majority and can elect a leader.
     // Mutant: hung-leader-stays
     if (isHung && raft.commit > raft.writes.durableLast) stepDown(raft, out)
     return

@@ -34,7 +34,7 @@ export function onLogCompacted(raft: RaftNodeState, meta: SnapshotMeta): void {
 
 /**
  * Deletes more of the entries that the snapshot covers, so that `bytesMax` bytes of them remain. A deletion
- * takes time for each remaining entry, so it waits until there are an eighth too many.
+ * takes time for each remaining entry, so nothing is deleted until the excess is above `TRIM_SLACK`.
  *
  * A leader deletes nothing here while a follower can still use older entries. Otherwise a follower whose
  * snapshot is still on its way after `bytesMax` bytes of new entries would get one snapshot after another.
@@ -102,8 +102,8 @@ export function onSnapshotChunkRead(
       `snapshot chunk of ${chunk.bytes.length} bytes, asked for ${raft.limits.snapshotChunkBytesMax}`,
     )
   }
-  // A chunk that is resent keeps its serial, so the reply to the earlier copy still counts. With a new one, a
-  // link that needs longer than `snapshotRetryTicks` for a chunk would never get past the first.
+  // A chunk that is resent keeps its serial, so the reply to the earlier copy still counts. Otherwise a
+  // transfer would never advance on a link that needs longer than `snapshotRetryTicks` for one chunk.
   const isResent = isRequestedChunk && transfer.serial !== 0
   if (!isResent) {
     raft.role.snapshotSerial += 1

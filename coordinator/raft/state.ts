@@ -1,7 +1,7 @@
 import type { LogEntry, SnapshotMeta } from './entry.ts'
 import type { HardState, RaftOutbox, RaftRoleName, Rng } from './events.ts'
 import type { DiskWriteId, LogIndex, RaftMemberId, ReadIndexRequestId, Term } from './ids.ts'
-import { asLogIndex, asTerm, NO_DISK_WRITE, NO_LOG_INDEX } from './ids.ts'
+import { asLogIndex, NO_DISK_WRITE, NO_LOG_INDEX, NO_TERM } from './ids.ts'
 import type { RaftLimits } from './limits.ts'
 import { checkRaftLimits } from './limits.ts'
 import { isLogReplacedBySnapshot, RaftLog } from './log.ts'
@@ -17,7 +17,7 @@ import { PendingDiskWrites } from './pending-disk-writes.ts'
 import type { FollowerProgress } from './progress.ts'
 import { newFollowerProgress } from './progress.ts'
 
-/** One member of the ensemble. Only `step` changes it. */
+/** One member of the ensemble. Only the functions of this folder change it, mostly through `step`. */
 export interface RaftNodeState {
   readonly self: RaftMemberId
   limits: RaftLimits
@@ -26,7 +26,7 @@ export interface RaftNodeState {
   /** Whether a follower asks for a read index without waiting for its disk (see `RaftOptions`). */
   readonly readsSkipDisk: boolean
   readonly rng: Rng
-  /** The id of our data directory, or null if this group does not admit directories (see `RaftOptions`). */
+  /** The id of our data directory, or null if the ensemble does not admit directories (see `RaftOptions`). */
   readonly directory: string | null
   /** The members of a new ensemble, with their addresses (see `RaftOptions`). */
   readonly founders: readonly RaftMember[]
@@ -62,7 +62,7 @@ export interface RaftNodeState {
    * §5.2).
    */
   electionTimeout: number
-  /** Set from the news that the leader's process has ended, until the election of its successor begins. */
+  /** Set after a `member-gone` event for the leader, while the voters take turns to start a pre-vote. */
   vacancy: Vacancy | null
   /** Set while entries on our disk wait for the leader to commit them (see slow-disk.ts). */
   commitWait: CommitWait | null
@@ -75,7 +75,7 @@ interface Vacancy {
   /** The leader that is gone, and the term that it led. */
   readonly leader: RaftMemberId
   readonly term: Term
-  /** Ticks since the news. */
+  /** Ticks since the `member-gone` event. */
   ticks: number
 }
 
@@ -114,7 +114,7 @@ export interface LeaderState {
   snapshotSerial: number
   /** Ticks since the last round of heartbeats. */
   heartbeatElapsed: number
-  /** Ticks since the last check of the quorum. It begins below 0 if the majority is far away. */
+  /** Ticks since the last check of the quorum. It begins below 0 if the votes took long to arrive. */
   quorumElapsed: number
   /** The running transfer of the leadership, and the ticks since it began. */
   transfer: { readonly to: RaftMemberId; ticks: number } | null
@@ -219,8 +219,8 @@ interface RaftOptions {
 const INCARNATION_COUNT = 2 ** 48
 
 /** The persistent term and vote of a member that has never run. */
-export const EMPTY_HARD_STATE: HardState = { term: asTerm(0), votedFor: null }
-export const EMPTY_SNAPSHOT_META: SnapshotMeta = { lastIndex: NO_LOG_INDEX, lastTerm: asTerm(0) }
+export const EMPTY_HARD_STATE: HardState = { term: NO_TERM, votedFor: null }
+export const EMPTY_SNAPSHOT_META: SnapshotMeta = { lastIndex: NO_LOG_INDEX, lastTerm: NO_TERM }
 
 /**
  * Creates a member at startup or after a restart: a follower that knows only what was on its disk. The state
@@ -305,8 +305,8 @@ export function highestValueReachedByQuorum(
 }
 
 /**
- * Writes the term and the vote to disk. Messages that depend on them must wait for this write (Raft, Figure
- * 2).
+ * Writes the term and the vote to disk. Messages that depend on them must wait for this write
+ * (Raft, Figure 2).
  */
 export function persistHardState(raft: RaftNodeState, hardState: HardState, out: RaftOutbox): DiskWriteId {
   raft.term = hardState.term
@@ -335,7 +335,7 @@ export function appendToLog(
 }
 
 /**
- * Drops this entry and all after it from the log in memory, with the memberships among them (thesis §4.1).
+ * Drops the entries at `from` and later from the log in memory, with their memberships (thesis §4.1).
  */
 export function truncateLog(raft: RaftNodeState, from: LogIndex): void {
   raft.log.truncateFrom(from)

@@ -7,8 +7,8 @@ import { replicateTo } from './replication.ts'
 import type { LeaderState, RaftNodeState } from './state.ts'
 
 /**
- * Starts to transfer the leadership to the member `to`. From now on proposals are rejected, so that this
- * member can catch up with our log. A second transfer request replaces the first.
+ * Starts to transfer the leadership to the target `to`. From now on proposals are rejected, so that the
+ * target can catch up with our log. A second transfer request replaces the first.
  */
 export function onTransferLeadership(raft: RaftNodeState, to: RaftMemberId, out: RaftOutbox): void {
   // Ignore the request at a follower, or if the target is the leader itself, an unknown member or a learner.
@@ -19,9 +19,8 @@ export function onTransferLeadership(raft: RaftNodeState, to: RaftMemberId, out:
 }
 
 /**
- * Continues a leadership transfer. Once the chosen successor has our whole log, sends it `timeout-now`, which
- * makes it start an election. This is repeated after each of its replies, because the message may have been
- * lost.
+ * Continues a leadership transfer. Once the target has our whole log, we send it `timeout-now`, which makes
+ * it start an election. We send that again after each reply of the target, because it may have been lost.
  */
 export function continueLeadershipTransfer(
   raft: RaftNodeState,

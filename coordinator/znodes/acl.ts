@@ -26,9 +26,9 @@ const ID_VALIDATORS: Readonly<Record<string, (id: string) => boolean>> = {
 }
 
 /**
- * Returns an ACL in its stored form: `auth` is replaced by the connection's authenticated identities, exact
+ * Returns an ACL in its stored form: `auth` is replaced by the connection's `digest` identities, exact
  * duplicates are dropped, and the order is kept. Returns `null` if the ACL is malformed, or uses `auth` on a
- * connection that has not authenticated.
+ * connection that has no such identity.
  *
  * @param identities - null for a command that skips ACL checks (see `ZnodeCommand`). Its ACL must be in the
  * stored form already: the entries are neither validated nor expanded.

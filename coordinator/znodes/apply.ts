@@ -24,7 +24,7 @@ export interface ZnodeCommandResult {
   /** The response to a client's request that succeeded. */
   readonly response: ZkResponse | null
   /**
-   * The id of the session that a create-session or resume-session command has opened; 0n for all other
+   * The id of the session that a `create-session` or `resume-session` command has opened; 0n for all other
    * commands.
    */
   readonly opened: bigint
@@ -132,8 +132,8 @@ function createSession(
 
 /**
  * Builds a session id. The top byte is the coordinator's number, from 1, so that the id is never 0. Then come
- * 40 bits of the time and 16 bits of the zxid. The zxid alone is not enough: coordinators
- * that were restored from an old backup reuse zxids, and two clients would then share a session.
+ * 40 bits of the time and 16 bits of the zxid. The zxid alone is not enough: coordinators that were restored
+ * from an old backup reuse zxids, and two clients would then share a session.
  */
 export const buildSessionId = (from: {
   readonly member: number
@@ -150,7 +150,7 @@ function resumeSession(session: Session, owner: SessionOwnerConnection | null, t
   if (owner === null) return { err: ZK_ERRORS.BadArguments }
   if (isOwner(session, owner)) return { opened: session.id } // the command was forwarded twice
   // An old connection must not get the session back. Its delayed writes could then be applied after the
-  // writes of the client's current connection.
+  // writes of the client's current connection:
   // 1. Connection 4 of member 1 resumes session S. The forwarded command is delayed.
   // 2. The client connects to member 2, resumes S, and writes.
   // 3. The delayed command of connection 4 is committed.

@@ -15,6 +15,9 @@ import { EMPTY_RECORD, PATH_RECORD } from '../../protocol/zookeeper/records.ts'
 import { type AuthIdentities, asAuthIdentities } from './identities.ts'
 import type { SessionOwnerConnection } from './tree.ts'
 
+/** The `session` of a command that belongs to no session. */
+export const NO_SESSION = 0n
+
 /** The content of a log entry: one change to the tree or to its sessions. */
 export interface ZnodeCommand {
   /**
@@ -31,8 +34,8 @@ export interface ZnodeCommand {
   readonly owner: SessionOwnerConnection | null
   /**
    * The number of this write among the writes of its connection: 1, 2, ... A command that is not the next in
-   * this order is ignored. So a coordinator can safely forward a command twice. 0 for create-session,
-   * resume-session and commands without a connection.
+   * this order is ignored. So a coordinator can safely forward a command twice. It is 0 for
+   * `create-session`, `resume-session` and commands without a connection.
    */
   readonly order: number
   /**
@@ -59,8 +62,8 @@ export type ZnodeCommandOp =
    */
   | ({ readonly type: 'reap' } & RecordOfLayout<typeof PATH_RECORD>)
   /**
-   * The leader aborts the running change of the set of coordinators, because too few of the requested ones
-   * are reachable.
+   * Abandons the running `reconfig`. The leader proposes this if too few of the requested members are
+   * reachable.
    */
   | { readonly type: 'abandon-reconfig' }
   /** The entry gets at least the zxid `floor`, and later entries count on from it. */
@@ -105,9 +108,7 @@ const COMMAND_OPS: {
 const OP_TYPES = Object.keys(COMMAND_OPS) as ZnodeCommandOp['type'][]
 const OP_TYPE_BY_CODE = new Map(OP_TYPES.map((name) => [COMMAND_OPS[name].code, name]))
 
-/**
- * The format numbers of an encoded command. Format 1 is for commands without a client's identities.
- */
+/** The format numbers of an encoded command. Only an `identified` command carries a client's identities. */
 const FORMATS = { anonymous: 1, identified: 2 } as const
 const HEADER = defineRecordLayout('CommandHeader', [
   ['format', 'int'],
@@ -123,7 +124,7 @@ const TIME_OFFSET = 4
 
 export function encodeZnodeCommand(command: ZnodeCommand): Uint8Array {
   const { owner, op, identities } = command
-  const row = COMMAND_OPS[op.type]
+  const { code, layout } = COMMAND_OPS[op.type]
   return encodeWithSharedWriter((writer) => {
     writeRecord(writer, HEADER, {
       format: identities === null ? FORMATS.anonymous : FORMATS.identified,
@@ -132,10 +133,10 @@ export function encodeZnodeCommand(command: ZnodeCommand): Uint8Array {
       member: owner?.member ?? 0,
       connection: owner?.connection ?? 0,
       order: command.order,
-      code: row.code,
+      code,
     })
     if (identities !== null) writer.ustring(identities)
-    writeUntypedRecord(writer, row.layout, op)
+    writeUntypedRecord(writer, layout, op)
   })
 }
 

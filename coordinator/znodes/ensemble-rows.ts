@@ -2,6 +2,7 @@
  * The members of an ensemble as ZooKeeper writes them:
  * `server.4=host:peer:election:participant;clientHost:clientPort`.
  */
+import { PORT_MAX } from '../../protocol/address.ts'
 
 export interface EnsembleRow {
   /** The member's number is between 1 and 127. */
@@ -18,7 +19,6 @@ export interface EnsembleRow {
   readonly clientPort: number
 }
 
-const PORT_MAX = 65_535
 const ELECTION_PORT_DISTANCE = 1000
 
 /**
@@ -151,6 +151,7 @@ function changedRows(
   const leavingNumbers = leaving.split(',').filter((part) => part.trim() !== '')
   if (added === null || leavingNumbers.some((part) => !/^\s*\d{1,3}\s*$/.test(part))) return null
   const numbers = new Set([...added.map(({ number }) => number), ...leavingNumbers.map(Number)])
+  // No member may be named twice, for example as both joining and leaving.
   if (numbers.size !== added.length + leavingNumbers.length) return null
   return [...current.filter(({ number }) => !numbers.has(number)), ...added]
 }

@@ -1,7 +1,7 @@
 import type { AclIdentity } from '../../protocol/zookeeper/records.ts'
 
 /**
- * Who a connection is authenticated as: a list of `scheme:id` entries, such as `ip:10.0.0.1`. The list is
+ * The identities of a connection: a list of `scheme:id` entries, such as `ip:10.0.0.1`. The list is
  * kept as one string, because it is stored in the log with every write. It is parsed only if an ACL is not
  * open to everyone.
  */

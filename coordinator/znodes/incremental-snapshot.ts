@@ -5,7 +5,7 @@
  */
 import { JuteWriter } from '../../protocol/zookeeper/jute.ts'
 import type { ZnodeCommand } from './command.ts'
-import { parentPath, QUOTA_ROOT, QUOTA_STATS_ZNODE_NAME, ROOT_ZNODE_PATH } from './paths.ts'
+import { parentPath, QUOTA_ROOT, QUOTA_STATS_ZNODE_NAME, quotaStatsPath, ROOT_ZNODE_PATH } from './paths.ts'
 import { ENSEMBLE_CONFIG_PATH } from './reconfig.ts'
 import { writeSnapshotHeaderAndSessions, writeZnodeToSnapshot } from './snapshot.ts'
 import { type Znode, type ZnodeTree, znodeAt } from './tree.ts'
@@ -14,7 +14,7 @@ import { type Znode, type ZnodeTree, znodeAt } from './tree.ts'
  * A snapshot is encoded in slices, so that it does not block the event loop. A slice ends after this many
  * znodes or `SLICE_BYTES` bytes, which takes a few milliseconds.
  */
-const SLICE_NODES = 1_000
+const SLICE_ZNODES = 1_000
 const SLICE_BYTES = 512 * 1024
 
 export class IncrementalSnapshot {
@@ -33,7 +33,7 @@ export class IncrementalSnapshot {
   readonly #savedCopies = new Map<Znode, Znode>()
   #nextIndex = 0
 
-  /** Starts a snapshot of the current state. From now on, call `saveBeforeApplying` before each entry is applied. */
+  /** Starts a snapshot of the current state. From now on, call `saveBeforeApplying` for each entry. */
   constructor(tree: ZnodeTree) {
     this.#tree = tree
     this.#paths = [...tree.nodes.keys()]
@@ -46,7 +46,7 @@ export class IncrementalSnapshot {
   next(): Uint8Array | null {
     if (this.#nextIndex >= this.#nodes.length) return null
     const writer = this.#nextIndex === 0 ? this.#headerWriter : new JuteWriter()
-    const end = Math.min(this.#nodes.length, this.#nextIndex + SLICE_NODES)
+    const end = Math.min(this.#nodes.length, this.#nextIndex + SLICE_ZNODES)
     while (this.#nextIndex < end && writer.length < SLICE_BYTES) {
       const node = this.#nodes[this.#nextIndex]
       const path = this.#paths[this.#nextIndex]
@@ -88,10 +88,11 @@ export class IncrementalSnapshot {
   #saveAffectedZnodes(path: string): void {
     this.#saveZnode(path)
     this.#saveZnode(parentPath(path))
+    // Creating a quota's `zookeeper_limits` znode recounts the usage in its sibling.
     if (path.startsWith(QUOTA_ROOT)) this.#saveZnode(`${parentPath(path)}/${QUOTA_STATS_ZNODE_NAME}`)
     if (this.#tree.quotaPaths.size === 0) return
     for (let above = path; above !== ROOT_ZNODE_PATH; above = parentPath(above))
-      this.#saveZnode(`${QUOTA_ROOT}${above}/${QUOTA_STATS_ZNODE_NAME}`)
+      this.#saveZnode(quotaStatsPath(above))
   }
 
   #saveZnode(path: string): void {

@@ -1,4 +1,4 @@
-/** Limits on the state that one member keeps for its connections and for the tree. */
+/** Limits on the state that one coordinator keeps for its connections and for the tree. */
 export const TREE_AND_CONNECTION_LIMITS = {
   /** Maximum number of watches of one connection, data watches and child watches together. */
   watchesPerConnectionMax: 100_000,
@@ -18,9 +18,7 @@ export const TREE_AND_CONNECTION_LIMITS = {
   pendingRequestsPause: 1_000,
   /** With this many bytes of unanswered requests on one connection, we stop reading its socket. */
   pendingBytesPause: 4 * 1024 * 1024,
-  /**
-   * With this many unanswered requests, the connection is closed, because pausing its socket did not help.
-   */
+  /** With this many unanswered requests, we close the connection, because pausing its socket did not help. */
   pendingRequestsMax: 16_000,
   /** Maximum number of expired container and TTL znodes that the leader deletes in one periodic check. */
   reapedPerCheckMax: 1_000,

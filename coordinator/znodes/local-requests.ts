@@ -1,7 +1,13 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import type { ZkNonWriteRequest, ZkRequestOfOp, ZkResponse } from '../../protocol/zookeeper/ops.ts'
-import { ADD_WATCH_MODES, WATCHER_TYPES, type WatcherTypeCode } from '../../protocol/zookeeper/ops.ts'
+import {
+  ADD_WATCH_MODES,
+  WATCHER_TYPES,
+  type WatcherTypeCode,
+  type ZkNonWriteRequest,
+  type ZkRequestOfOp,
+  type ZkResponse,
+} from '../../protocol/zookeeper/ops.ts'
 import type { AuthIdentities } from './identities.ts'
 import {
   answerGetAcl,
@@ -35,9 +41,7 @@ interface LocalContext {
   readonly watches: ConnectionWatchRegistry
   readonly connection: number
   readonly session: bigint
-  /**
-   * The client's identities when the request arrived. ACLs are checked against them.
-   */
+  /** The client's identities when the request arrived. ACLs are checked against them. */
   readonly identities: AuthIdentities
   readonly notify: (notification: WatchNotification) => void
 }
@@ -67,7 +71,7 @@ export function serveLocalRequest(
       return addWatch(context, request)
     case 'removeWatches':
     case 'checkWatches':
-      return removeOrCheck(context, request)
+      return removeOrCheckWatches(context, request)
     case 'exists':
     case 'getData':
     case 'getChildren':
@@ -119,7 +123,7 @@ function addWatch(
 const watcherTypes: readonly number[] = Object.values(WATCHER_TYPES)
 const isWatcherType = (type: number): type is WatcherTypeCode => watcherTypes.includes(type)
 
-function removeOrCheck(
+function removeOrCheckWatches(
   { watches, connection }: LocalContext,
   { type, path, watcherType }: ZkRequestOfOp<'removeWatches' | 'checkWatches'>,
 ): LocalReply {

@@ -22,7 +22,7 @@ export function parseCidrNetwork(text: string): Network | null {
   return bits <= bitsMax ? { bytes, bits } : null
 }
 
-/** Whether `address` belongs to `network`, both as text. False where one of them is malformed. */
+/** Whether `address` belongs to `network`, both as text. A malformed text matches only itself. */
 export function isAddressInCidrNetwork(address: string, network: string): boolean {
   if (address === network) return true
   const parsedNetwork = parseCidrNetwork(network)

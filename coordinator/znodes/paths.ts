@@ -3,7 +3,7 @@
 export const ROOT_ZNODE_PATH = '/'
 const SLASH = 0x2f
 const DOT = 0x2e
-/** Nodes that exist from the start and cannot be deleted. */
+/** Znodes that exist from the start and cannot be deleted. */
 export const BUILT_IN_PATHS: readonly string[] = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
 
 /**
@@ -16,6 +16,9 @@ export const QUOTA_STATS_ZNODE_NAME = 'zookeeper_stats'
 const QUOTA_PREFIX = `${QUOTA_ROOT}/`
 const LIMITS_SUFFIX = `/${QUOTA_LIMITS_ZNODE_NAME}`
 const STATS_SUFFIX = `/${QUOTA_STATS_ZNODE_NAME}`
+
+/** Returns the path of the znode that counts the usage of this subtree. */
+export const quotaStatsPath = (subtree: string): string => `${QUOTA_ROOT}${subtree}${STATS_SUFFIX}`
 
 /**
  * Returns the subtree that a quota's `zookeeper_limits` znode limits: `/app` for
@@ -49,7 +52,7 @@ export const lastPathSegment = (path: string): string => path.slice(path.lastInd
 /** A first, weak check of a path. It runs before the parent is looked up; `isValidPath` is the full check. */
 export const hasSlashAndNoNul = (path: string): boolean => path.includes('/') && !path.includes('\0')
 
-/** ZooKeeper's rules for the full path of a node. */
+/** Whether the full path of a znode follows ZooKeeper's rules. */
 export function isValidPath(path: string): boolean {
   if (path === ROOT_ZNODE_PATH) return true
   if (!path.startsWith('/')) return false
@@ -69,8 +72,10 @@ export function isValidPath(path: string): boolean {
   return true
 }
 
-// Whether ZooKeeper forbids this UTF-16 code unit in a path. It forbids surrogates, and so all characters
-// above U+FFFF, such as emoji.
+/**
+ * Whether ZooKeeper forbids this UTF-16 code unit in a path. It forbids surrogates, and so all characters
+ * above U+FFFF, such as emoji.
+ */
 function isForbidden(unit: number): boolean {
   return (
     unit <= 0x1f ||
@@ -80,7 +85,7 @@ function isForbidden(unit: number): boolean {
   )
 }
 
-/** The suffix of a sequential node: Java's `%010d` of a signed 32-bit number. */
+/** The suffix of a sequential znode: Java's `%010d` of a signed 32-bit number. */
 export function sequenceSuffix(createCount: number): string {
   const digits = String(Math.abs(createCount))
   return createCount < 0 ? `-${digits.padStart(9, '0')}` : digits.padStart(10, '0')

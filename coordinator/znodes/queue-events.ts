@@ -25,7 +25,7 @@ export type RequestQueueEvent =
   /**
    * The client has sent an auth request. `identities` lists all identities that the client now has, or is
    * `null` if authentication failed. The auth request is answered immediately, even if earlier requests are
-   * still waiting. Those are checked against the identities that the client had when they arrived.
+   * still waiting. Each of those requests keeps the identities that the client had when it arrived.
    */
   | {
       readonly type: 'auth'
@@ -41,7 +41,7 @@ export type RequestQueueEvent =
       readonly request: ZkRequest
       readonly bytes: number
     }
-  /** The listener has rejected a packet. The error is sent after the replies to earlier requests. */
+  /** The listener has refused a packet. The error is sent after the replies to earlier requests. */
   | {
       readonly type: 'refuse'
       readonly connection: number
@@ -62,7 +62,7 @@ export type RequestQueueEvent =
    * clients must reconnect.
    */
   | { readonly type: 'restored'; readonly tree: ZnodeTree }
-  /** This member has had no leader for too long. Its clients should try another member. */
+  /** This coordinator has had no leader for too long. Its clients should try another coordinator. */
   | { readonly type: 'stop-serving' }
 
 /** The effects that the runtime must carry out, in order. */
@@ -81,7 +81,7 @@ export interface RequestQueueOutbox {
    * timeout 0, session 0 and a password of zeros. `close` follows.
    */
   refused(connection: number): void
-  /** Answer a request. `response` is null where `err` is not 0. */
+  /** Answer a request. `response` is null if `err` is not 0. */
   reply(connection: number, xid: number, zxid: number, err: ZkErrorCode, response: ZkResponse | null): void
   notify(connection: number, event: WatcherEvent): void
   /** Stop reading the connection's socket. */

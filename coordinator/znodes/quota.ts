@@ -8,7 +8,7 @@ import {
   parentPath,
   QUOTA_LIMITS_ZNODE_NAME,
   QUOTA_ROOT,
-  QUOTA_STATS_ZNODE_NAME,
+  quotaStatsPath,
   ROOT_ZNODE_PATH,
   subtreeOfQuotaLimitsZnode,
   subtreeOfQuotaStatsZnode,
@@ -25,14 +25,12 @@ const NO_LIMIT = -1
 const encoder = new TextEncoder()
 const decoder = new TextDecoder()
 
-const statsPath = (quotaPath: string) => `${QUOTA_ROOT}${quotaPath}/${QUOTA_STATS_ZNODE_NAME}`
-
 /** Whether the tree may grow by this much at `path`. A change that shrinks it is always allowed. */
 export function fitsQuota(tree: ZnodeTree, path: string, growth: Usage): boolean {
   const quotaPath = nearestQuotaPath(tree, path)
   if (quotaPath === null) return true
   const limits = numbersIn(tree, `${QUOTA_ROOT}${quotaPath}/${QUOTA_LIMITS_ZNODE_NAME}`)
-  const used = numbersIn(tree, statsPath(quotaPath))
+  const used = numbersIn(tree, quotaStatsPath(quotaPath))
   if (limits === null || used === null) return true
   const fits = (increase: number, usedName: string, limitName: string) => {
     const limit = limits.get(limitName) ?? NO_LIMIT
@@ -48,7 +46,7 @@ export function updateQuotaUsage(edit: TreeEdit, path: string, change: Usage): v
   if (subtree !== null && change.count > 0) setStats(edit, subtree, usageOf(tree, subtree))
   const quotaPath = nearestQuotaPath(tree, path)
   if (quotaPath === null) return
-  const used = numbersIn(tree, statsPath(quotaPath))
+  const used = numbersIn(tree, quotaStatsPath(quotaPath))
   if (used === null) return
   const count = (used.get('count') ?? 0) + change.count
   const bytes = (used.get('bytes') ?? 0) + change.bytes
@@ -75,7 +73,7 @@ function nearestQuotaPath(tree: ZnodeTree, path: string): string | null {
 }
 
 function setStats({ tree, undo }: TreeEdit, quotaPath: string, { count, bytes }: Usage): void {
-  const node = znodeAt(tree, statsPath(quotaPath))
+  const node = znodeAt(tree, quotaStatsPath(quotaPath))
   if (node === undefined) return
   const { data } = node
   replaceZnodeData(tree, node, encoder.encode(`count=${count},bytes=${bytes}`))

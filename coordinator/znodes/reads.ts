@@ -45,8 +45,8 @@ export function answerZnodeRead(
 }
 
 /**
- * Answers a `multiRead`: several reads in one request. Each read succeeds or fails on its own. Reads that
- * would make the reply too long are refused. No watch is set.
+ * Answers a `multiRead`: several reads in one request. Each read succeeds or fails on its own. Once the
+ * reply is longer than its limit, the remaining reads are refused. No watch is set.
  */
 export function answerMultiRead(
   tree: ZnodeTree,
@@ -59,14 +59,14 @@ export function answerMultiRead(
       return { type: 'error', err: ZK_ERRORS.ThrottledOp }
     const { err, response } = answerZnodeRead(tree, op, identities)
     if (response?.type !== 'getData' && response?.type !== 'getChildren') return { type: 'error', err }
-    bytes += response.type === 'getData' ? (response.data?.length ?? 0) : bytesOf(response.children)
+    bytes += response.type === 'getData' ? (response.data?.length ?? 0) : bytesOfNames(response.children)
     return response
   })
   return { err: 0, response: { type: 'multiRead', results } }
 }
 
 const LENGTH_PREFIX_BYTES = 4
-const bytesOf = (names: readonly string[]) =>
+const bytesOfNames = (names: readonly string[]) =>
   names.reduce((sum, { length }) => sum + length + LENGTH_PREFIX_BYTES, 0)
 
 export function answerGetAcl(tree: ZnodeTree, path: string, identities: AuthIdentities): ZnodeReadResult {

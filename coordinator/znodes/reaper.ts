@@ -2,6 +2,7 @@
  * Deletes expired containers and TTL znodes. The leader searches for them periodically and proposes their
  * deletion. The expiry is checked again when the proposal is applied.
  */
+import { unreachable } from '../../protocol/invariants.ts'
 import { removeZnodeWithUndo } from './transaction.ts'
 import type { TreeEdit, Znode, ZnodeTree } from './tree.ts'
 
@@ -22,8 +23,10 @@ export function isZnodeExpired(node: Znode, nowWallMs: number): boolean {
       return node.createCount > 0 || nowWallMs - node.ctimeWallMs > UNUSED_CONTAINER_TTL_MS
     case 'ttl':
       return nowWallMs - node.mtimeWallMs > node.ttlMs
-    default:
+    case 'endless':
       return false
+    default:
+      return unreachable(node.lifetime)
   }
 }
 

@@ -3,8 +3,14 @@
  * requested members, and the znode `/zookeeper/config`, which shows the committed members. The leader moves
  * from the current members to the requested ones, one member at a time.
  */
+
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
-import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponse } from '../../protocol/zookeeper/ops.ts'
+import {
+  ACL_PERMISSION_BITS,
+  ANY_VERSION,
+  type ZkRequestOfOp,
+  type ZkResponse,
+} from '../../protocol/zookeeper/ops.ts'
 import { isAllowedByAcl } from './acl.ts'
 import {
   type EnsembleConfig,
@@ -17,7 +23,7 @@ import {
 } from './ensemble-rows.ts'
 import type { ZnodeTransaction } from './transaction.ts'
 import { replaceZnodeData, type ZnodeChange, type ZnodeTree, znodeAt, znodeStat } from './tree.ts'
-import { ANY_VERSION, nextZnodeVersion } from './writes.ts'
+import { nextZnodeVersion } from './writes.ts'
 
 export const ENSEMBLE_CONFIG_PATH = '/zookeeper/config'
 
@@ -55,6 +61,7 @@ export function beginReconfig(
   const node = znodeAt(tree, ENSEMBLE_CONFIG_PATH)
   const isAuthorized = node !== undefined && isAllowedByAcl(node.acl, ACL_PERMISSION_BITS.write, identities)
   const current = currentConfig(tree)
+  // A new ensemble has not stored its first members yet, so the client must try again later.
   if (current === null) return { err: isAuthorized ? ZK_ERRORS.ReconfigInProgress : ZK_ERRORS.NoAuth }
   // Run the checks in ZooKeeper's order, with the ACL last. The tests of kazoo (a Python client) depend on
   // it: they send invalid requests without authenticating, and expect the validation errors.

@@ -1,7 +1,7 @@
 /**
- * Orders the requests of one member's clients, like ZooKeeper's CommitProcessor. Writes are forwarded to the
- * leader at once. A read waits for its session's earlier writes, and is then answered from the local tree.
- * Replies are sent in the order of the requests.
+ * Orders the requests of one coordinator's clients, like ZooKeeper's CommitProcessor. Writes are forwarded to
+ * the leader at once. A read waits for its session's earlier writes, and is then answered from the local
+ * tree. Replies are sent in the order of the requests.
  *
  * The caller must pass each applied entry to the queue before it applies the next one. So a watch event is
  * sent before any reply that reflects its change, and a read sees exactly the state that the preceding write
@@ -38,22 +38,17 @@ const NO_SYNC_TOKEN = 0
 
 interface PendingRequest {
   readonly xid: number
-  /** The request, or `null` if the listener has rejected the packet. */
+  /** The request, or `null` if the listener has refused the packet, or it is an auth request. */
   readonly request: ZkRequest | null
   readonly bytes: number
-  /**
-   * The client's identities when the request arrived. ACLs are checked against them.
-   */
+  /** The client's identities when the request arrived. ACLs are checked against them. */
   readonly identities: AuthIdentities
   /** The command that was forwarded to the leader, if the request is a write. */
   command: ZnodeCommand | null
-  /**
-   * True for a `reconfig` request that has begun. The client is
-   * answered only when the change ends.
-   */
+  /** True for a `reconfig` request that has begun. The client is answered only when the change ends. */
   isReconfigRunning: boolean
   /**
-   * The id that the `read-index-reached` event of a `sync` request will carry. It is `NO_SYNC_TOKEN` until
+   * The token that the `read-index-reached` event of a `sync` request will carry. It is `NO_SYNC_TOKEN` until
    * we have asked the leader for its commit index.
    */
   syncToken: number
@@ -70,7 +65,7 @@ interface Connection {
   opening: ZnodeCommand | null
   session: bigint
   identities: AuthIdentities
-  /** Sequence number of this connection's last write that was forwarded to the leader. */
+  /** The order number of this connection's last write that was forwarded to the leader. */
   order: number
   /** Number of this connection's `sync` requests that are not answered yet. */
   syncs: number
@@ -176,7 +171,7 @@ export class RequestQueue {
   #onConnect(event: Extract<RequestQueueEvent, { type: 'connect' }>): void {
     const { connection: id, session, timeoutMs, lastZxidSeen } = event
     // Departs: we check the session's password first. ZooKeeper first closes the session's older connection,
-    // so there anybody who knows a session's id can disconnect it again and again.
+    // which lets anybody who knows a session's id disconnect its client again and again.
     if (session !== 0n && !event.passwordMatches) {
       this.#out.refused(id)
       this.#out.close(id)
@@ -317,8 +312,8 @@ export class RequestQueue {
   }
 
   /**
-   * Answers the client that requested a `reconfig`, which has now
-   * ended. Only one can run at a time, so there is at most one such client.
+   * Answers the client that requested a `reconfig`, which has now ended. Only one can run at a time, so
+   * there is at most one such client.
    */
   #onReconfigured(err: ZkErrorCode): void {
     const response = err === 0 ? buildReconfigResponse(this.#tree) : null
@@ -350,9 +345,9 @@ export class RequestQueue {
     }
     if (result.status === 'ignored-duplicate') return
     if (result.status === 'ignored-gap') {
-      // This command was ignored, because an earlier command of its connection is missing from the log. If it
-      // is the last command that we forwarded, resend all pending commands. Otherwise wait, because a command
-      // in flight may still fill the gap.
+      // This command was ignored, because an earlier command of its connection is missing from the log. If
+      // this one is the last that we forwarded, resend all pending commands. Otherwise wait, because a
+      // command in flight may still fill the gap.
       if (command.order === connection.order) this.#forwardAgain(connection)
       return
     }
@@ -416,7 +411,7 @@ export class RequestQueue {
     this.#bySyncToken.delete(token)
     const item = connection.pending.find((candidate) => candidate.syncToken === token)
     if (item?.request?.type !== 'sync') return
-    // A reply echoes the request's path, except for the one path that has a reply of its own.
+    // A reply repeats the request's path, unless the client asks whether our `sync` is linearizable.
     const { request, reply } = LINEARIZABLE_SYNC_PATHS
     const path = item.request.path === request ? reply : item.request.path
     item.reply = successReply({ type: 'sync', path })

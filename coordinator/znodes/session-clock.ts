@@ -27,29 +27,29 @@ export class SessionClock {
   }
 
   /**
-   * Extends every deadline by `forMs`, but to at most one timeout from now. The leader calls this after a stall,
-   * in which it could not receive heartbeats.
+   * Extends every deadline by `forMs`, but to at most one timeout from now. The leader calls this after a
+   * stall, in which it could not receive heartbeats.
    */
   extendDeadlines(forMs: number, nowMs: number): void {
     for (const timer of this.#sessions.values())
       timer.lastActiveAtMs = Math.min(nowMs, timer.lastActiveAtMs + forMs)
   }
 
-  /** A session was created or resumed. */
+  /** Starts the timeout of a session that was created or resumed. */
   open(session: bigint, timeoutMs: number, nowMs: number): void {
     this.#sessions.set(session, { timeoutMs, lastActiveAtMs: nowMs })
   }
 
-  /** The session ended. */
+  /** Forgets a session that has ended. */
   close(session: bigint): void {
     this.#sessions.delete(session)
   }
 
   /**
-   * Records that a member received a packet of this session. An unknown session is ignored: it has ended
+   * Records that a coordinator received a packet of this session. An unknown session is ignored: it has ended
    * meanwhile.
    */
-  touch(session: bigint, nowMs: number): void {
+  recordActivity(session: bigint, nowMs: number): void {
     const timer = this.#sessions.get(session)
     if (timer !== undefined && nowMs > timer.lastActiveAtMs) timer.lastActiveAtMs = nowMs
   }

@@ -23,6 +23,7 @@ import {
 
 const MAGIC = 0x43544e5a // "CTNZ" in ASCII
 const FORMAT = 2
+const INITIAL_BUFFER_BYTES = 64 * 1024
 
 const CONNECTION = defineRecordLayout('Connection', [
   ['member', 'int'],
@@ -63,7 +64,7 @@ const HEADER = defineRecordLayout('SnapshotHeader', [
  * can be rebuilt from the order of the znodes.
  */
 export function encodeTreeSnapshot(tree: ZnodeTree): Uint8Array {
-  const writer = new JuteWriter(64 * 1024)
+  const writer = new JuteWriter(INITIAL_BUFFER_BYTES)
   writeSnapshotHeaderAndSessions(writer, tree)
   for (const [path, node] of tree.nodes) writeZnodeToSnapshot(writer, path, node)
   return writer.take()
@@ -110,7 +111,7 @@ export function decodeTreeSnapshot(bytes: Uint8Array): ZnodeTree {
     const newestConnection = new Map(newestConnections.map((c) => [c.member, c.connection]))
     tree.sessions.set(session.id, { ...session, newestConnection, ephemerals: new Set() })
   }
-  for (let left = header.nodeCount; left > 0; left -= 1) restoreNode(tree, readRecord(reader, NODE))
+  for (let left = header.nodeCount; left > 0; left -= 1) restoreZnode(tree, readRecord(reader, NODE))
   if (reader.remaining > 0) throw new JuteError(`${reader.remaining} bytes after the snapshot`)
   for (const path of BUILT_IN_PATHS) {
     if (!tree.nodes.has(path)) throw new JuteError(`snapshot without ${path}`)
@@ -131,7 +132,7 @@ function restoredLifetime(stored: number): { lifetime: ZnodeLifetime; ttlMs: num
     : { lifetime: 'ttl', ttlMs: stored }
 }
 
-function restoreNode(tree: ZnodeTree, stored: RecordOfLayout<typeof NODE>): void {
+function restoreZnode(tree: ZnodeTree, stored: RecordOfLayout<typeof NODE>): void {
   const { path, data, acl, lifetime, ...fields } = stored
   if (!isValidPath(path) || acl.length === 0) throw new JuteError(`bad node in snapshot: ${path}`)
   if (tree.nodes.has(path)) throw new JuteError(`node twice in snapshot: ${path}`)

@@ -34,7 +34,7 @@ export function rollBackTreeEdit(edit: TreeEdit): void {
   edit.changes.length = 0
 }
 
-/** Puts a new node into the tree. */
+/** Puts a new znode into the tree. */
 export function addZnodeWithUndo(
   edit: TreeEdit,
   path: string,
@@ -42,7 +42,7 @@ export function addZnodeWithUndo(
 ): void {
   const { tree, zxid } = edit
   const { createCount, pzxid } = parent
-  parent.createCount = (createCount + 1) | 0
+  parent.createCount = (createCount + 1) | 0 // wraps at 32 bits, as in ZooKeeper
   parent.pzxid = zxid
   insertZnodeIntoTree(tree, path, node)
   edit.changes.push({ type: 'created', path, acl: node.acl, parentAcl: parent.acl })
@@ -53,7 +53,7 @@ export function addZnodeWithUndo(
   updateQuotaUsage(edit, path, { count: 1, bytes: node.data?.length ?? 0 })
 }
 
-/** Takes a node without children out of the tree. */
+/** Takes a znode without children out of the tree. */
 export function removeZnodeWithUndo(edit: TreeEdit, path: string, node: Znode): void {
   const { tree, zxid } = edit
   deleteZnodeFromTree(tree, path, node)

@@ -35,7 +35,7 @@ export interface Znode {
    */
   createCount: number
   readonly lifetime: ZnodeLifetime
-  /** Lifetime of a TTL znode; 0 for all others. */
+  /** The TTL of a TTL znode; 0 for all others. */
   readonly ttlMs: number
   readonly children: Set<string>
   /** The parent, or null for the root and for a znode that is not in a tree. */
@@ -50,7 +50,7 @@ export interface Znode {
  */
 export interface SessionOwnerConnection {
   readonly member: number
-  /** Connection numbers of a member always increase, also across restarts. */
+  /** Connection numbers of a coordinator always increase, also across restarts. */
   readonly connection: number
 }
 
@@ -60,7 +60,7 @@ export interface Session {
   timeoutMs: number
   owner: SessionOwnerConnection
   /**
-   * Sequence number of the last write that was applied from the session's current connection (`owner`). It
+   * The order number of the last write that was applied from the session's current connection (`owner`). It
    * restarts at 0 when the session moves to a new connection.
    */
   order: number
@@ -73,13 +73,13 @@ export interface Session {
 }
 
 /**
- * The replicated state: the same entries, applied in order, give the same tree on every member, including the
- * order in which children are listed and ephemerals deleted.
+ * The replicated state: the same entries, applied in order, give the same tree on every coordinator,
+ * including the order in which children are listed and ephemerals deleted.
  */
 export interface ZnodeTree {
   /** The zxid of the last entry applied: its Raft log index, plus all that `raise-zxid` has skipped. */
   zxid: number
-  /** Nodes by path, in order of creation. */
+  /** Znodes by path, in order of creation. */
   readonly nodes: Map<string, Znode>
   readonly sessions: Map<bigint, Session>
   /** Paths of containers and TTL znodes. */
@@ -88,12 +88,9 @@ export interface ZnodeTree {
   readonly quotaPaths: Set<string>
   /** Bytes of all paths and data. */
   dataBytes: number
-  /** Memory that all access lists take. */
+  /** Memory that all ACLs take. */
   aclBytes: number
-  /**
-   * The list of coordinators that the running `reconfig` aims for, or null if no change
-   * is running.
-   */
+  /** The coordinators that the running `reconfig` asks for (`formatEnsembleRows`), or null if none runs. */
   reconfig: string | null
 }
 
@@ -115,7 +112,7 @@ export interface TreeEdit {
   readonly timeWallMs: number
   /** The changes, in the order in which watches must fire. */
   readonly changes: ZnodeChange[]
-  /** Undoes every change so far, last one first. */
+  /** The functions that undo the changes so far. A rollback calls the last one first. */
   readonly undo: (() => void)[]
 }
 
@@ -169,7 +166,7 @@ export function newZnode(fields: Partial<Omit<Znode, 'children' | 'parent' | 'de
   }
 }
 
-/** The node at a path; the empty string is an alias of the root. */
+/** Returns the znode at a path. The empty string is an alias of the root. */
 export const znodeAt = (tree: ZnodeTree, path: string): Znode | undefined =>
   tree.nodes.get(path === '' ? ROOT_ZNODE_PATH : path)
 
@@ -207,16 +204,16 @@ export function replaceZnodeAcl(tree: ZnodeTree, node: Znode, acl: readonly Acl[
   node.acl = acl
 }
 
-/** Memory that an entry of an access list takes besides its scheme and id, measured with 200,000 entries. */
+/** Memory that an entry of an ACL takes besides its scheme and id, measured with 200,000 entries. */
 const ACL_ENTRY_BYTES = 125
 
-/** The open access list takes no memory, because all znodes share one object for it. */
+/** The open ACL takes no memory, because all znodes share one object for it. */
 const aclMemoryBytes = (acl: readonly Acl[]): number =>
   acl === OPEN_ACL
     ? 0
     : acl.reduce((sum, { id }) => sum + ACL_ENTRY_BYTES + id.scheme.length + id.id.length, 0)
 
-/** Memory that a znode takes besides its path, data and access list, measured with 200,000 znodes. */
+/** Memory that a znode takes besides its path, data and ACL, measured with 200,000 znodes. */
 const ZNODE_BYTES = 600
 
 /** Memory that all znodes take. */
@@ -236,7 +233,7 @@ function adjustDescendantCounts(node: Znode, change: 1 | -1): void {
 }
 
 /**
- * Puts a node under its parent and, if it is ephemeral, under its session. The caller updates the counters
+ * Puts a znode under its parent and, if it is ephemeral, under its session. The caller updates the counters
  * that clients see.
  */
 export function insertZnodeIntoTree(tree: ZnodeTree, path: string, node: Znode): void {

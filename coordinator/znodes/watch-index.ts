@@ -10,7 +10,7 @@ export type WatchMode = (typeof WATCH_MODES)[keyof typeof WATCH_MODES]
 const NO_WATCHERS: ReadonlySet<number> = new Set()
 export const ALL_MODES = WATCH_MODES.standard | WATCH_MODES.persistent | WATCH_MODES.recursive
 
-/** The watches of one connection. `bytes` is the size of their paths. */
+/** The watches of one connection. `bytes` is the total length of their paths. */
 interface ConnectionWatches {
   readonly paths: Set<string>
   bytes: number

@@ -1,16 +1,16 @@
 /**
- * The watches of one member's connections, in ZooKeeper's two tables: data watches (set by getData and
+ * The watches of one coordinator's connections, in ZooKeeper's two tables: data watches (set by getData and
  * exists) and child watches (set by getChildren). A persistent watch is in both tables, and stays after it
  * fires. A persistent recursive watch is only in the data table. It fires for every znode below its path, but
  * never with `children-changed`.
  */
 import { unreachable } from '../../protocol/invariants.ts'
-import type { ZkRequestOfOp } from '../../protocol/zookeeper/ops.ts'
 import {
   WATCH_EVENT_TYPES,
   WATCHER_TYPES,
   type WatchEventTypeCode,
   type WatcherTypeCode,
+  type ZkRequestOfOp,
 } from '../../protocol/zookeeper/ops.ts'
 import type { Acl } from '../../protocol/zookeeper/records.ts'
 import { TREE_AND_CONNECTION_LIMITS } from './limits.ts'
@@ -21,7 +21,7 @@ import { ALL_MODES, WATCH_MODES, WatchIndex, type WatchMode } from './watch-inde
 export type WatchKind = 'data' | 'child'
 type PersistentMode = 'persistent' | 'recursive'
 
-/** An event to send to one connection of this member, if it may read the node. */
+/** An event for one connection. It is sent only if the connection may read the znode. */
 export interface WatchNotification {
   readonly connection: number
   readonly type: WatchEventTypeCode
@@ -70,8 +70,8 @@ const TABLES_OF_TYPE: Readonly<
 }
 
 /**
- * The watches of this member's connections. A watch belongs to a connection, not to a session. It is removed
- * when the connection closes, and is not replicated.
+ * The watches of this coordinator's connections. A watch belongs to a connection, not to a session. It is
+ * removed when the connection closes, and is not replicated.
  */
 export class ConnectionWatchRegistry {
   readonly #tables: Tables = { data: new WatchIndex(), child: new WatchIndex() }

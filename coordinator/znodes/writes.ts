@@ -2,10 +2,16 @@
  * The writes of one transaction. Each write is checked against the tree as the earlier writes left it. The
  * checks run in ZooKeeper's order, because clients see which check failed first.
  */
+
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { ZK_ERRORS, type ZkErrorCode } from '../../protocol/zookeeper/errors.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
-import { ACL_PERMISSION_BITS, type ZkRequestOfOp, type ZkResponseOfOp } from '../../protocol/zookeeper/ops.ts'
+import {
+  ACL_PERMISSION_BITS,
+  ANY_VERSION,
+  type ZkRequestOfOp,
+  type ZkResponseOfOp,
+} from '../../protocol/zookeeper/ops.ts'
 import { isAllowedByAcl, validateAndExpandAcl } from './acl.ts'
 import { applyZnodeCreate } from './creates.ts'
 import { BUILT_IN_PATHS, hasSlashAndNoNul, isValidPath, parentPath } from './paths.ts'
@@ -19,9 +25,6 @@ import {
   type ZnodeTransaction,
 } from './transaction.ts'
 import { replaceZnodeAcl, replaceZnodeData, znodeAt, znodeStat } from './tree.ts'
-
-/** In a request, this version matches every znode. */
-export const ANY_VERSION = -1
 
 /**
  * Applies all operations or none. On the first failure every operation answers with an error, and nothing has
@@ -40,6 +43,7 @@ export function applyMulti(txn: ZnodeTransaction, ops: readonly MultiOp[]): ZkRe
   return { type: 'multi', results }
 }
 
+/** As in ZooKeeper, operations before the failed one report `Ok`, and later ones `RuntimeInconsistency`. */
 function failureResults(count: number, failedIndex: number, err: ZkErrorCode): MultiResult[] {
   return Array.from({ length: count }, (_, i) => {
     if (i < failedIndex) return { type: 'error', err: ZK_ERRORS.Ok }
@@ -58,7 +62,7 @@ export function applyZnodeWriteOp(
     case 'createTTL':
       return applyZnodeCreate(txn, op)
     case 'delete':
-      return deleteNode(txn, op)
+      return deleteZnode(txn, op)
     case 'setData':
       return setData(txn, op)
     case 'check':
@@ -68,7 +72,7 @@ export function applyZnodeWriteOp(
   }
 }
 
-function deleteNode(
+function deleteZnode(
   txn: ZnodeTransaction,
   request: ZkRequestOfOp<'delete'>,
 ): ZnodeOpOutcome<ZkResponseOfOp<'delete'>> {
@@ -113,7 +117,7 @@ function setData(
   return okOutcome({ type: 'setData', stat: znodeStat(node) })
 }
 
-/** Changes an access list. That fires no watch, and is never part of a multi. */
+/** Changes a znode's ACL. This fires no watch. It needs no undo, because it is never part of a `multi`. */
 export function applySetAcl(
   txn: ZnodeTransaction,
   request: ZkRequestOfOp<'setACL'>,
@@ -146,7 +150,7 @@ function checkVersion(
 const versionMatches = (wanted: number, actual: number): boolean =>
   wanted === ANY_VERSION || wanted === actual
 
-/** Counters wrap at 32 bits and skip `ANY_VERSION`. */
+/** Returns the next value of a znode's version counter, which wraps at 32 bits and skips `ANY_VERSION`. */
 export function nextZnodeVersion(version: number): number {
   const next = (version + 1) | 0
   return next === ANY_VERSION ? 0 : next

@@ -7,19 +7,13 @@ import type { ClientConnectionInfo, NameValuePairs, ZookeeperServerView } from '
 /** Clients match this line with a regular expression, so keep its format. */
 export const ZOOKEEPER_VERSION_TEXT = '3.8.0-catenary, built on 01/01/2025 00:00 UTC'
 
-export const sumBy = <Item>(items: Iterable<Item>, numberOf: (item: Item) => number): number => {
-  let total = 0
-  for (const item of items) total += numberOf(item)
-  return total
-}
-
-const hex = (value: number | bigint): string =>
+export const hex = (value: number | bigint): string =>
   `0x${(typeof value === 'bigint' ? BigInt.asUintN(64, value) : value).toString(16)}`
 
 const outstanding = ({ connections }: ZookeeperServerView) =>
-  sumBy(connections, ({ traffic }) => traffic.outstanding)
+  connections.reduce((sum, { traffic }) => sum + traffic.outstanding, 0)
 
-/** Prints a double as Java does. */
+/** Rounds to four decimal places. A whole number gets `.0`, as Java prints it. */
 function decimal(value: number): string {
   const rounded = Math.round(value * 10_000) / 10_000
   return Number.isInteger(rounded) ? `${rounded}.0` : String(rounded)

@@ -7,7 +7,8 @@ import { type AuthIdentities, parseIdentities, SUPERUSER, withIdentity } from '.
  * are stored in the log with each of its writes.
  */
 const IDENTITIES_MAX = 32
-const ID_BYTES_MAX = 1024
+/** Maximum size of the `user:password` of a digest login. */
+const LOGIN_BYTES_MAX = 1024
 
 /**
  * Adds an identity to those of a connection. Returns null if the scheme is unknown, the credentials are
@@ -20,7 +21,7 @@ export function withAuthenticatedIdentity(
   superDigest: string | null,
 ): AuthIdentities | null {
   if (scheme === 'ip') return identities // every connection already has its `ip` identity
-  if (scheme !== 'digest' || (auth?.length ?? 0) > ID_BYTES_MAX) return null
+  if (scheme !== 'digest' || (auth?.length ?? 0) > LOGIN_BYTES_MAX) return null
   const id = aclDigestId(auth ?? new Uint8Array(0))
   if (id.includes('\0')) return null // NUL separates the stored identities
   const withRights = id === superDigest ? withIdentity(identities, SUPERUSER) : identities

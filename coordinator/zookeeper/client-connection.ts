@@ -32,8 +32,8 @@ export interface ClientSocket {
   readonly localAddress?: string | undefined
   /** Whether the connection uses TLS. */
   readonly encrypted?: boolean
-  /** Calls `taken` later, when the operating system has taken the bytes. */
-  write(bytes: Uint8Array, taken: () => void): unknown
+  /** Calls `onAccepted` later, when the operating system has accepted the bytes. */
+  write(bytes: Uint8Array, onAccepted: () => void): unknown
   pause(): unknown
   resume(): unknown
   isPaused(): boolean
@@ -50,8 +50,8 @@ export interface ListenerEnvironment {
 }
 
 /**
- * Callbacks of a connection. They run on the socket's events, at the end of an event loop iteration, or inside
- * `retry`. The owner's other calls, such as `send` and `resume`, never run one before they return.
+ * Callbacks of a connection. They run on the socket's events, at the end of an event loop iteration, or
+ * inside `retry`. Other methods, such as `send` and `resume`, never run a callback before they return.
  */
 export interface ClientConnectionEvents {
   /**
@@ -60,7 +60,7 @@ export interface ClientConnectionEvents {
    */
   word(connection: ClientConnection, word: string, argument: Uint8Array): void
   /** Whether this packet may be handled now. If not, it and all later ones wait for a call of `retry`. */
-  mayTake(connection: ClientConnection, packet: Uint8Array): boolean
+  mayHandle(connection: ClientConnection, packet: Uint8Array): boolean
   /**
    * A packet has arrived, given without its length prefix.
    * @throws {JuteError} if the packet is malformed. The connection is then closed.
@@ -96,10 +96,8 @@ export class ClientConnection {
   /** Whether the client has authenticated as a process of the cluster, as an operator or as an admin. */
   isTrusted = false
   /** Whether the client has said that it is an operator's command. */
-  isCommand = false
-  /**
-   * The ticket with which an admin has logged in. It is checked again and again, because it may be revoked.
-   */
+  isOperatorCommand = false
+  /** The ticket with which an admin has logged in. It is checked periodically, because it may be revoked. */
   ticket: string | null = null
   /** Id of the session; 0n: none yet. */
   session = 0n
@@ -110,7 +108,7 @@ export class ClientConnection {
   readonly #events: ClientConnectionEvents
   readonly #splitter: PacketSplitter
   readonly #memoryLimit: BufferMemoryLimit
-  /** The bytes so far, while they may still be a four-letter word. Null once that is decided. */
+  /** The bytes so far, while they may still be a four-letter word. Null once we know what they are. */
   #firstBytes: Uint8Array | null = new Uint8Array(0)
   /**
    * Packets that were received but are not handled yet, because the connection is paused. The list stays
@@ -121,13 +119,13 @@ export class ClientConnection {
   /** Whether the connection has more packets, but has yielded to other connections. */
   #hasYielded = false
   #isPausedByQueue = false
-  /** Whether `mayTake` has refused the next packet, which now waits for `retry`. */
+  /** Whether `mayHandle` has refused the next packet, which now waits for `retry`. */
   #isPostponed = false
   #output: Uint8Array[] = []
   #outputBytes = 0
   /** Bytes written to the socket that the operating system has not accepted yet. */
   #inFlightBytes = 0
-  /** When the operating system last took bytes, or when the bytes in flight began to wait. */
+  /** When the operating system last accepted bytes, or when the bytes in flight began to wait. */
   #progressMs = 0
   #isEnded = false
 
@@ -212,8 +210,8 @@ export class ClientConnection {
   }
 
   /**
-   * Closes the connection, but only in a later event loop iteration, because the caller may still be using
-   * it.
+   * Closes the connection, but only at the end of this event loop iteration, because the caller may still be
+   * using it.
    */
   giveUp(reason: string): void {
     this.#environment.atIterationEnd(() => {
@@ -255,22 +253,23 @@ export class ClientConnection {
   }
 
   #handlePackets(): void {
-    if (this.#isHandlingPackets || this.#hasYielded) return // a reply can end a pause and re-enter this method
+    // A reply can end a pause and re-enter this method.
+    if (this.#isHandlingPackets || this.#hasYielded) return
     this.#isHandlingPackets = true
-    let taken = 0
+    let handledCount = 0
     const endMs = this.#environment.timers.nowMs() + TIME_SLICE_MS
     try {
       for (const packet of this.#packets) {
         if (this.#isBlocked) break
-        this.#isPostponed = !this.#events.mayTake(this, packet)
+        this.#isPostponed = !this.#events.mayHandle(this, packet)
         if (this.#isPostponed) break
-        taken += 1
+        handledCount += 1
         this.#events.packet(this, packet)
         if (this.#environment.timers.nowMs() >= endMs) break
       }
     } finally {
       this.#isHandlingPackets = false
-      this.#packets.splice(0, taken)
+      this.#packets.splice(0, handledCount)
     }
     if (this.#packets.length > 0 && !this.#isBlocked) this.#yieldToOthers()
     this.#pauseOrResumeSocket()
@@ -297,15 +296,15 @@ export class ClientConnection {
   }
 
   /**
-   * Resumes handling requests, because the request queue has room again. The handling starts in a later event
-   * loop iteration.
+   * Resumes handling requests, because the request queue has room again. The handling starts at the end of
+   * this event loop iteration.
    */
   resume(): void {
     this.#isPausedByQueue = false
     this.#environment.atIterationEnd(() => this.#continueHandling())
   }
 
-  /** Offers a packet again that `mayTake` has refused. */
+  /** Tries again to handle the packet that `mayHandle` has refused. */
   retry(): void {
     if (!this.#isPostponed) return
     this.#isPostponed = false
@@ -339,10 +338,10 @@ export class ClientConnection {
    * At most two writes are in flight, because Node.js would merge a third with the second.
    */
   flush(): void {
-    const isSecure = this.isEncrypted
-    if (this.#outputBytes === 0 || this.#isEnded || (isSecure && this.#inFlightBytes > 0)) return
+    const { isEncrypted } = this
+    if (this.#outputBytes === 0 || this.#isEnded || (isEncrypted && this.#inFlightBytes > 0)) return
     if (this.#inFlightBytes === 0) this.#progressMs = this.#environment.timers.nowMs()
-    const last = isSecure && this.#output.length > 1 ? this.#output.pop() : undefined
+    const last = isEncrypted && this.#output.length > 1 ? this.#output.pop() : undefined
     this.#write(this.#takeOutput())
     if (last !== undefined) this.#write(last)
     this.#memoryLimit.measure(this)

@@ -14,7 +14,7 @@ const SLOTS_MAX = 10_000
 /** If more than this many connections are on trial, the oldest is closed. */
 const TRIALS_MAX = 1000
 
-/** The most slots, and the most connections on trial. A process with few file descriptors lowers both. */
+/** The limits on slots and on connections on trial. A process with few file descriptors lowers both. */
 export interface OutsideConnectionBounds {
   readonly slotsMax: number
   readonly trialsMax: number
@@ -25,10 +25,7 @@ export const DEFAULT_OUTSIDE_CONNECTION_BOUNDS: OutsideConnectionBounds = {
   trialsMax: TRIALS_MAX,
 }
 
-/**
- * Maximum number of packets from a connection that found no free slot and has not yet authenticated as a
- * process of the cluster. It allows for the handshake and several auth requests.
- */
+/** A connection on trial may send this many packets: enough for a handshake and several auth requests. */
 const TRIAL_PACKETS_MAX = 8
 const TRIAL_PACKET_BYTES_MAX = 4096
 
@@ -75,8 +72,8 @@ export class ConnectionSlots {
   }
 
   /**
-   * Buffers a packet of a connection that has no slot and must still authenticate. Returns all its packets so
-   * far, or null if they exceed the limits.
+   * Buffers a packet of a connection on trial. Returns all packets of the connection so far, or null if they
+   * exceed the limits.
    */
   bufferTrialPacket(connection: ClientConnection, packet: Uint8Array): readonly Uint8Array[] | null {
     const packets = this.#trials.get(connection) ?? []

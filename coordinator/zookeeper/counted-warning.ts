@@ -1,6 +1,6 @@
 import type { Logger } from '../../runtime/logger.ts'
 
-/** A warning that clients without a login can cause at any rate. It is counted, and logged now and then. */
+/** A warning that clients without a login can cause at any rate. It is counted, and logged by `flush`. */
 export class CountedWarning {
   readonly #text: string
   #remote = ''

@@ -1,5 +1,5 @@
 /**
- * Limits how fast one address can try ZooKeeper's `digest` logins. Such a login always succeeds, and only a
+ * Limits how fast one network can try ZooKeeper's `digest` logins. Such a login always succeeds, and only a
  * later request shows whether an access list names it. So every distinct digest counts, right or wrong. An
  * application repeats one digest, and a guesser needs many.
  */
@@ -7,7 +7,7 @@ import { hasGeneratedForm } from '../../protocol/generated-password.ts'
 import { aclDigestId } from '../../protocol/zookeeper/digest.ts'
 import { networkOfAddress } from '../../transport/per-address-limiter.ts'
 
-/** The most distinct digests that are taken from one network (an IPv4 address or an IPv6 /64) in a period. */
+/** One network (an IPv4 address or an IPv6 /64) may try this many distinct digests in a period. */
 const DIGESTS_PER_NETWORK_MAX = 16
 const PERIOD_MS = 1000
 
@@ -16,8 +16,8 @@ export class DigestLoginLimiter {
   readonly #periods = new Map<string, { readonly endMs: number; readonly ids: Set<string> }>()
 
   /**
-   * Counts a login. Returns false if it has to wait. Passwords of the generated form never wait. The login of
-   * the cluster's processes is one of them.
+   * Counts a login. Returns false if it has to wait. A login with a generated password never waits, because
+   * such a password cannot be guessed. The cluster's own processes use one.
    * @param login - `user:password`.
    */
   admits(address: string, login: Uint8Array, nowMs: number): boolean {

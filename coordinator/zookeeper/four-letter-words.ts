@@ -81,16 +81,15 @@ const WHILE_SERVING: Readonly<Record<string, Answer>> = {
 }
 
 /**
- * ZooKeeper's words that we do not implement. We still recognise them. Otherwise their
- * four bytes would be read as a packet length, which would give a confusing error.
+ * ZooKeeper's words that we do not implement. We still recognise them. Otherwise their four bytes would be
+ * read as a packet length, which would give a confusing error.
  */
 const UNIMPLEMENTED_WORDS = new Set(['hash', 'lead', 'wcpp'])
 
 export const FOUR_LETTER_WORDS: readonly string[] = [...Object.keys(ANYTIME), ...Object.keys(WHILE_SERVING)]
 /**
- * The words that are enabled by default. ZooKeeper enables only `srvr`. We add
- * two that clients need: `isro`, to find a server that has a leader, and `envi`, from which the Python client
- * kazoo reads the version.
+ * The words that are enabled by default. ZooKeeper enables only `srvr`. We add two that clients need: `isro`,
+ * to find a server that has a leader, and `envi`, from which the Python client kazoo reads the version.
  */
 export const DEFAULT_FOUR_LETTER_WORDS: readonly string[] = ['srvr', 'isro', 'envi']
 

@@ -9,7 +9,7 @@ export type NameValuePairs = readonly (readonly [name: string, value: string | n
 /** A coordinator's role and counters, for ZooKeeper's admin commands such as `srvr`. */
 export interface ZookeeperServerFacts {
   readonly serving: boolean
-  /** Why the ensemble does not count this coordinator's data directory. Absent if it does. */
+  /** Why the ensemble has not admitted this coordinator's data directory. Absent if it is admitted. */
   readonly admission?: string
   readonly mode: 'leader' | 'follower' | 'observer' | 'standalone'
   readonly zxid: number
@@ -32,7 +32,7 @@ export interface ZookeeperServerFacts {
 export interface ProcessFacts {
   configuration(): NameValuePairs
   environment(): NameValuePairs
-  /** Size of snapshots and log on the disk. */
+  /** `dataBytes` and `logBytes` return the sizes of the snapshots and of the log on the disk. */
   dataBytes(): number
   logBytes(): number
   /** File descriptors of this process, or null if the operating system does not report them. */

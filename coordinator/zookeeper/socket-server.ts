@@ -28,7 +28,7 @@ export class ZookeeperSocketServer {
     })
   }
 
-  /** Rejects as `listen` does (`EADDRINUSE`, `EACCES`). */
+  /** Starts to accept connections. Rejects if the address cannot be bound (`EADDRINUSE`, `EACCES`). */
   listen(address: Address): Promise<Address> {
     return listen(this.#server, address, (err) =>
       this.#logger.warn({ err }, 'a client could not be accepted'),
@@ -49,9 +49,9 @@ export class ZookeeperSocketServer {
     }
     socket.setNoDelay(true)
     socket.on('data', (chunk) => connection.onData(chunk))
-    const isBeyondLimit = this.#listener.isOnTrial(connection)
+    const beganOnTrial = this.#listener.isOnTrial(connection)
     socket.on('close', () => {
-      if (isBeyondLimit && !connection.isTrusted) refused.limit++
+      if (beganOnTrial && !connection.isTrusted) refused.limit++
       connection.onClosed()
     })
   }

@@ -39,6 +39,9 @@ const SHORT_NAMES: Partial<Record<OpName, string>> = {
   closeSession: 'CLOS',
 }
 
+/** ZooKeeper shows this as the last operation of a connection that has had no reply yet. */
+const NO_OPERATION = 'NA'
+
 /** Answered requests are removed from a connection's list at the latest when there are this many. */
 const ANSWERED_KEPT_MAX = 1024
 
@@ -56,8 +59,8 @@ export class ConnectionTrafficCounters {
   sent = 0
   /** The number of replies with an error since the connection opened. */
   errors = 0
-  /** The abbreviated name of the connection's last operation, or `NA` before its first request. */
-  lastOperation = 'NA'
+  /** The abbreviated name of the last operation that was answered. */
+  lastOperation = NO_OPERATION
   lastXid = -1
   lastZxid = 0
   lastReplyMs = 0
@@ -75,7 +78,7 @@ export class ConnectionTrafficCounters {
     this.#requests.push({ xid, op, sinceMs: nowMs })
   }
 
-  /** @returns the operation that was answered, and its latency; `null` if there was no request. */
+  /** Records a reply. Returns its operation and latency, or `null` if no request has this `xid`. */
   answered(
     xid: number,
     zxid: number,
@@ -108,11 +111,11 @@ export class ConnectionTrafficCounters {
     return next
   }
 
-  /** Resets the counters that ZooKeeper has. Unanswered requests are still tracked. */
+  /** Resets the counters for the admin command `crst`. It keeps `errors` and the unanswered requests. */
   reset(): void {
     this.received = 0
     this.sent = 0
-    this.lastOperation = 'NA'
+    this.lastOperation = NO_OPERATION
     this.lastXid = -1
     this.lastZxid = 0
     this.lastReplyMs = 0

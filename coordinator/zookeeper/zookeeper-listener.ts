@@ -1,7 +1,7 @@
 /**
  * The ZooKeeper listener, between the clients' connections and the request queue of this coordinator. It
- * knows the wire format and the limits of a connection, but not what requests mean. `socket-server.ts` has the
- * sockets.
+ * knows the wire format and the limits of a connection, but not what requests mean. `socket-server.ts` has
+ * the sockets.
  *
  * A connection is *trusted* once it has shown one of the identities in `ListenerLimits.trusted`. It then
  * belongs to a process of the cluster, to an operator's command, or to an admin with a ticket.
@@ -89,7 +89,7 @@ export interface ZookeeperListenerServices {
 }
 
 /**
- * Returns a phrase such as `remove the user "ann"` for each change in a request that belongs in the audit.
+ * Returns a phrase such as `remove the user "ann"` for each change of a request that the audit must log.
  * `stored` returns the present data of a znode. `isOperator` is false for a process of the cluster.
  */
 export type DescribeChanges = (
@@ -147,10 +147,7 @@ interface ListenerOptions {
 
 /** Time for a new connection to send its ConnectRequest. */
 const HANDSHAKE_MS = 10_000
-/**
- * A connection that exceeds the connection limits has this long to authenticate as a process of the cluster.
- * Otherwise it is closed.
- */
+/** A connection on trial (`connection-slots.ts`) has this long to become trusted. Otherwise it is closed. */
 const TRIAL_MS = 2_000
 /** Time for a client to read its remaining replies after we have closed its connection. */
 const CLOSING_MS = 5_000
@@ -160,8 +157,8 @@ const LOGIN_DELAYED_WARNING = 'a ZooKeeper login was delayed, because its addres
 const NOT_AN_ADMIN_WARNING =
   'a ZooKeeper client was refused, because it is not an admin: see `catenary settings --zookeeper-apps`'
 const OUTPUT_FULL_REASON = 'its output buffer is full, because it does not read its replies'
-/** The most bytes that are read of a ticket or of an operator's announcement. */
-const TICKET_BYTES_MAX = 256
+/** Only this many bytes of a ticket or of an operator's announcement are read. */
+const LOGIN_TEXT_BYTES_MAX = 256
 const REQUEST_HEADER_BYTES = 8
 const NO_PASSWORD = new Uint8Array(16)
 
@@ -246,7 +243,7 @@ export class ZookeeperListener {
     return this.#options.limits.isClosed && this.#apps === 'plain'
   }
 
-  /** The applications that get sessions now. */
+  /** The setting that says which applications, as opposed to trusted clients, may have sessions now. */
   get #apps(): ZookeeperApps {
     if (!this.#options.limits.isClosed) return 'plain'
     const json = new TextDecoder().decode(this.#services.znodeData(CLUSTER_ZNODE_PATHS.cluster) ?? undefined)
@@ -270,9 +267,7 @@ export class ZookeeperListener {
     return this.#hasTrustedIdentity(identities) ? withIdentity(identities, SUPERUSER) : identities
   }
 
-  /**
-   * Marks a connection as trusted, so that it no longer counts towards the connection limits.
-   */
+  /** Marks a connection as trusted, so that it no longer counts towards the connection limits. */
   #markTrusted(connection: ClientConnection): void {
     connection.isTrusted = true
     this.#slots.free(connection)
@@ -280,14 +275,14 @@ export class ZookeeperListener {
 
   readonly #connectionEvents: ClientConnectionEvents = {
     word: (connection, word, argument) => this.#answerFourLetterWord(connection, word, argument),
-    mayTake: (connection, packet) => this.#mayTake(connection, packet),
+    mayHandle: (connection, packet) => this.#mayHandle(connection, packet),
     packet: (connection, packet) => this.#onPacket(connection, packet),
     failed: (connection, reason) => this.#closeWithWarning(connection, reason),
     closed: (connection) => this.#onClosed(connection),
   }
 
   /** Delays the `digest` logins of an address that has tried too many. */
-  #mayTake(connection: ClientConnection, packet: Uint8Array): boolean {
+  #mayHandle(connection: ClientConnection, packet: Uint8Array): boolean {
     const login = connection.isTrusted ? null : digestLoginIn(packet)
     if (login === null || this.#digests.admits(connection.address, login, this.#nowMs)) return true
     this.#delayedLogins.add(connection.remote)
@@ -321,9 +316,9 @@ export class ZookeeperListener {
   }
 
   /**
-   * Handles a packet of a connection that exceeds the connection limits, or finds the port closed. Its
-   * packets are only buffered until it authenticates as a process of the cluster. So an unauthenticated
-   * client causes no write. Our own clients authenticate right after the handshake.
+   * Handles a packet of a connection on trial, which exceeds a limit or may have a session only if it is
+   * trusted. Its packets are only buffered until it becomes trusted. So an unauthenticated client causes no
+   * write. Our own clients authenticate right after the handshake.
    */
   #onTrialPacket(connection: ClientConnection, packet: Uint8Array): void {
     const packets = this.#slots.bufferTrialPacket(connection, packet)
@@ -380,9 +375,9 @@ export class ZookeeperListener {
     this.#services.scheduleIterationEnd()
   }
 
-  /** Logs a change before it is made. Otherwise a client could avoid the line by closing its connection. */
+  /** Logs a change before it is made. Otherwise a client could hide the change by closing its connection. */
   #audit(connection: ClientConnection, request: ZkRequest): void {
-    const isOperator = connection.isCommand || connection.ticket !== null
+    const isOperator = connection.isOperatorCommand || connection.ticket !== null
     const context = { stored: this.#services.znodeData, isOperator }
     for (const change of this.#options.limits.describeChanges?.(request, context) ?? [])
       this.#options.logger.warn({ audit: true }, `${actorOf(connection)} asks to ${change}`)
@@ -394,7 +389,7 @@ export class ZookeeperListener {
     const text = loginText(request)
     if (!text.startsWith(OPERATOR_ANNOUNCEMENT.auth)) return
     const action = text.slice(OPERATOR_ANNOUNCEMENT.auth.length)
-    connection.isCommand = true
+    connection.isOperatorCommand = true
     if (connection.isTrusted && action !== '')
       this.#options.logger.warn({ audit: true }, `${actorOf(connection)} runs ${JSON.stringify(action)}`)
   }
@@ -406,17 +401,14 @@ export class ZookeeperListener {
    * and again at each restart.
    */
   #isAllowedWhenFull({ isTrusted }: ClientConnection, request: ZkRequest): boolean {
+    if (isTrusted) return true
     const ops = request.type === 'multi' ? request.ops : [request]
-    return (
-      isTrusted ||
-      ops.every(
-        (op) =>
-          !('path' in op && ('data' in op || 'acl' in op)) || op.path.startsWith(`${CLUSTER_ROOT_PATH}/`),
-      )
+    return ops.every(
+      (op) => !('path' in op && ('data' in op || 'acl' in op)) || op.path.startsWith(`${CLUSTER_ROOT_PATH}/`),
     )
   }
 
-  /** Checks a login, and returns `identities` with the new ones. It stores an accepted ticket in `connection`. */
+  /** Checks a login, and returns `identities` plus the new ones. Stores a valid ticket in `connection`. */
   #logIn(
     connection: ClientConnection,
     identities: AuthIdentities,
@@ -442,7 +434,7 @@ export class ZookeeperListener {
     if (handshake === null) return
     this.#recordAnnouncement(connection, request)
     const login = this.#logIn(connection, handshake.identities, request)
-    if (login.type === 'busy') return connection.destroy() // the client tries again, or another coordinator
+    if (login.type === 'busy') return connection.destroy() // the client will connect again, here or elsewhere
     if (login.type === 'accepted') {
       handshake.identities = this.#withSuperuserIfTrusted(login.identities)
       if (this.#hasTrustedIdentity(login.identities)) this.#markTrusted(connection)
@@ -466,9 +458,9 @@ export class ZookeeperListener {
   #onConnectRequest(connection: ClientConnection, packet: Uint8Array): void {
     const { sessionId, password, timeoutMs, lastZxidSeen, readOnly } = decodeConnectRequest(packet)
     const { sessionsMax, trusted } = this.#options.limits
-    const isTooMany =
+    const exceedsSessionLimit =
       sessionId === 0n && !connection.isTrusted && this.#services.sessionCount() >= sessionsMax
-    if (isTooMany || !mayHaveSession(connection, this.#apps)) {
+    if (exceedsSessionLimit || !mayHaveSession(connection, this.#apps)) {
       if (trusted.length === 0) return connection.destroy()
       this.#slots.free(connection)
       this.#slots.putOnTrial(connection)
@@ -625,8 +617,8 @@ export class ZookeeperListener {
     const apps = this.#apps
     for (const connection of this.#allConnections) {
       connection.retry()
-      const isLate = this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS
-      if (isLate || (connection.handshake !== null && !mayHaveSession(connection, apps)))
+      const isTrialOver = this.#slots.isOnTrial(connection) && nowMs - connection.openedMs > TRIAL_MS
+      if (isTrialOver || (connection.handshake !== null && !mayHaveSession(connection, apps)))
         this.#closeUntrusted(connection, apps)
       const reason = this.#whyMustClose(connection, nowMs)
       const closingDeadlineMs = this.#closing.get(connection)
@@ -657,11 +649,12 @@ export class ZookeeperListener {
 const mayHaveSession = ({ isTrusted, isEncrypted }: ClientConnection, apps: ZookeeperApps): boolean =>
   isTrusted || apps === 'plain' || (apps === 'tls' && isEncrypted)
 
+/** A ticket begins with `user:`. */
 const actorOf = ({ ticket, remote }: ClientConnection): string =>
   describeActor(ticket?.split(':')[0] ?? null, remote)
 
 const loginText = ({ auth }: ZkRequestOfOp<'auth'>): string =>
-  new TextDecoder().decode(auth?.subarray(0, TICKET_BYTES_MAX))
+  new TextDecoder().decode(auth?.subarray(0, LOGIN_TEXT_BYTES_MAX))
 
 const identitiesOf = ({ initialIdentities, address }: ClientConnection): AuthIdentities =>
   initialIdentities.reduce(withIdentity, identitiesOfIpAddress(address))

@@ -30,7 +30,7 @@ export interface AddedMessageField<Value> {
 
 const MARK = 0xff
 /** This bit is set in a field's tag byte if readers must not skip the field. */
-const REQUIRED = 0x80
+const REQUIRED_BIT = 0x80
 const TAG_MAX = 0x7f
 
 /**
@@ -44,14 +44,14 @@ export function writeAddedField<Value>(to: FieldWriter, field: AddedMessageField
   valueWriter.begin()
   field.write(valueWriter, value)
   to.byte(MARK)
-  to.byte(field.isRequired ? field.tag | REQUIRED : field.tag)
+  to.byte(field.isRequired ? field.tag | REQUIRED_BIT : field.tag)
   to.bytes(valueWriter.end())
   to.items += valueWriter.items
 }
 
 /**
  * Reads a field after the fixed fields of its message.
- * @returns undefined if the sender has left it out.
+ * @returns undefined if the sender has left the field out.
  */
 export function readAddedField<Value>(
   reader: FieldReader,
@@ -78,16 +78,17 @@ export function skipUnknownFields(reader: FieldReader): void {
 
 export const hasAddedField = (reader: FieldReader): boolean => reader.peek(0) === MARK
 
+/** Skips the added fields whose tags are at most `tagMax`. */
 function skipUpTo(reader: FieldReader, tagMax: number): void {
-  let previous = -1
+  let previousTag = -1
   for (let tag = nextTag(reader); tag !== null && tag <= tagMax; tag = nextTag(reader)) {
     // Tags must increase. This also limits how many fields one message can make us skip.
-    if (tag <= previous) throw new CodecError(`added field ${tag} comes after field ${previous}`)
+    if (tag <= previousTag) throw new CodecError(`added field ${tag} comes after field ${previousTag}`)
     reader.skip(1) // the mark
-    if ((reader.byte() & REQUIRED) !== 0)
+    if ((reader.byte() & REQUIRED_BIT) !== 0)
       throw new CodecError(`required field ${tag} is unknown: the sender runs a newer release`)
     reader.skip(reader.count())
-    previous = tag
+    previousTag = tag
   }
 }
 

@@ -5,8 +5,8 @@ import { PAYLOAD_KIND } from './payloads.ts'
 import { type PeerMessageWithChainId, readPeerMessages } from './peer-codec.ts'
 
 /**
- * The decoded messages of one network frame, which are all of one kind. A data server receives those of
- * clients and of other servers on the same port.
+ * The decoded messages of one network frame, which are all of one kind. A data server receives the
+ * batches of clients and of other servers on the same port.
  */
 export type MessageBatch =
   | (ClusterAddressed & { readonly type: 'client'; readonly messages: readonly ClientToServerMessage[] })
@@ -29,8 +29,8 @@ export type ClientOrPeerBatch = Exclude<MessageBatch, { readonly type: 'server' 
 
 /**
  * Decodes a batch of messages that a data server has received. A batch of replies, which only a client should
- * get, is refused before it is decoded. Replies can contain cluster maps in JSON, which are expensive to
- * parse.
+ * get, is refused before it is decoded, because replies can contain cluster maps in JSON, which are expensive
+ * to parse.
  *
  * @throws {CodecError} the payload is not for a data server.
  */

@@ -18,7 +18,7 @@ import type { FieldWriter } from './field-writer.ts'
 
 type Writable<Fields> = { -readonly [Name in keyof Fields]: Fields[Name] }
 
-/** Encodes `ChangefeedCommand.mirror`. A server that skipped it would send the wrong changes, so it is required. */
+/** Encodes `ChangefeedCommand.mirror`. It is required: without it, a server would send the wrong changes. */
 const MIRROR_REQUEST: AddedMessageField<MirrorRequest> = {
   tag: 0,
   isRequired: true,
@@ -54,7 +54,7 @@ const SEEN_POSITIONS: AddedMessageField<readonly LogPosition[]> = {
   read: (reader) => reader.list(readLogPosition),
 }
 
-/** Encodes the `stamp` of a scan's page (`history.ts`), from which a mirror or a watch may ask for changes. */
+/** Encodes the `stamp` of a scan's page (`history.ts`). A mirror or a watch needs it to ask for changes. */
 export const PAGE_STAMP: AddedMessageField<Epoch> = {
   tag: 0,
   isRequired: false,
@@ -62,7 +62,7 @@ export const PAGE_STAMP: AddedMessageField<Epoch> = {
   read: (reader) => asEpoch(reader.count()),
 }
 
-/** Writes a command with its added fields, so it must be the end of its message. */
+/** Writes a command with its added fields. So no fixed field of the message may follow the command. */
 export function writeChangefeedCommand(to: FieldWriter, command: ChangefeedCommand): void {
   to.key(command.prefix)
   to.flag(command.after !== null)
@@ -81,7 +81,7 @@ export function readChangefeedCommand(reader: FieldReader): ChangefeedCommand {
   const limit = reader.count()
   const waitMs = reader.millis()
   const lastMove = reader.count()
-  // Each write makes every mirror send requests. Assignments are much faster than spreads here.
+  // This runs for every mirror after each write, so it uses assignments, which are much faster than spreads.
   const command: Writable<ChangefeedCommand> = { type: 'changes', prefix, after, limit, waitMs, lastMove }
   if (reader.flag()) command.withEvents = true
   const mirror = readAddedField(reader, MIRROR_REQUEST)

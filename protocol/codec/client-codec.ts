@@ -24,6 +24,7 @@ import {
   asSessionRequestNumber,
   type ChainId,
   type Key,
+  NEVER_EXPIRES,
   NO_SEQ,
   type ServerId,
   type SessionRequestNumber,
@@ -80,6 +81,8 @@ import { encodePayloads, PAYLOAD_KIND, readPayloadKind } from './payloads.ts'
  * - `strong-get`: a strong read of one key, without a minimum seq.
  * - `delegated-get`: the same, but it also asks for the right to cache the key.
  * - `plain-put`: a put without a condition and without an expiry.
+ *
+ * The kind `call` is a read-only `ProgramCall`. It is unrelated to the field `call`, the id of a request.
  */
 const CLIENT = {
   'strong-get': 0,
@@ -99,9 +102,9 @@ const CLIENT = {
 
 /**
  * The byte that starts each kind of server message. Some kinds are special forms of a reply:
- * - `value`: the result of a read with at most one value, which is committed.
+ * - `value`: the committed result of a read of one key.
  * - `delegated-value`: the same, with the right to cache the key.
- * - `written`: the result of a write that returns no number, unlike an increment.
+ * - `written`: a `written` result without a number (an increment returns one).
  * - `changes-moved`: a page of changes that ends where keys move between chains.
  */
 const SERVER = {
@@ -129,7 +132,7 @@ const CLEAN_AT: AddedMessageField<ServerId> = {
   read: (reader) => asServerId(reader.name()),
 }
 
-/** Follows the value or the page for which a client has asked for a delegation. */
+/** Says why a delegation was refused. It follows the value or the page of changes in the reply. */
 const CACHE_REFUSAL: AddedMessageField<CacheRefusal | undefined> = {
   tag: 1,
   isRequired: false,
@@ -137,7 +140,7 @@ const CACHE_REFUSAL: AddedMessageField<CacheRefusal | undefined> = {
   read: (reader) => CACHE_REFUSALS[reader.byte()], // a later release may know other reasons
 }
 
-/** Follows a read-only program that asks for a delegation. */
+/** Asks for a delegation. It follows a read-only program, and has no value. */
 const DELEGATE: AddedMessageField<true> = { tag: 0, isRequired: false, write() {}, read: () => true }
 
 /**
@@ -157,7 +160,7 @@ export const encodeClientPayloads = (
 ): Uint8Array[] =>
   encodePayloads(PAYLOAD_KIND.client, messages, CLIENT_MESSAGES_PER_PAYLOAD_MAX, writeClientMessage, cluster)
 
-/** Encodes everything into one payload. */
+/** Encodes all messages into one payload, without checking the receiver's limits. */
 export function encodeClientBatch(messages: readonly ClientToServerMessage[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.client)
@@ -186,7 +189,7 @@ export const encodeServerToClientPayloads = (
     expectedBytes,
   )
 
-/** Encodes everything into one payload. */
+/** Encodes all messages into one payload, without checking the receiver's limits. */
 export function encodeServerToClientBatch(messages: readonly ServerToClientMessage[]): Uint8Array {
   const to = beginPayload()
   to.byte(PAYLOAD_KIND.server)
@@ -231,13 +234,13 @@ export function readServerToClientMessages(reader: FieldReader): ServerToClientM
 function writeClientMessage(to: FieldWriter, message: ClientToServerMessage): void {
   switch (message.type) {
     case 'read':
-      writeRead(to, message)
+      writeReadRequest(to, message)
       break
     case 'write':
-      writeWrite(to, message)
+      writeWriteRequest(to, message)
       break
     case 'changes':
-      writeChanges(to, message)
+      writeChangesRequest(to, message)
       break
     case 'map-request':
       writeKindAndCall(to, CLIENT.map, message.call)
@@ -278,13 +281,13 @@ function writeDelegationEnd(
   to.key(key)
 }
 
-function writeRead(to: FieldWriter, message: ClientToServerMessage & { type: 'read' }): void {
+function writeReadRequest(to: FieldWriter, message: ClientToServerMessage & { type: 'read' }): void {
   const { call, chain, command, options } = message
-  const only = onlyKey(command)
-  if (only !== null && options.consistency.type === 'strong' && options.atLeast === NO_SEQ) {
+  const key = onlyKey(command)
+  if (key !== null && options.consistency.type === 'strong' && options.atLeast === NO_SEQ) {
     writeKindAndCall(to, CLIENT[message.delegate === true ? 'delegated-get' : 'strong-get'], call)
     to.name(chain)
-    to.key(only)
+    to.key(key)
     return
   }
   writeKindAndCall(to, CLIENT[command.type], call)
@@ -307,13 +310,13 @@ function writeRead(to: FieldWriter, message: ClientToServerMessage & { type: 're
 const onlyKey = (command: ReadCommand): Key | null =>
   command.type === 'get' && command.keys.length === 1 ? (command.keys[0] ?? null) : null
 
-function writeWrite(to: FieldWriter, message: ClientToServerMessage & { type: 'write' }): void {
+function writeWriteRequest(to: FieldWriter, message: ClientToServerMessage & { type: 'write' }): void {
   const { command } = message
   const isPlainPut =
     command.type === 'put' &&
     command.condition === null &&
     command.expiry.type === 'set' &&
-    command.expiry.atWallMs === 0
+    command.expiry.atWallMs === NEVER_EXPIRES
   writeKindAndCall(to, isPlainPut ? CLIENT['plain-put'] : CLIENT.write, message.call)
   to.name(message.chain)
   writeIdentity(to, message.identity)
@@ -322,7 +325,7 @@ function writeWrite(to: FieldWriter, message: ClientToServerMessage & { type: 'w
   to.bytes(command.value)
 }
 
-function writeChanges(
+function writeChangesRequest(
   to: FieldWriter,
   { call, chain, command }: ClientToServerMessage & { type: 'changes' },
 ): void {
@@ -336,15 +339,15 @@ function writeIdentity(to: FieldWriter, identity: ExactlyOnceWriteId | null): vo
   to.count(identity.session)
   to.count(identity.requestNumber)
   to.count(identity.answeredBelow)
-  to.list(identity.after ?? NO_NUMBERS, writeNumber)
+  to.list(identity.after ?? NO_REQUEST_NUMBERS, writeRequestNumber)
 }
 
 function readIdentity(reader: FieldReader): ExactlyOnceWriteId | null {
   const session = reader.count()
   if (session === NO_SESSION) return null
-  const requestNumber = readNumber(reader)
-  const answeredBelow = readNumber(reader)
-  const after = reader.list(readNumber)
+  const requestNumber = readRequestNumber(reader)
+  const answeredBelow = readRequestNumber(reader)
+  const after = reader.list(readRequestNumber)
   // `after` lists the writes that must be applied before this one. A client names at most one for each hash
   // slot, so a longer list is malformed.
   if (after.length > SLOT_COUNT) throw new CodecError(`a write that follows ${after.length} others`)
@@ -352,9 +355,10 @@ function readIdentity(reader: FieldReader): ExactlyOnceWriteId | null {
   return { session: asSessionId(session), requestNumber, answeredBelow, after }
 }
 
-const NO_NUMBERS: readonly SessionRequestNumber[] = []
-const writeNumber = (to: FieldWriter, number: SessionRequestNumber): void => to.count(number)
-const readNumber = (reader: FieldReader): SessionRequestNumber => asSessionRequestNumber(reader.count())
+const NO_REQUEST_NUMBERS: readonly SessionRequestNumber[] = []
+const writeRequestNumber = (to: FieldWriter, number: SessionRequestNumber): void => to.count(number)
+const readRequestNumber = (reader: FieldReader): SessionRequestNumber =>
+  asSessionRequestNumber(reader.count())
 
 function readClientMessage(reader: FieldReader): ClientToServerMessage {
   const kind = reader.byte()
@@ -422,7 +426,7 @@ function writeServerMessage(to: FieldWriter, message: ServerToClientMessage): vo
   const { call } = message
   switch (message.type) {
     case 'read-reply':
-      writeReadResult(to, call, message.result)
+      writeReadReply(to, call, message.result)
       break
     case 'write-reply':
       writeWriteReply(to, call, message.result)
@@ -488,10 +492,10 @@ function writeWriteReply(to: FieldWriter, call: number, result: WriteResult): vo
   writeWriteResult(to, result)
 }
 
-function writeReadResult(to: FieldWriter, call: number, result: ReadResult): void {
-  if (result.type === 'page') return writePage(to, call, result)
-  const only = result.values.length === 1 ? result.values[0] : undefined
-  if (only !== undefined && result.committed) {
+function writeReadReply(to: FieldWriter, call: number, result: ReadResult): void {
+  if (result.type === 'page') return writeScanPage(to, call, result)
+  const onlyValue = result.values.length === 1 ? result.values[0] : undefined
+  if (onlyValue !== undefined && result.committed) {
     const { delegation } = result
     writeKindAndCall(to, delegation === undefined ? SERVER.value : SERVER['delegated-value'], call)
     if (delegation !== undefined) {
@@ -501,7 +505,7 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
       if (delegation.keyMs !== undefined) to.count(delegation.keyMs)
     }
     to.count(result.at)
-    writeVersionedValue(to, only)
+    writeVersionedValue(to, onlyValue)
     if (result.cleanAt !== undefined) writeAddedField(to, CLEAN_AT, result.cleanAt)
     if (result.cacheRefusal !== undefined) writeAddedField(to, CACHE_REFUSAL, result.cacheRefusal)
     return
@@ -512,7 +516,7 @@ function writeReadResult(to: FieldWriter, call: number, result: ReadResult): voi
   to.list(result.values, writeVersionedValue)
 }
 
-function writePage(to: FieldWriter, call: number, result: ReadResult & { type: 'page' }): void {
+function writeScanPage(to: FieldWriter, call: number, result: ReadResult & { type: 'page' }): void {
   writeKindAndCall(to, SERVER.page, call)
   to.count(result.at)
   to.flag(result.committed)
@@ -565,11 +569,11 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
       return { type: 'read-reply', call, result: { type: 'values', values, committed, at } }
     }
     case SERVER.page:
-      return { type: 'read-reply', call, result: readPage(reader) }
+      return { type: 'read-reply', call, result: readScanPage(reader) }
     case SERVER.result:
       return { type: 'write-reply', call, result: readWriteResult(reader) }
     case SERVER['early-answer']: {
-      const requestNumber = readNumber(reader)
+      const requestNumber = readRequestNumber(reader)
       const at = asSeq(reader.count())
       return { type: 'early-answer', call, requestNumber, at, result: readWriteResult(reader) }
     }
@@ -598,7 +602,7 @@ function readServerMessage(reader: FieldReader): ServerToClientMessage {
   }
 }
 
-function readPage(reader: FieldReader): ReadResult {
+function readScanPage(reader: FieldReader): ReadResult {
   const at = asSeq(reader.count())
   const committed = reader.flag()
   const more = reader.flag()

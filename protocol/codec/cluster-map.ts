@@ -30,15 +30,15 @@ const clusterMapSchema: Schema<ClusterMap> = lenientObjectSchema({
   ),
 })
 
-const texts = new WeakMap<ClusterMap, string>()
+const jsonByMap = new WeakMap<ClusterMap, string>()
 
 /** Encodes a cluster map as JSON. The text is cached, so each map is encoded only once. */
 export function clusterMapToJson(map: ClusterMap): string {
-  const known = texts.get(map)
-  if (known !== undefined) return known
-  const text = JSON.stringify(map)
-  texts.set(map, text)
-  return text
+  const cached = jsonByMap.get(map)
+  if (cached !== undefined) return cached
+  const json = JSON.stringify(map)
+  jsonByMap.set(map, json)
+  return json
 }
 
 /** @throws {CodecError} the text is not a cluster map. */

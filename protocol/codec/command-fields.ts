@@ -10,14 +10,16 @@ import type {
   WriteCondition,
   WriteResult,
 } from '../commands.ts'
-import { asEpoch, asMillis, asSeq, type Key, type LogPosition } from '../ids.ts'
+import { asEpoch, asSeq, type Key, type LogPosition, NEVER_EXPIRES } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
 import { type FieldReader, throwUnknownKind } from './field-reader.ts'
 import type { FieldWriter } from './field-writer.ts'
 
-export const NO_EXPIRY: Expiry = { type: 'set', atWallMs: asMillis(0) }
+export const NO_EXPIRY: Expiry = { type: 'set', atWallMs: NEVER_EXPIRES }
 const KEEP_EXPIRY: Expiry = { type: 'keep' }
 
+// The byte for each variant. A refusal is written as its index. Other releases read these numbers, so they
+// must never change.
 const CONDITION = { none: 0, absent: 1, present: 2, version: 3, value: 4 } as const
 const CONSISTENCY = { strong: 0, eventual: 1, 'bounded-age': 2, 'bounded-versions': 3 } as const
 const RESULT = { written: 0, unmatched: 1, 'read-back': 2, refused: 3 } as const
@@ -37,7 +39,6 @@ const COMMAND = {
   call: 10,
   settle: 11,
 } as const
-
 const EXPIRY = { set: 0, keep: 1, span: 2 } as const
 
 export function writeVersionedValue(to: FieldWriter, versioned: VersionedValue | null): void {
@@ -53,7 +54,6 @@ export function readVersionedValue(reader: FieldReader): VersionedValue | null {
   return { value, version: asSeq(reader.count()), expiresAtWallMs: reader.millis() }
 }
 
-/** Writes a versioned value that cannot be null. */
 export function writeNonNullVersionedValue(
   to: FieldWriter,
   { value, version, expiresAtWallMs }: VersionedValue,
@@ -85,7 +85,7 @@ function readExpiry(reader: FieldReader): Expiry {
   if (kind === EXPIRY.span) return { type: 'span', ms: reader.millis() }
   if (kind !== EXPIRY.set) return throwUnknownKind('expiry', kind)
   const atWallMs = reader.millis()
-  return atWallMs === 0 ? NO_EXPIRY : { type: 'set', atWallMs }
+  return atWallMs === NEVER_EXPIRES ? NO_EXPIRY : { type: 'set', atWallMs }
 }
 
 function writeCondition(to: FieldWriter, condition: WriteCondition | null): void {

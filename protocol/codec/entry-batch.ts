@@ -1,6 +1,6 @@
 /**
  * The batch is the unit of replication. The head encodes each entry once, directly after the previous one.
- * The link, the log on disk and the log in memory pass those bytes on unchanged, and the store points into
+ * Those bytes go unchanged to the successor, the log on disk and the log in memory, and the store points into
  * them. A replica keeps a small index row for each entry, and decodes an entry only on demand.
  */
 import {
@@ -11,7 +11,16 @@ import {
   versionOfWrite,
   WRITE_OVERHEAD_BYTES,
 } from '../entry.ts'
-import { asEpoch, asSeq, type Key, type LogPosition, type Millis, NO_SEQ, type Seq } from '../ids.ts'
+import {
+  asEpoch,
+  asSeq,
+  type Key,
+  type LogPosition,
+  type Millis,
+  NEVER_EXPIRES,
+  NO_SEQ,
+  type Seq,
+} from '../ids.ts'
 import { lastReadPosition, readEntryHeader, resetLastReadPosition, writeEntry } from './entry-codec.ts'
 import { CodecError, FieldReader, NEARLY_FULL_SHARE } from './field-reader.ts'
 import { beginPayload, FieldWriter } from './field-writer.ts'
@@ -35,7 +44,7 @@ export const inPlace = ({ key, value, expiresAtWallMs }: KeyWrite): WriteInPlace
 })
 
 /**
- * Returns a write whose value is a view of the larger array. A caller that keeps it for long should copy it.
+ * Returns a write whose value is a view of the larger array. Copy the value to keep it for long.
  */
 export const toKeyWrite = ({ key, bytes, from, to, expiresAtWallMs }: WriteInPlace): KeyWrite => ({
   key,
@@ -46,9 +55,9 @@ export const toKeyWrite = ({ key, bytes, from, to, expiresAtWallMs }: WriteInPla
 /** The callbacks of `EntryBatch.visit`. */
 export interface BatchVisitor {
   /**
-   * Gets the first entry of a *run*, and the number of its entries. The others differ from it only in their
-   * writes, and in that the seq, the request number and the version in the result each grow by one. The puts
-   * that a client sends together form a run.
+   * Receives the first entry of a *run*, and the number of entries in the run. Within a run, the seq, the
+   * request number and the version in the result grow by one from entry to entry. Apart from that, only the
+   * writes differ. The puts that a client sends together form a run.
    */
   onRun?(first: EntryHeader, count: number): void
   onWrite?(write: WriteInPlace, version: Seq, seq: Seq): void
@@ -56,13 +65,13 @@ export interface BatchVisitor {
 
 /**
  * The columns of an entry's row in a block's index:
- * - `to`: the offset at which the entry ends.
+ * - `end`: the offset at which the entry ends.
  * - `size`: the sum of `entryBytes` over the block, up to and including this entry.
  * - `items`: the same sum for list items, whose number in one payload is limited.
  * - `writesAt`: the offset of the entry's list of writes.
  * - `flags`: the bits `PLAIN` and `CONTINUES_RUN`.
  */
-const COLUMN = { to: 0, size: 1, items: 2, writesAt: 3, flags: 4 } as const
+const COLUMN = { end: 0, size: 1, items: 2, writesAt: 3, flags: 4 } as const
 const COLUMNS = 5
 /** Each write of the entry stores a value without an expiry time, under a key that is not reserved. */
 const PLAIN = 1
@@ -93,9 +102,9 @@ class EntryBlock {
     return this.#rows[(index + 1) * COLUMNS + column] as number
   }
 
-  /** Checks all fields of the entry at which `reader` stands, and adds it. */
+  /** Reads the next entry from `reader`, checks all its fields, and adds its row to the index. */
   read(reader: FieldReader): void {
-    const { items, payload } = reader
+    const { items: itemsBefore, payload } = reader
     const header = readEntryHeader(reader)
     const writesAt = reader.at
     let size = bytesBesideWrites(header)
@@ -106,7 +115,7 @@ class EntryBlock {
       const keyBytes = reader.at - keyAt
       const valueBytes = reader.skipBytesOrNull()
       size += WRITE_OVERHEAD_BYTES + keyBytes + Math.max(valueBytes, 0)
-      const hasExpiry = reader.millis() !== 0
+      const hasExpiry = reader.millis() !== NEVER_EXPIRES
       const isDeletion = valueBytes < 0
       const mayBeReserved = payload[keyAt] === 0 // every reserved key begins with a zero byte
       if (hasExpiry || isDeletion || mayBeReserved) flags &= ~PLAIN
@@ -119,37 +128,37 @@ class EntryBlock {
     this.#rows.push(
       reader.at,
       size,
-      this.get(length - 1, COLUMN.items) + reader.items - items,
+      this.get(length - 1, COLUMN.items) + reader.items - itemsBefore,
       writesAt,
       flags,
     )
   }
 
-  /** Adds entries of another block, whose bytes have been copied to the end of this one. */
+  /** Adds the rows of entries of another block. Their bytes must already be at the end of this block. */
   copyIndex(source: EntryBlock, from: number, to: number): void {
     const last = this.length - 1
-    const distance = (column: number) => this.get(last, column) - source.get(from - 1, column)
-    const offset = distance(COLUMN.to)
-    const size = distance(COLUMN.size)
-    const items = distance(COLUMN.items)
+    const delta = (column: number) => this.get(last, column) - source.get(from - 1, column)
+    const offsetDelta = delta(COLUMN.end)
+    const sizeDelta = delta(COLUMN.size)
+    const itemsDelta = delta(COLUMN.items)
     if (last < 0) this.firstSeq = asSeq(source.firstSeq + from)
     this.#previous = null
     for (let i = from; i < to; i++)
       this.#rows.push(
-        source.get(i, COLUMN.to) + offset,
-        source.get(i, COLUMN.size) + size,
-        source.get(i, COLUMN.items) + items,
-        source.get(i, COLUMN.writesAt) + offset,
+        source.get(i, COLUMN.end) + offsetDelta,
+        source.get(i, COLUMN.size) + sizeDelta,
+        source.get(i, COLUMN.items) + itemsDelta,
+        source.get(i, COLUMN.writesAt) + offsetDelta,
         source.get(i, COLUMN.flags) & (i === from ? PLAIN : PLAIN | CONTINUES_RUN),
       )
   }
 
-  /** Returns the reader, standing at the entry at `index`. */
+  /** Moves the reader to the beginning of the entry at `index`, and returns the reader. */
   seek(index: number): FieldReader {
-    return this.reader.seek(this.get(index - 1, COLUMN.to))
+    return this.reader.seek(this.get(index - 1, COLUMN.end))
   }
 
-  visitWrites(index: number, visit: (write: WriteInPlace, position: number) => void): void {
+  visitWrites(index: number, visit: (write: WriteInPlace, writeIndex: number) => void): void {
     const { reader } = this
     const count = reader.seek(this.get(index, COLUMN.writesAt)).count()
     let { at } = reader
@@ -184,7 +193,7 @@ function continuesRun(before: EntryHeader, next: EntryHeader): boolean {
   )
 }
 
-/** Encoded entries in one buffer. A batch never changes, and its parts share its bytes. */
+/** Encoded entries in one buffer. A batch never changes, so batches that are cut from it share its bytes. */
 export class EntryBatch implements Iterable<Entry> {
   readonly length: number
   readonly #block: EntryBlock
@@ -224,8 +233,8 @@ export class EntryBatch implements Iterable<Entry> {
 
   /** The entries one after the other, as a log stores them. The caller must not modify the bytes. */
   get bytes(): Uint8Array {
-    const from = this.#block.get(this.#from - 1, COLUMN.to)
-    return this.#block.reader.payload.subarray(from, from + this.#sum(COLUMN.to, this.length))
+    const from = this.#block.get(this.#from - 1, COLUMN.end)
+    return this.#block.reader.payload.subarray(from, from + this.#sum(COLUMN.end, this.length))
   }
 
   /** The sum of the `entryBytes` of the entries. */
@@ -238,7 +247,7 @@ export class EntryBatch implements Iterable<Entry> {
     return this.#block.get(this.#from + count - 1, column) - this.#block.get(this.#from - 1, column)
   }
 
-  /** Returns the least number of entries at the beginning whose size reaches `size`, or the number of all. */
+  /** Returns how many entries from the beginning it takes to reach `size`, or `length` if all are too few. */
   countToReach(size: number): number {
     let low = 0
     let high = this.length
@@ -250,7 +259,7 @@ export class EntryBatch implements Iterable<Entry> {
     return low
   }
 
-  /** Whether the seqs are consecutive. Everything that takes or gives a seq relies on that. */
+  /** Whether the seqs are consecutive. All methods that take or return a seq rely on that. */
   get isInOrder(): boolean {
     return this.#block.isInOrder
   }
@@ -318,8 +327,8 @@ export class EntryBatch implements Iterable<Entry> {
       onRun?.(first, next - start)
       if (onWrite === undefined) continue
       let indexInRun = 0
-      const visit = (write: WriteInPlace, position: number) =>
-        onWrite(write, asSeq(versionOfWrite(first, position) + indexInRun), asSeq(first.seq + indexInRun))
+      const visit = (write: WriteInPlace, writeIndex: number) =>
+        onWrite(write, asSeq(versionOfWrite(first, writeIndex) + indexInRun), asSeq(first.seq + indexInRun))
       for (; start + indexInRun < next; indexInRun++) block.visitWrites(start + indexInRun, visit)
     }
   }
@@ -339,7 +348,7 @@ export class EntryBatch implements Iterable<Entry> {
     return new EntryBatch(this.#block, this.#from, next.#from + next.length)
   }
 
-  /** Adds the entries to a block, to whose end their bytes have been copied. */
+  /** Adds the rows of the entries to a block's index. Their bytes must already be at the block's end. */
   copyIndexTo(block: EntryBlock): void {
     block.copyIndex(this.#block, this.#from, this.#from + this.length)
   }
@@ -350,7 +359,7 @@ export const NO_ENTRIES = new EntryBatch(new EntryBlock(new FieldReader(new Uint
 
 /**
  * Decodes the entries in one record of the log on disk. If an entry cannot be decoded, this stops and also
- * returns that entry's position. The entries after it cannot be found, because its length is unknown. The
+ * returns that entry's position. Later entries cannot be found, because that entry's length is unknown. The
  * caller must not modify the bytes later.
  */
 export function decodeEntries(bytes: Uint8Array): {
@@ -369,7 +378,7 @@ export function decodeEntries(bytes: Uint8Array): {
   }
 }
 
-/** A batch of more bytes gets a buffer of its own. */
+/** The largest batch that `EntryPacker` puts into a shared buffer. A larger one gets a buffer of its own. */
 const SHARED_BYTES_MAX = 16 * 1024
 
 /**
@@ -405,12 +414,12 @@ export class EntryPacker {
     return new EntryBatch(block, length)
   }
 
-  /** Ends the bytes that were written, and returns the block that they continue or begin. */
+  /** Ends the writer's payload. Returns the open block if the payload continues it, and else a new block. */
   #blockFor(seq: Seq): EntryBlock {
     const { memory } = this.#writer
     const from = this.#writer.endInPlace()
     const open = this.#openBlock
-    const isAtEnd = open?.reader.payload === memory && open.get(open.length - 1, COLUMN.to) === from
+    const isAtEnd = open?.reader.payload === memory && open.get(open.length - 1, COLUMN.end) === from
     this.#openBlock =
       isAtEnd && open.firstSeq + open.length === seq ? open : new EntryBlock(new FieldReader(memory), from)
     return this.#openBlock

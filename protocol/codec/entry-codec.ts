@@ -28,14 +28,14 @@ const FLAGS = {
   opensSession: 2,
   expiresSessions: 4,
   hasSessionOwner: 8,
-  /** The entry has the fields `shift` and `copied`, which are needed only after keys have moved between chains. */
+  /** The entry has the fields `shift` and `copied`, which only a move of keys between chains sets. */
   hasMoveFields: 16,
   hasEvents: 32,
 } as const
 const ALL_FLAGS = 0b11_1111
 
 // The position of the entry that is being read or was read last, for error messages. It is module state so
-// that reading an entry needs neither a `try` block nor an allocation for it. Decoding is synchronous, so two
+// that tracking it costs neither a `try` block nor an allocation per entry. Decoding is synchronous, so two
 // payloads never interleave. Call `resetLastReadPosition` before each message or log record.
 let lastReadEpoch = NO_EPOCH
 let lastReadSeq = NO_SEQ
@@ -64,7 +64,7 @@ export function writeEntry(to: FieldWriter, entry: Entry): void {
   to.list(entry.writes, writeKeyWrite)
 }
 
-/** Reads an entry up to its list of writes. */
+/** Reads the fields of an entry that come before its list of writes. */
 export function readEntryHeader(reader: FieldReader): EntryHeader {
   const epoch = asEpoch(reader.count())
   const seq = readSeq(reader)

@@ -38,15 +38,15 @@ export function throwUnknownKind(what: string, kind: number): never {
   throw new CodecError(`unknown ${what} kind ${kind}`)
 }
 
-/** Keys and names up to this length are read in a faster way. */
+/** Keys and names below this length have a fast path (`codesByLength`, `lastNames`). */
 const SHORT_BYTES = 64
 /** The most characters that are passed to one call of `String.fromCharCode`. */
-const CHARACTERS_MAX = 4096
+const CHARS_PER_CALL_MAX = 4096
 /** Values up to this size are copied into a shared slab. */
 const SMALL_BYTES = 512
 /** Values of at least this size are not copied if they fill nearly all of their buffer. */
 const LARGE_BYTES = 64 * 1024
-/** Bytes that fill more than this share of their buffer are kept without a copy, which would free little. */
+/** Bytes that fill more than this share of their buffer are not copied, because that would free little. */
 export const NEARLY_FULL_SHARE = 0.9
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true })
 const { fromCharCode } = String
@@ -111,7 +111,7 @@ export class FieldReader {
     return this.payload.subarray(at, this.#at)
   }
 
-  /** Goes to an offset, to read fields again that have been checked. The limits count from 0 again. */
+  /** Moves to an offset, to reread fields that were checked before. It resets the counters for `limit`. */
   seek(at: number): this {
     this.#at = at
     this.#items = this.#keyBytes = 0
@@ -123,7 +123,7 @@ export class FieldReader {
     return this.payload[this.#at++] as number
   }
 
-  /** Returns a byte ahead without reading it; -1 beyond the end. */
+  /** Returns the byte `offset` bytes ahead, or -1 beyond the end. The read position does not move. */
   peek(offset: number): number {
     const at = this.#at + offset
     return at < this.payload.length ? (this.payload[at] as number) : -1
@@ -144,8 +144,9 @@ export class FieldReader {
     return byte < 0x80 ? byte : this.#longCount(byte & 0x7f)
   }
 
-  #longCount(first: number): number {
-    let value = first
+  /** Reads the rest of a count (see `FieldWriter.count`). Its eighth and last byte has the scale 2^49. */
+  #longCount(lowestBits: number): number {
+    let value = lowestBits
     for (let scale = 0x80; scale <= 2 ** 49; scale *= 0x80) {
       const byte = this.byte()
       value += (byte & 0x7f) * scale
@@ -158,8 +159,8 @@ export class FieldReader {
   /** Reads a whole number that may be negative. */
   integer(): number {
     const negative = this.flag()
-    const size = this.count()
-    return negative && size !== 0 ? -size : size
+    const magnitude = this.count()
+    return negative && magnitude !== 0 ? -magnitude : magnitude
   }
 
   /** Reads a time. It is not negative, and may have a fraction. */
@@ -177,7 +178,7 @@ export class FieldReader {
   }
 
   /**
-   * Checks a key, and goes past it.
+   * Checks a key, and skips it.
    * @returns the offset of its first character.
    */
   skipKey(): number {
@@ -238,8 +239,8 @@ export class FieldReader {
   }
 
   /**
-   * Goes past what `bytesOrNull` would read.
-   * @returns its length, or -1 for null.
+   * Skips the value that `bytesOrNull` would read.
+   * @returns the value's length, or -1 for null.
    */
   skipBytesOrNull(): number {
     const length = this.count() - 1
@@ -276,7 +277,7 @@ export class FieldReader {
   list<Item>(readItem: (reader: FieldReader) => Item): Item[] {
     const length = this.listLength()
     // Use an array literal for a single item. `push` on an empty array would reserve memory for sixteen more
-    // items, and the array would keep it.
+    // items, and never free it.
     if (length === 1) return [readItem(this)]
     const items: Item[] = []
     for (let i = 0; i < length; i++) items.push(readItem(this))
@@ -321,7 +322,7 @@ export function latin1(bytes: Uint8Array, from: number, end: number): string {
 
 function longLatin1(bytes: Uint8Array, from: number, end: number): string {
   let text = ''
-  for (let at = from; at < end; at += CHARACTERS_MAX)
-    text += Reflect.apply(fromCharCode, null, bytes.subarray(at, Math.min(end, at + CHARACTERS_MAX)))
+  for (let at = from; at < end; at += CHARS_PER_CALL_MAX)
+    text += Reflect.apply(fromCharCode, null, bytes.subarray(at, Math.min(end, at + CHARS_PER_CALL_MAX)))
   return text
 }

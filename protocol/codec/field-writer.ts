@@ -20,7 +20,7 @@ const SHORT_BYTES = 24
 const NO_MEMORY = new Uint8Array(0)
 
 export class FieldWriter {
-  #bytes = NO_MEMORY
+  #memory = NO_MEMORY
   #view = new DataView(NO_MEMORY.buffer)
   #start = 0
   #at = 0
@@ -32,7 +32,7 @@ export class FieldWriter {
 
   /**
    * Begins a payload, and discards an unfinished one.
-   * @param expectedBytes - a payload that is larger than a chunk gets a buffer of this size. It may still grow.
+   * @param expectedBytes - if this exceeds a chunk, the payload starts in a buffer of this size.
    */
   begin(expectedBytes = 0): void {
     if (expectedBytes > CHUNK_BYTES) this.#useMemory(new Uint8Array(expectedBytes), 0)
@@ -52,16 +52,17 @@ export class FieldWriter {
 
   /** Ends the payload. The caller may keep the result, because the next payload goes into other bytes. */
   end(): Uint8Array {
-    const payload = this.#bytes.subarray(this.#start, this.#at)
+    const payload = this.#memory.subarray(this.#start, this.#at)
     this.endInPlace()
     return payload
   }
 
   /**
-   * The buffer that holds the current payload, after earlier ones. A write may move the payload to another.
+   * The buffer that holds the current payload, and possibly earlier payloads before it. Any write may move
+   * the current payload to a new buffer.
    */
   get memory(): Uint8Array {
-    return this.#bytes
+    return this.#memory
   }
 
   /**
@@ -70,7 +71,7 @@ export class FieldWriter {
    */
   endInPlace(): number {
     const start = this.#start
-    if (this.#bytes.length > CHUNK_BYTES) this.#useMemory(NO_MEMORY, 0)
+    if (this.#memory.length > CHUNK_BYTES) this.#useMemory(NO_MEMORY, 0)
     this.#start = this.#at
     return start
   }
@@ -78,7 +79,7 @@ export class FieldWriter {
   /** Writes one byte, such as a message's type code or a set of flags. */
   byte(n: number): void {
     this.#makeRoom(1)
-    this.#bytes[this.#at++] = n
+    this.#memory[this.#at++] = n
   }
 
   flag(value: boolean): void {
@@ -91,9 +92,9 @@ export class FieldWriter {
    */
   count(n: number): void {
     this.#makeRoom(COUNT_BYTES_MAX)
-    const bytes = this.#bytes
+    const memory = this.#memory
     if ((n & 0x7f) === n) {
-      bytes[this.#at++] = n
+      memory[this.#at++] = n
       return
     }
     if (!isNonNegativeSafeInteger(n)) throw new RangeError(`${n} is not a count`)
@@ -101,15 +102,15 @@ export class FieldWriter {
     // Bit operations cut a number to 32 bits, so a large number is divided until the rest fits.
     let high = n
     while (high >= 2 ** 28) {
-      bytes[at++] = (high % 0x80) | 0x80
+      memory[at++] = (high % 0x80) | 0x80
       high = Math.floor(high / 0x80)
     }
     let low = high | 0
     while (low >= 0x80) {
-      bytes[at++] = (low & 0x7f) | 0x80
+      memory[at++] = (low & 0x7f) | 0x80
       low >>>= 7
     }
-    bytes[at++] = low
+    memory[at++] = low
     this.#at = at
   }
 
@@ -126,11 +127,11 @@ export class FieldWriter {
   millis(ms: Millis): void {
     this.#makeRoom(MILLIS_BYTES_MAX)
     if (ms === 0) {
-      this.#bytes[this.#at++] = 0
+      this.#memory[this.#at++] = 0
       return
     }
     if (!isValidMillis(ms)) throw new RangeError(`${ms} is not a time`)
-    this.#bytes[this.#at++] = 1
+    this.#memory[this.#at++] = 1
     this.#view.setFloat64(this.#at, ms)
     this.#at += 8
   }
@@ -140,13 +141,13 @@ export class FieldWriter {
     const { length } = key
     this.count(length)
     this.#makeRoom(length)
-    const bytes = this.#bytes
+    const memory = this.#memory
     let at = this.#at
     let allBits = 0
     for (let i = 0; i < length; i++) {
       const code = key.charCodeAt(i)
       allBits |= code
-      bytes[at++] = code
+      memory[at++] = code
     }
     if (allBits > 0xff) throw new RangeError('a key has a character that is more than one byte')
     this.#at = at
@@ -165,13 +166,13 @@ export class FieldWriter {
     const { length } = name
     if (length >= 0x80) return this.text(name)
     this.#makeRoom(length + 1)
-    const bytes = this.#bytes
+    const memory = this.#memory
     let at = this.#at
-    bytes[at++] = length
+    memory[at++] = length
     for (let i = 0; i < length; i++) {
       const code = name.charCodeAt(i)
       if (code >= 0x80) return this.text(name)
-      bytes[at++] = code
+      memory[at++] = code
     }
     this.#at = at
   }
@@ -198,8 +199,8 @@ export class FieldWriter {
   copy(value: Uint8Array): void {
     const { length } = value
     this.#makeRoom(length)
-    if (length > SHORT_BYTES) this.#bytes.set(value, this.#at)
-    else for (let i = 0; i < length; i++) this.#bytes[this.#at + i] = value[i] as number
+    if (length > SHORT_BYTES) this.#memory.set(value, this.#at)
+    else for (let i = 0; i < length; i++) this.#memory[this.#at + i] = value[i] as number
     this.#at += length
   }
 
@@ -209,7 +210,7 @@ export class FieldWriter {
   }
 
   #makeRoom(bytes: number): void {
-    if (this.#at + bytes > this.#bytes.length) this.#grow(bytes)
+    if (this.#at + bytes > this.#memory.length) this.#grow(bytes)
   }
 
   /** Moves the current payload to a new buffer that has room for `bytes` more, and for further growth. */
@@ -217,12 +218,12 @@ export class FieldWriter {
     const used = this.#at - this.#start
     const needed = used + bytes
     const memory = new Uint8Array(needed <= CHUNK_BYTES / 2 ? CHUNK_BYTES : needed + used + CHUNK_BYTES)
-    memory.set(this.#bytes.subarray(this.#start, this.#at))
+    memory.set(this.#memory.subarray(this.#start, this.#at))
     this.#useMemory(memory, used)
   }
 
   #useMemory(memory: Uint8Array<ArrayBuffer>, used: number): void {
-    this.#bytes = memory
+    this.#memory = memory
     this.#view = new DataView(memory.buffer)
     this.#start = 0
     this.#at = used

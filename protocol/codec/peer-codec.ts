@@ -1,7 +1,7 @@
 /**
- * Encodes messages between data servers. One payload carries messages of all
- * chains that the two servers share. Its first byte marks it as traffic between servers. Each message then
- * has its chain's name, a byte for its type, and its fields, beginning with the epoch.
+ * Encodes messages between data servers. One payload carries messages of all chains that the two servers
+ * share, and begins with its `PAYLOAD_KIND`. Each message has its chain's name, a byte for its kind, and its
+ * fields. The first field of a `ChainMessage` is the epoch.
  */
 
 import { chainConfigToJson, parseChainConfigJson } from '../chain-config.ts'
@@ -16,6 +16,7 @@ import {
   asSessionId,
   type ChainId,
   type Epoch,
+  isSessionRow,
   type Key,
 } from '../ids.ts'
 import { unreachable } from '../invariants.ts'
@@ -61,10 +62,10 @@ export interface PeerMessageWithChainId {
   readonly message: PeerMessage
 }
 
-/** Longest JSON text in a message of a scrub. It has two lists of keys, whose bytes may be escaped. */
+/** Longest JSON text in a message of a scrub. It leaves room for two lists of escaped keys. */
 const SCRUB_JSON_BYTES_MAX = 1024 * 1024
 
-/** The byte for each type of message. Other releases read these numbers, so they must never change. */
+/** The byte for each kind of message. Other releases read these numbers, so they must never change. */
 const KIND = {
   append: 0,
   ack: 1,
@@ -270,8 +271,8 @@ function writeSlotsMessage(
 
 function writeRowMessage(to: FieldWriter, message: Extract<ChainMessage, { type: `row-${string}` }>): void {
   const { row } = message
-  to.flag(typeof row === 'number')
-  if (typeof row === 'number') to.count(row)
+  to.flag(isSessionRow(row))
+  if (isSessionRow(row)) to.count(row)
   else to.key(row)
   if (message.type === 'row-request') return
   const { at, copy } = message
@@ -369,7 +370,7 @@ function writeSnapshotPage(to: FieldWriter, message: ChainMessage & { type: 'sna
   if (message.compared !== undefined) writeAddedField(to, PAGE_COMPARED, message.compared)
 }
 
-/** A peer that skips this field answers without it, and then the whole store is copied. */
+/** Encodes `keptRows`. A peer that skips the field answers without it, so the whole store is copied. */
 const KEPT_ROWS: AddedMessageField<KeptRows> = {
   tag: 0,
   isRequired: false,
@@ -408,7 +409,7 @@ function writeKeyOrNull(to: FieldWriter, key: Key | null): void {
 
 const readKeyOrNull = (reader: FieldReader): Key | null => (reader.flag() ? reader.key() : null)
 
-/** Returns `{ [name]: value }` for an added field that the sender has written, and otherwise nothing. */
+/** Returns `{ [name]: value }` for an added field that the sender has written, and otherwise `{}`. */
 function readIfAdded<Name extends string, Value>(
   reader: FieldReader,
   name: Name,
@@ -530,18 +531,18 @@ const readScrubJson = <Value>(reader: FieldReader, schema: Schema<Value>): Value
 
 /** @returns null if the message is of another kind. */
 function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): ChainMessage | null {
-  const json = <Value>(schema: Schema<Value>): Value => readScrubJson(reader, schema)
+  const readJson = <Value>(schema: Schema<Value>): Value => readScrubJson(reader, schema)
   switch (kind) {
     case KIND['scrub-request']: {
       const request = reader.count()
       const at = readLogPosition(reader)
-      const range = json(scrubRangeSchema)
-      return { type: 'scrub-request', epoch, request, at, range, progress: json(scrubProgressSchema) }
+      const range = readJson(scrubRangeSchema)
+      return { type: 'scrub-request', epoch, request, at, range, progress: readJson(scrubProgressSchema) }
     }
     case KIND['scrub-reply']: {
       const request = reader.count()
       const isBusy = reader.flag()
-      const summary = reader.flag() ? json(scrubSummarySchema) : null
+      const summary = reader.flag() ? readJson(scrubSummarySchema) : null
       return {
         type: 'scrub-reply',
         epoch,
@@ -554,7 +555,7 @@ function readScrubMessage(reader: FieldReader, kind: number, epoch: Epoch): Chai
     case KIND['scrub-verdict']:
       return { type: 'scrub-verdict', epoch, reason: reader.text() }
     case KIND['scrub-ended']:
-      return { type: 'scrub-ended', epoch, progress: json(scrubProgressSchema) }
+      return { type: 'scrub-ended', epoch, progress: readJson(scrubProgressSchema) }
     default:
       return null
   }
@@ -714,7 +715,7 @@ function writeStoredItem(to: FieldWriter, item: { readonly key: Key } & Versione
   writeNonNullVersionedValue(to, item)
 }
 
-/** The value stays in the payload, because the store writes all values of a page to its file together. */
+/** Does not copy the value out of the payload, because the store writes all values of a page together. */
 function readStoredItem(reader: FieldReader): { readonly key: Key } & VersionedValue {
   const key = reader.key()
   const length = reader.count()

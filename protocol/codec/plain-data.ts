@@ -2,10 +2,10 @@
 import { pack, RESET_BUFFER_MODE, unpack } from 'msgpackr'
 
 /**
- * Returns a copy, so that msgpackr can use its buffer again. Otherwise it would fill one buffer after
- * another, each four times as large as the largest message so far, and only a full collection frees those.
+ * Returns a copy, so that msgpackr can reuse its buffer. Otherwise msgpackr would fill one buffer after
+ * another, each four times the size of the largest message so far. Only a full garbage collection frees them.
  */
 export const encodePlainData = (data: unknown): Uint8Array => new Uint8Array(pack(data, RESET_BUFFER_MODE))
 
-/** The bytes must come from `encodePlainData`, at a process that has logged in as a server. */
+/** Decodes the output of `encodePlainData`. Nothing is validated: use it only for logged-in servers. */
 export const decodePlainData = (bytes: Uint8Array): unknown => unpack(bytes)

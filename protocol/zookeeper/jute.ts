@@ -101,6 +101,8 @@ export const vectorOf = <const Item extends FieldType>(item: Item): JuteVectorTy
 })
 
 const TWO_TO_32 = 0x1_0000_0000
+/** The length that stands for a null buffer, string or vector. */
+const NULL_LENGTH = -1
 // This decoder keeps a byte order mark as an ordinary character. It turns malformed UTF-8 into U+FFFD, a
 // character that is not allowed in a znode's path.
 const decoder = new TextDecoder('utf-8', { ignoreBOM: true })
@@ -167,7 +169,7 @@ export class JuteReader {
 
   buffer(): Uint8Array | null {
     const length = this.int()
-    if (length === -1) return null
+    if (length === NULL_LENGTH) return null
     if (length < 0) throw new JuteError(`negative length: ${length}`)
     const at = this.#advance(length)
     return this.#bytes.subarray(at, at + length)
@@ -184,7 +186,7 @@ export class JuteReader {
    */
   count(): number {
     const count = this.int()
-    if (count === -1) return 0
+    if (count === NULL_LENGTH) return 0
     if (count < 0 || count > this.remaining) throw new JuteError(`bad element count: ${count}`)
     return count
   }
@@ -239,7 +241,7 @@ export class JuteWriter {
   }
 
   buffer(value: Uint8Array | null): void {
-    this.int(value === null ? -1 : value.length)
+    this.int(value === null ? NULL_LENGTH : value.length)
     if (value === null) return
     const at = this.#reserve(value.length)
     this.#bytes.set(value, at)
@@ -291,7 +293,7 @@ export class JuteWriter {
   }
 }
 
-let shared = new JuteWriter()
+let sharedWriter = new JuteWriter()
 /** The shared writer is replaced after a packet longer than this, to free its buffer. */
 const KEPT_BYTES_MAX = 64 * 1024
 
@@ -300,10 +302,10 @@ const KEPT_BYTES_MAX = 64 * 1024
  * function again, because there is only one shared writer.
  */
 export function encodeWithSharedWriter(write: (writer: JuteWriter) => void): Uint8Array {
-  if (shared.length > KEPT_BYTES_MAX) shared = new JuteWriter()
-  shared.clear()
-  write(shared)
-  return shared.take()
+  if (sharedWriter.length > KEPT_BYTES_MAX) sharedWriter = new JuteWriter()
+  sharedWriter.clear()
+  write(sharedWriter)
+  return sharedWriter.take()
 }
 
 /** Reads one record. The caller decides about bytes that are left in the packet. */

@@ -82,7 +82,7 @@ const MULTI_HEADER = defineRecordLayout('MultiHeader', [
 ])
 const ERROR_RESULT = defineRecordLayout('ErrorResult', [['err', 'int']])
 const ERROR_RESULT_CODE = -1
-/** ZooKeeper writes this into a field of a header that has no meaning there. */
+/** The value that ZooKeeper writes into the unused fields of a header. */
 const UNUSED_FIELD = -1
 const TERMINATOR = { type: UNUSED_FIELD, done: true, err: UNUSED_FIELD }
 

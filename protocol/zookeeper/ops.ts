@@ -111,13 +111,13 @@ export type ZkNonWriteRequest = Exclude<ZkRequest, ZkWriteRequest>
 export const isWriteRequest = (request: ZkRequest): request is ZkWriteRequest =>
   ZK_OPERATIONS[request.type].isWrite
 
-const byCode = new Map<number, OpName>(
+const opNameByCode = new Map<number, OpName>(
   (Object.keys(ZK_OPERATIONS) as OpName[]).map((name) => [ZK_OPERATIONS[name].code, name]),
 )
-export const opNameForCode = (code: number): OpName | undefined => byCode.get(code)
+export const opNameForCode = (code: number): OpName | undefined => opNameByCode.get(code)
 
 /**
- * The reserved xids (request ids). The server echoes a request's xid, by which the client matches the reply.
+ * The reserved xids (request ids). The server echoes a request's xid, so the client can match the reply.
  */
 export const RESERVED_XIDS = { notification: -1, ping: -2, auth: -4, setWatches: -8 } as const
 
@@ -131,6 +131,9 @@ export const WATCHER_TYPES = { children: 1, data: 2, any: 3, persistent: 4, pers
 export type WatcherTypeCode = (typeof WATCHER_TYPES)[keyof typeof WATCHER_TYPES]
 /** The only connection state that a server sends in a watch event. */
 export const SYNC_CONNECTED_STATE = 3
+
+/** In a request, this version matches every znode. */
+export const ANY_VERSION = -1
 
 /**
  * The values of the `flags` field of a create request. Only the operation createTTL uses the two TTL values,
@@ -148,8 +151,8 @@ export const CREATE_FLAGS = {
 export const ACL_PERMISSION_BITS = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const
 
 /**
- * The paths with which a client learns that its `sync` was linearizable. Apache ZooKeeper's reply repeats the
- * path of the request, and so does that of release 0.4.0. Our coordinators answer `request` with `reply`.
+ * The paths with which a client learns that its `sync` was linearizable. Our coordinators answer the path
+ * `request` with the path `reply`. Apache ZooKeeper and release 0.4.0 only repeat the path of the request.
  */
 export const LINEARIZABLE_SYNC_PATHS = {
   request: '/catenary/is-sync-linearizable',

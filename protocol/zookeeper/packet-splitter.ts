@@ -12,7 +12,8 @@ export const DEFAULT_PACKET_BYTES_MAX = 0xfffff
  */
 export const CONFIGURABLE_PACKET_BYTES_MAX = 16 * 1024 * 1024
 
-const LENGTH_BYTES = 4
+/** The size of the length prefix of each packet. */
+export const PACKET_LENGTH_BYTES = 4
 
 /** Cuts a byte stream into packets. It holds at most one incomplete packet and the last chunk. */
 export class PacketSplitter {
@@ -37,7 +38,7 @@ export class PacketSplitter {
 
   /**
    * Takes the next bytes of the stream.
-   * @returns copies of the packets that they complete, without their lengths.
+   * @returns copies of the packets that are now complete, without their length prefixes.
    *
    * @throws {JuteError} a length is negative or beyond the limit. The connection must be closed.
    */
@@ -61,10 +62,10 @@ export class PacketSplitter {
    */
   #cut(bytes: Uint8Array, end: number, packets: Uint8Array[]): number {
     let at = 0
-    while (end - at >= LENGTH_BYTES) {
+    while (end - at >= PACKET_LENGTH_BYTES) {
       const length = readInt32At(bytes, at)
       if (length < 0 || length > this.#packetBytesMax) throw new JuteError(`bad packet length: ${length}`)
-      const start = at + LENGTH_BYTES
+      const start = at + PACKET_LENGTH_BYTES
       if (end - start < length) break
       // Copy with the constructor, because `slice` of a Node Buffer does not copy.
       packets.push(new Uint8Array(bytes.subarray(start, start + length)))

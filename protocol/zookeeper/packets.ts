@@ -14,6 +14,7 @@ import {
 } from './jute.ts'
 import type { OpName, ZkRequest, ZkResponse, ZkResponseOfOp } from './ops.ts'
 import { opNameForCode, RESERVED_XIDS, ZK_OPERATIONS } from './ops.ts'
+import { PACKET_LENGTH_BYTES } from './packet-splitter.ts'
 import type { ConnectRequest, ConnectResponse, ReplyHeader, WatcherEvent } from './records.ts'
 import { CONNECT_REQUEST, CONNECT_RESPONSE, REPLY_HEADER, REQUEST_HEADER, WATCHER_EVENT } from './records.ts'
 
@@ -62,7 +63,7 @@ export function encodeRequest(xid: number, request: ZkRequest): Uint8Array {
   })
 }
 
-/** Encodes a reply. The body is sent only if `err` is 0: clients expect exactly 16 bytes otherwise. */
+/** Encodes a reply. The body is sent only if `err` is 0: otherwise clients expect only the header. */
 export function encodeReply(header: ReplyHeader, response: ZkResponse | null): Uint8Array {
   return encodeWithLength((writer) => {
     writeRecord(writer, REPLY_HEADER, header)
@@ -80,9 +81,9 @@ export function encodeWatchNotification(event: WatcherEvent): Uint8Array {
 }
 
 /**
- * Splits a server's packet into its header and a reader positioned at the body. If the xid is -1, read the
- * body with `decodeWatchNotification`. Otherwise, if `err` is 0, read it with `decodeResponseBody` and the
- * request's operation.
+ * Splits a server's packet into its header and a reader positioned at the body. If the xid is
+ * `RESERVED_XIDS.notification`, read the body with `decodeWatchNotification`. Otherwise, if `err` is 0, read
+ * it with `decodeResponseBody` and the request's operation.
  */
 export function splitReplyHeaderAndBody(packet: Uint8Array): {
   readonly header: ReplyHeader
@@ -116,6 +117,6 @@ function encodeWithLength(write: (writer: JuteWriter) => void): Uint8Array {
   return encodeWithSharedWriter((writer) => {
     writer.int(0) // a placeholder for the length, which is filled in below
     write(writer)
-    writer.patchInt(0, writer.length - 4)
+    writer.patchInt(0, writer.length - PACKET_LENGTH_BYTES)
   })
 }

@@ -19,8 +19,8 @@ interface Connection {
 
 /**
  * Limits the connections of an http listener. If there are too many, one that is idle or has an unfinished
- * request is closed, or else one of an unauthenticated client. So nobody without a login can lock out other
- * clients.
+ * request is closed, or else one of an unauthenticated client. So a client without a login cannot lock out
+ * other clients.
  */
 export class HttpConnectionLimiter {
   readonly #max: number
@@ -76,12 +76,12 @@ export class HttpConnectionLimiter {
     if (victim === undefined) return false
     this.#open.delete(victim.remote)
     connectionCountsOf('http').refused.limit++
-    // It gets no status, because an `EventSource` retries after a closed connection, but not after a 429.
+    // Send no status: an `EventSource` retries after a closed connection, but not after a 429.
     victim.socket.destroy()
     return true
   }
 
-  /** Keeps a connection from being closed for another one while it waits for an answer. */
+  /** Marks a connection as authenticated. It is then not closed to make room while it waits for an answer. */
   markAuthenticated(socket: Socket): void {
     const connection = this.#open.get(formatRemoteAddress(socket))
     if (connection !== undefined) connection.isAuthenticated = true
@@ -112,8 +112,8 @@ export class HttpConnectionLimiter {
 }
 
 /**
- * Prefers an idle connection. If most connections have never sent a request, it takes one of those. Otherwise
- * it prefers a used one, because an unused one is probably new, and its first request is in flight.
+ * Chooses an idle connection, or else an unauthenticated one. An idle connection that has never sent a
+ * request is probably new, with its first request in flight. So it is chosen last, unless most are like that.
  */
 function chooseConnectionToClose(candidates: readonly Connection[]): Connection | undefined {
   const idle = candidates.filter((connection) => !awaitsAnswer(connection))

@@ -1,6 +1,6 @@
 /**
  * An `EventSource` connects again when its stream ends, but gives up for good at any status other than 200
- * (HTML §9.2.3). So it gets a transient failure as a stream whose only event is that failure.
+ * (HTML §9.2.3). So a transient failure is sent with status 200, as the only event of a stream.
  */
 import type { ServerResponse } from 'node:http'
 import type { StoreError } from '../../protocol/errors.ts'
@@ -13,13 +13,13 @@ export const EVENT_STREAM_HEADERS = {
   'x-accel-buffering': 'no',
 }
 
-/** The statuses of failures that end without any change by the caller. */
+/** The statuses of failures that pass by themselves, so that a retry may succeed. */
 const TRANSIENT_STATUSES = [429, 503, 504]
 const RETRY_MS_MIN = 1000
 const RETRY_JITTER_MS = 2000
 const CHANGES_URL = /^(https?:\/\/[^/]*)?\/changes(\?|$)/
 
-/** Returns the line that sets the pause before a reconnection. It is random, so that clients return one by one. */
+/** Returns the line that sets the pause before a reconnection. A random pause spreads the clients out. */
 export const retryLine = (): string =>
   `retry: ${RETRY_MS_MIN + Math.floor(Math.random() * RETRY_JITTER_MS)}\n`
 
@@ -29,7 +29,7 @@ const statusOfFailedStream = new WeakMap<ServerResponse, number>()
 export const effectiveStatus = (response: ServerResponse): number =>
   statusOfFailedStream.get(response) ?? response.statusCode
 
-/** @param id - the id with which the caller is to resume. If it is empty, the event has none. */
+/** @param id - the event id at which the caller resumes. If it is empty, the event gets no id. */
 export function endWithFailureEvent(response: ServerResponse, error: StoreError, id = ''): void {
   statusOfFailedStream.set(response, httpStatusOfError(error))
   const idLine = id === '' ? '' : `id: ${id}\n`

@@ -18,10 +18,10 @@ import { HttpConnectionLimiter } from './connections.ts'
 const TIMEOUT_CHECK_INTERVAL_MS = 1000
 const HEADERS_TIMEOUT_MS = 5_000
 const REQUEST_TIMEOUT_MS = 10_000
-/** A connection without traffic for so long is closed. */
-const SILENCE_MS = 60_000
+/** A connection without traffic for this long is closed. */
+const IDLE_TIMEOUT_MS = 60_000
 const CONNECTIONS_MAX = 256
-/** A port that serves keys keeps this many connections open. It has room for as many again in a burst. */
+/** A port that serves keys keeps this many connections open. In a burst, it accepts twice as many. */
 const KEPT_CONNECTIONS_MAX = 2048
 /** The URL of a listing may hold two of the longest keys, with three characters for each byte. */
 const HEADER_BYTES_MAX = 32 * 1024
@@ -37,8 +37,8 @@ export const PLAIN_TEXT = { 'content-type': 'text/plain; charset=utf-8' }
 
 export interface GuardedHttpOptions extends Address {
   /**
-   * Maximum number of connections. Beyond it, one that waits for no answer is closed. One address may use
-   * half of them, or nine tenths at a port that serves keys. Default: 256, or 4096 at such a port.
+   * Maximum number of connections. Beyond it, an idle connection is closed. One address may use half of the
+   * connections, or nine tenths at a port that serves keys. Default: 256, or 4096 at such a port.
    */
   readonly connectionsMax?: number
   /** Default: null, no TLS. */
@@ -97,7 +97,7 @@ export async function openGuardedHttpServer(
   const server = createServer(limits, (request, response) => {
     connections.trackRequest(request, response)
     if (connections.unansweredCount(request.socket) > UNANSWERED_MAX) return void request.socket.destroy()
-    // A client that is told to close loses no request, as it may if we close its idle connection later.
+    // Tell the client to close. If we closed its idle connection later, a request in flight could be lost.
     if (connections.isCrowded) response.setHeader('connection', 'close')
     const { path, query } = splitUrl(request.url ?? '/')
     const refuse = (why: string) => void response.writeHead(403, PLAIN_TEXT).end(`${why}\n`)
@@ -112,9 +112,9 @@ export async function openGuardedHttpServer(
   server.headersTimeout = HEADERS_TIMEOUT_MS
   server.requestTimeout = REQUEST_TIMEOUT_MS
   // Cut off clients that do not read a long answer.
-  server.timeout = SILENCE_MS
-  // With the 5 s of Node.js, an application that asks now and then would need a handshake for each request.
-  if (options.servesKeys) server.keepAliveTimeout = SILENCE_MS
+  server.timeout = IDLE_TIMEOUT_MS
+  // With Node.js's default of 5 s, an application with few requests would need a handshake for each one.
+  if (options.servesKeys) server.keepAliveTimeout = IDLE_TIMEOUT_MS
   // The server of Node.js gets a connection only after its first byte has shown whether it speaks TLS.
   // So its own handler is taken off the event, and `admission` calls it.
   const [serveHttp] = server.listeners('connection')
@@ -123,7 +123,7 @@ export async function openGuardedHttpServer(
     tls,
     takesPlain: () => true,
     admits: (socket) => connections.admit(socket),
-    waitingMax: Number.POSITIVE_INFINITY, // `connections` counts those that wait, too
+    waitingMax: Number.POSITIVE_INFINITY, // `connections` also limits the unfinished handshakes
     onSocket: (socket) => serveHttp?.call(server, socket),
   })
   server.removeAllListeners('connection').on('connection', (socket: Socket) => admission.accept(socket))
@@ -149,7 +149,7 @@ function createConnectionLimiter({ connectionsMax, servesKeys }: GuardedHttpOpti
   return new HttpConnectionLimiter(max, { networkShare: MAIN_CONNECTION_SHARE })
 }
 
-/** Avoids `new URL`, which throws for some paths that a client may send, such as `//`. */
+/** Splits a URL into path and query. `new URL` would throw for some paths that clients send, such as `//`. */
 function splitUrl(url: string): Pick<RequestTarget, 'path' | 'query'> {
   const withoutOrigin = url.replace(/^https?:\/\/[^/]*/i, '')
   const [path = ''] = withoutOrigin.split(/[?#]/, 1)
@@ -159,7 +159,8 @@ function splitUrl(url: string): Pick<RequestTarget, 'path' | 'query'> {
 
 /**
  * Whether a request names a host that is not this machine. A foreign site can point its own name at
- * 127.0.0.1, and its page may then read our answers (DNS rebinding). Browsers always send the header.
+ * 127.0.0.1, and its page may then read our answers (DNS rebinding). A request without the `Host` header is
+ * harmless, because browsers always send it.
  */
 function isForeignHost(header: string | undefined, own: string): boolean {
   if (header === undefined) return false

@@ -5,6 +5,7 @@ import { isAdmin, type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/
 import { StoreError } from '../../protocol/errors.ts'
 import type { UserDirectory } from '../../protocol/scram.ts'
 import type { CertificateAuthenticator } from '../../transport/certificates.ts'
+import { asError } from '../as-error.ts'
 import { httpStatusOfError } from '../json-records.ts'
 import { packageVersion } from '../package-version.ts'
 import type { LoginChecker } from '../security/logins.ts'
@@ -24,7 +25,7 @@ export interface KeyRoutes {
   /**
    * Answers a request for a path that it `serves`. It never rejects.
    *
-   * @param logIn - resolves with the caller, or rejects with a `StoreError`.
+   * @param logIn - resolves with the caller's principal, or rejects with a `StoreError`.
    */
   answer(
     request: IncomingMessage,
@@ -69,7 +70,7 @@ interface HttpListenerOptions extends GuardedHttpOptions {
     request: IncomingMessage,
     target: { readonly path: string; readonly query: string },
   ) => void
-  /** Handlers of paths for POST. They need no login, and must authenticate their callers themselves. */
+  /** Handlers of paths for POST. They get an empty query, and must authenticate their callers themselves. */
   readonly posts?: Readonly<Record<string, RouteHandler>> | undefined
   /** Serves `/kv` and `/changes`. Default: there are no such paths. */
   readonly keys?: KeyRoutes | undefined
@@ -104,7 +105,7 @@ const CHECK_PATHS = ['/healthz', '/readyz', '/syncedz']
 
 /**
  * Serves the checks `/healthz`, `/readyz` and `/syncedz` (200 `ok`, or 503 and the reason), `/metrics` (for
- * Prometheus) and `/status` (JSON). The latter two need a user if there are `logins`.
+ * Prometheus) and `/status` (JSON). The last two need a login if `logins` or `certificates` is set.
  * @throws as `listen` does, for example `EADDRINUSE`.
  */
 export function openHttpListener(options: HttpListenerOptions): Promise<HttpListener> {
@@ -179,7 +180,7 @@ async function logIn(
   if (certificates) {
     const login = certificates.authenticate(request.socket)
     if (login.type === 'refused')
-      throw errorWhileLoading(certificates.users) ?? new StoreError('FORBIDDEN', login.reason)
+      throw errorIfUsersNotLoaded(certificates.users) ?? new StoreError('FORBIDDEN', login.reason)
     return login.principal
   }
   if (!logins) return null
@@ -192,14 +193,14 @@ async function logIn(
       : await logins.check({ ...credentials, remote, listener: 'http', hasLeft })
   if (result === 'busy')
     throw (
-      errorWhileLoading(logins.users) ??
+      errorIfUsersNotLoaded(logins.users) ??
       new StoreError('OVERLOADED', 'this login was not checked: try again in a second')
     )
   if (result === 'refused') throw new StoreError('UNAUTHENTICATED', 'log in as a user of this cluster')
   return result
 }
 
-const errorWhileLoading = (users: UserDirectory | null): StoreError | null =>
+const errorIfUsersNotLoaded = (users: UserDirectory | null): StoreError | null =>
   users?.isComplete?.() === false
     ? new StoreError('NOT_SERVING', `${USERS_NOT_LOADED}: try again in a second`)
     : null
@@ -234,6 +235,6 @@ async function sendMetrics(response: ServerResponse, page: MetricsPage): Promise
     const text = await page.text()
     response.writeHead(200, { 'content-type': page.contentType }).end(text)
   } catch (error) {
-    response.writeHead(500, PLAIN_TEXT).end(`${(error as Error).message}\n`)
+    response.writeHead(500, PLAIN_TEXT).end(`${asError(error).message}\n`)
   }
 }

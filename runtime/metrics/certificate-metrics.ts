@@ -1,7 +1,7 @@
 import { defineGauge, type MetricFamily } from './metric-page.ts'
 
 export interface CertificateMetricsSource {
-  /** Time until the certificate of this process expires; null: it uses no TLS. */
+  /** The time until the certificate of this process expires, or null if the process uses no TLS. */
   readonly certificateSeconds: number | null
 }
 

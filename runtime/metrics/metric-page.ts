@@ -72,14 +72,14 @@ export const defineCounter = <View>(
  */
 const LOOP_SAMPLE_MS = 50
 
-const DROPPED_LINES = defineCounter<unknown>(
+const DROPPED_LINES_METRIC = defineCounter<unknown>(
   'catenary_log_lines_dropped_total',
   'Lines of the log that could not be written',
   droppedLineCount,
 )
 
-const connectionSamples = (count: 'accepted' | 'open' | 'waiting') => (): MetricSample[] =>
-  [...connectionCountsByListener].map(([listener, counts]) => [{ listener }, counts[count]])
+const connectionSamples = (field: 'accepted' | 'open' | 'waiting') => (): MetricSample[] =>
+  [...connectionCountsByListener].map(([listener, counts]) => [{ listener }, counts[field]])
 
 const CONNECTION_METRICS: readonly MetricFamily<unknown>[] = [
   defineGauge('catenary_connections_open', 'Incoming connections', connectionSamples('open')),
@@ -112,7 +112,7 @@ export class PrometheusMetricsPage<View> {
 
   /** @param readView - returns the data for all families; called once for each page. */
   constructor(families: readonly MetricFamily<View>[], readView: () => View) {
-    this.#families = [...families, ...CONNECTION_METRICS, DROPPED_LINES]
+    this.#families = [...families, ...CONNECTION_METRICS, DROPPED_LINES_METRIC]
     this.#readView = readView
     const registers = [this.#registry]
     const about = { name: 'catenary_version', help: 'Always 1; its label identifies the running program' }

@@ -1,6 +1,6 @@
 /**
- * The access rules of one process. If the cluster has no secret, everybody may do everything. If it has one,
- * every client that is not a process of the cluster must log in as a user.
+ * The access rules of one process. If the cluster has a secret or uses mutual TLS, every client that is not a
+ * process of the cluster must log in as a user. Otherwise everybody may do everything.
  */
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { CertificateAuthenticator } from '../../transport/certificates.ts'
@@ -25,6 +25,7 @@ interface AccessControlSecret extends LoginTicketSecret {
 
 interface AccessControlOptions {
   readonly secret: AccessControlSecret | null
+  /** The previous secret, which may still protect the tree. */
   readonly former?: ZnodeAccessSecret | null
   readonly tls: ProcessTlsCertificates | null
   readonly logger: Logger
@@ -49,7 +50,6 @@ export interface AccessControl {
 
 /**
  * Chooses the access rules. A secret takes precedence over certificates.
- * @param former - the previous secret, which may still protect the tree.
  * @throws if other processes would not accept this process's certificate as that of a cluster member.
  */
 export function createAccessControl({

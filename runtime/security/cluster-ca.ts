@@ -25,11 +25,11 @@ import type { ClusterSecret } from './secret.ts'
 
 /**
  * A certificate is valid from 1970 until two years after it was signed. So a node whose clock is wrong by
- * less than two years still reaches the others, and `health` can name it.
+ * less than two years still reaches the others, and `catenary health` can report that node.
  */
 const NOT_BEFORE = new Date('1970-01-02T00:00:00Z')
 const LIFETIME_MS = 730 * 86_400_000
-/** The date that means "never" (RFC 5280 §4.1.2.5). A CA ends with its secret. */
+/** The date that means "never" (RFC 5280 §4.1.2.5). A CA is in use for as long as its secret is. */
 const NO_END = new Date('9999-12-31T23:59:59Z')
 
 const ECDSA_WITH_SHA256 = '1.2.840.10045.4.3.2'
@@ -60,9 +60,7 @@ export class ClusterCa {
           ])
   }
 
-  /**
-   * Makes a new key, and its certificate for host names and addresses. `cert` also has the CA's certificate.
-   */
+  /** Makes a new key, and a certificate for these names and addresses. `cert` ends with that of the CA. */
   issue(...hosts: readonly string[]): TlsOptions {
     const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' })
     const names = hosts.map(
@@ -117,7 +115,7 @@ function privateKeyFrom(seed: Uint8Array): KeyObject {
   scalar.writeUInt8(scalar.readUInt8(0) & 0x7f, 0) // it must be less than the order of the curve
   const curve = createECDH('prime256v1')
   curve.setPrivateKey(scalar)
-  const point = curve.getPublicKey()
+  const point = curve.getPublicKey() // one byte for the format, then 32 bytes each for x and y
   const x = point.toString('base64url', 1, 33)
   const y = point.toString('base64url', 33)
   return createPrivateKey({
@@ -142,6 +140,7 @@ const withoutDottedPart = (address: string): string =>
 
 const derOf = (publicKey: KeyObject): Buffer => publicKey.export({ type: 'spki', format: 'der' })
 
+/** Returns a key identifier, which has 160 bits (RFC 5280 §4.2.1.2). */
 const keyIdOf = (publicKey: KeyObject): Buffer =>
   createHash('sha256').update(derOf(publicKey)).digest().subarray(0, 20)
 

@@ -1,6 +1,6 @@
 /**
- * Authentication between the processes of a cluster that has a secret. It covers the connections of our own
- * protocol, to data servers and between coordinators.
+ * Authentication between the processes of a cluster that has a secret. It covers the links, which are the
+ * connections of our own protocol to data servers and between coordinators.
  */
 import { pbkdf2Sync } from 'node:crypto'
 import { CLUSTER_MEMBER_PRINCIPAL } from '../../protocol/access.ts'

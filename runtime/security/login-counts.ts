@@ -2,7 +2,7 @@ import type { LoginOutcome } from '../../protocol/scram.ts'
 
 type LoginListener = 'native' | 'redis' | 'http' | 'zookeeper'
 
-/** Counts the logins of one process with a password or a ticket, for its metrics. */
+/** Counts the password and ticket logins at one process's listeners, for its metrics. */
 export class LoginCounts {
   readonly byListener = new Map<LoginListener, Record<LoginOutcome, number>>()
 

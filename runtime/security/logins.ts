@@ -5,9 +5,9 @@
  * first, so that password guessing cannot lock users out. A user who does not share an address with an
  * attacker waits for at most one check per other address.
  *
- * A wrong password takes one of its network's slots for that second. While all are taken, no password that
- * could be guessed is compared with anything, not even with a remembered one. Otherwise the quick answer to
- * the right one would let an attacker guess without a limit.
+ * Each network has a few slots for pending logins, and a wrong password occupies one until it is refused.
+ * While all slots are taken, a guessable password is not even compared with the remembered correct ones.
+ * Otherwise an attacker could guess without a limit, and recognise the right guess by its quick answer.
  */
 
 import { hash as hashOnce, randomBytes, timingSafeEqual } from 'node:crypto'
@@ -30,7 +30,7 @@ import type { LoginTickets } from './tickets.ts'
 const REFUSAL_MS = 1_000
 /**
  * Maximum number of distinct pending logins from one network (an IPv4 address or an IPv6 subnet). Passwords
- * of the generated form have as many slots of their own, so guesses at a weak password do not keep them out.
+ * that look generated have a second quota of this size, so guesses at a weak password cannot block them.
  */
 const PENDING_PER_NETWORK_MAX = 16
 /**
@@ -83,7 +83,7 @@ interface PendingLogin {
   readonly network: string
   /** The number of failed and pending logins from that network. Lower ranks are checked first. */
   readonly rank: number
-  /** Whether it shares the slot with an equal attempt that came earlier. */
+  /** Whether it shares its slot with an earlier attempt that has the same name and password. */
   readonly isRepeat: boolean
 }
 
@@ -99,8 +99,8 @@ export class LoginChecker {
   readonly #memberFingerprint: Buffer
   readonly #hasher: PasswordHasher
   /**
-   * The taken slots, by network and form of the password. Equal attempts share a slot, which maps their
-   * fingerprint to the number of them that are unanswered.
+   * The taken slots of each quota. Attempts with the same fingerprint share a slot. The inner map counts the
+   * unanswered attempts of each fingerprint.
    */
   readonly #slots = new Map<string, Map<string, number>>()
   /** Failed logins since the last successful one, by network. */
@@ -160,8 +160,8 @@ export class LoginChecker {
     slots.set(slot, (slots.get(slot) ?? 0) + 1)
     this.#slots.set(quotaKey, slots)
     const result = await this.#verify(login)
-    const left = (slots.get(slot) ?? 1) - 1
-    if (left > 0) slots.set(slot, left)
+    const unanswered = (slots.get(slot) ?? 1) - 1
+    if (unanswered > 0) slots.set(slot, unanswered)
     else slots.delete(slot)
     if (slots.size === 0) this.#slots.delete(quotaKey)
     return result
@@ -186,7 +186,8 @@ export class LoginChecker {
       return result
     }
     if (result === 'refused') this.#noteFailure(login)
-    // A caller who has left keeps its slot, too. It has learnt that its guess is not a remembered password.
+    // Hold the slot even if the caller has left. The lack of a quick answer has already told that caller
+    // that its guess is not a remembered password.
     const { refusalMs = REFUSAL_MS } = this.#options
     await sleep(Math.max(0, refusalMs - (performance.now() - begunMs)), undefined, { ref: false })
     return result
@@ -228,8 +229,8 @@ export class LoginChecker {
   }
 
   /**
-   * Hashes a login with the secret key. Every HTTP request needs this, and an HMAC is slow to set up. It would
-   * only add protection against length extension, which needs a fingerprint, and none leaves this process.
+   * Hashes a login with the secret key. Every HTTP request needs this, and an HMAC is too slow to set up.
+   * A length extension attack is impossible anyway, because no fingerprint leaves this process.
    */
   #fingerprint(name: string, password: string): Buffer {
     return hashOnce('sha256', this.#fingerprintKey + JSON.stringify([name, password]), 'buffer')

@@ -1,7 +1,7 @@
 /**
- * Hashes the passwords of logins. A hash takes tens of milliseconds of CPU time, so only a few run at a time,
- * equal attempts share one, and none begins for callers who have all left. This file does not know whether a
- * password is right, and does not limit guessing: logins.ts does that.
+ * Hashes the passwords of logins. A hash takes tens of milliseconds of CPU time, so only a few run at a time.
+ * Equal attempts share one hash, and a hash is skipped if all its callers have left. This file does not know
+ * whether a password is right, and does not limit guessing: logins.ts does that.
  */
 import { toBase64 } from '../../protocol/base64.ts'
 import { forgetOldest } from '../../protocol/forget-oldest.ts'
@@ -42,7 +42,7 @@ export class PasswordHasher {
     this.#hash = hash
   }
 
-  /** Resolves with the hash, or with null if all who wanted it have left before it began. */
+  /** Resolves with the hash, or with null if all its callers have left before it began. */
   hash(request: HashRequest): Promise<ScramPasswordRecord | null> {
     const { fingerprint, salt, iterations, rank, hasLeft } = request
     const key = `${fingerprint} ${toBase64(salt)} ${iterations}`

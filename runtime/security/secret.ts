@@ -16,8 +16,8 @@ const OPEN_TO_OTHERS = 0o066
 const GROUP_READS = 0o040
 const REDACTED = '[secret]'
 /**
- * A secret that begins with this may only be used with TLS. The mark goes wherever the secret is copied, so
- * no wrong option makes a process show its login in plain text.
+ * A secret that begins with this may only be used with TLS. The prefix is copied with the secret, so a
+ * wrong option cannot make a process send its login in plain text.
  */
 export const TLS_SECRET_PREFIX = 'tls.'
 /**
@@ -39,7 +39,8 @@ const isGeneratedSecret = (secretText: string): boolean =>
   )
 
 /**
- * The TLS that a secret's file demands. `ca` is in PEM, and null unless the file has the cluster's own CA.
+ * The TLS that a secret's file demands, or null if it demands none. `ca` is the certificate of the cluster's
+ * own CA in PEM, or null if the file does not have it.
  */
 export type RequiredTls = { readonly ca: string | null } | null
 
@@ -102,7 +103,7 @@ export class ClusterSecret {
   readonly caSeed: Uint8Array
   /** Null unless the secret may only be used with TLS. */
   readonly tls: RequiredTls
-  /** Whether the secret was not generated. An attacker who has one handshake can test guesses offline. */
+  /** Whether a person seems to have chosen the secret. One recorded handshake allows offline guessing. */
   readonly isGuessable: boolean
 
   constructor(secret: Uint8Array, tls: RequiredTls = null) {

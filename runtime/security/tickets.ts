@@ -1,10 +1,10 @@
 /**
  * A ticket lets a user who has logged in at a data server use the coordinators and the http listeners. Those
- * take a login in plain text, so they are shown the ticket instead of the password.
+ * take a login in plain text, so the client sends them the ticket instead of the password.
  *
  * A ticket is a keyed hash of the user's name, and of the salt and id of the password. So every process with
- * the secret can check it, and it reveals neither secret nor password. It has no rights of its own: it stands
- * for the user's present grants, and is void once the user is removed or that password has ended.
+ * the secret can check it, and it reveals neither secret nor password. It has no rights of its own: it gives
+ * the user's current grants. It becomes invalid when the user is removed or that password stops being valid.
  */
 import { createHmac, timingSafeEqual } from 'node:crypto'
 import { isAdmin, type Principal } from '../../protocol/access.ts'
@@ -27,7 +27,7 @@ export class LoginTickets {
 
   /**
    * Returns the ticket of a user. A client that counts as a process of the cluster gets none, because over
-   * nats it has proved nothing.
+   * NATS a client counts as one without any login.
    */
   issue(principal: Principal): UserTicket | null {
     if (principal.member) return null
@@ -41,11 +41,11 @@ export class LoginTickets {
   /** Returns the user whose ticket this is, or null if it is not valid. */
   holderOf({ user, password }: Pick<UserTicket, 'user' | 'password'>): Principal | null {
     const found = this.#users.find(user)
-    const shown = Buffer.from(password)
+    const presented = Buffer.from(password)
     // A wrong ticket always costs two hashes, so that the timing does not reveal which names exist.
     const holder = [found?.principal, found?.old?.principal].find((principal) => {
       const expected = Buffer.from(this.#passwordOf(principal ?? { name: user }))
-      return shown.length === expected.length && timingSafeEqual(shown, expected)
+      return presented.length === expected.length && timingSafeEqual(presented, expected)
     })
     return holder ?? null
   }

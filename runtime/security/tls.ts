@@ -17,7 +17,7 @@ import type { Logger } from '../logger.ts'
 import { firstToExpire } from './certificate-chain.ts'
 import type { ClusterSecret } from './secret.ts'
 
-/** Paths of the files. */
+/** The paths of the operator's PEM files, and whether TLS is mutual. */
 export interface TlsFilePaths {
   readonly cert: string
   readonly key: string
@@ -32,8 +32,8 @@ export interface TlsFilePaths {
 /** A handshake that takes longer is cut off. */
 const HANDSHAKE_TIMEOUT_MS = 10_000
 const DAY_MS = 86_400_000
-const WARN_DAYS = 14
-/** How often the wall clock is compared with the time of the last renewal. It may have been set meanwhile. */
+const EXPIRY_WARNING_DAYS = 14
+/** How often to check whether a renewal is due. One timer per day would miss a jump of the wall clock. */
 const RENEWAL_CHECK_MS = 5000
 
 /** Makes a new key and its certificate. */
@@ -90,8 +90,8 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
 
   /**
    * Loads the operator's files, or has a certificate issued. `reload` repeats that.
-   * @throws a file cannot be read, the key belongs to another certificate, or a certificate has expired. The
-   * message says what to do.
+   * @throws if a file cannot be read, the key belongs to another certificate, or a certificate has expired.
+   * The message says what to do.
    */
   constructor(source: TlsFilePaths | IssueCertificate, logger: Logger) {
     const isIssued = typeof source === 'function'
@@ -183,7 +183,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     })
   }
 
-  /** Forgets a listener that was closed. */
+  /** Forgets a TLS server that was closed. */
   unregisterServer(server: TlsServer): void {
     this.#servers.delete(server)
   }
@@ -222,7 +222,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
     }
   }
 
-  /** Time until the certificate expires, or that of a CA that vouches for it. */
+  /** The time until the first expiry among this process's certificate and those of its CAs. */
   get secondsLeft(): number {
     return Math.round((Date.parse(this.#validTo) - Date.now()) / 1000)
   }
@@ -234,7 +234,7 @@ export class ProcessTlsCertificates implements ListenerTlsCertificates {
   #warnOfExpiry(): void {
     const { subject, validTo } = firstToExpire(chainOf(this.#pem))
     const days = Math.floor((Date.parse(validTo) - Date.now()) / DAY_MS)
-    if (days >= WARN_DAYS) return
+    if (days >= EXPIRY_WARNING_DAYS) return
     this.#logger.warn(
       { cert: this.files?.cert, subject, until: validTo, days },
       'the certificate expires soon: replace it, then send SIGHUP',

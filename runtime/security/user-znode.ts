@@ -1,5 +1,5 @@
 /**
- * The znode `/catenary/users/<name>`: a user's rights and the records of the passwords. It is checked
+ * The znode `/catenary/users/<name>`: a user's grants and the records of the passwords. It is checked
  * carefully, because an operator may have written it by hand.
  */
 import * as v from 'valibot'
@@ -52,9 +52,9 @@ const grant = v.pipe(
   v.string(),
   v.maxLength(KEY_BYTES_MAX),
   v.rawTransform(({ dataset, addIssue, NEVER }) => {
-    const read = grantFromText(dataset.value)
-    if (read === null) addIssue()
-    return read ?? NEVER
+    const parsed = grantFromText(dataset.value)
+    if (parsed === null) addIssue()
+    return parsed ?? NEVER
   }),
 )
 const bytes = v.pipe(
@@ -64,7 +64,7 @@ const bytes = v.pipe(
   v.transform((text) => Buffer.from(text, 'base64')),
 )
 const userFields = {
-  // The user's permissions. If one of them is invalid, the whole user is rejected.
+  // If one grant is invalid, the whole user is rejected.
   grants: v.pipe(v.array(grant), v.maxLength(GRANTS_PER_USER_MAX)),
   salt: v.pipe(bytes, v.minLength(SALT_BYTES_MIN), v.maxLength(SALT_BYTES_MAX)),
   iterations: v.pipe(countSchema, v.minValue(PBKDF2_ITERATIONS_MIN), v.maxValue(PBKDF2_ITERATIONS_MAX)),
@@ -76,7 +76,7 @@ const passwordFields = {
 }
 const passwordWithId = v.object({ ...passwordFields, id: v.optional(v.string()) })
 // The fields of rotated passwords are nested, so that a command of 0.4.0 refuses the znode. Otherwise its
-// `user grant` would write the user back without the old password, and without the id that ends old tickets.
+// `user grant` would write the user back without the old password, and without the id that revokes tickets.
 const userSchema = v.union([
   v.object({ ...userFields, password: passwordWithId, oldPassword: v.optional(passwordWithId) }),
   v.object({ ...userFields, ...passwordFields }),

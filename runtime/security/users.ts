@@ -14,10 +14,10 @@ const USERS_MAX = 10_000
 
 /**
  * A user who has logged in with one of its passwords. The connections keep a reference to this object, so a
- * change of the user's znode changes their rights immediately. When the user is removed or this password ends,
- * the object loses all rights.
+ * change of the user's znode changes their grants immediately. When the user is removed or this password
+ * stops being valid, the object loses all grants.
  */
-class User implements Principal {
+class UserPrincipal implements Principal {
   readonly name: string
   readonly member = false
   readonly record: StoredPassword
@@ -29,7 +29,7 @@ class User implements Principal {
   constructor(name: string, record: StoredPassword) {
     this.name = name
     this.record = record
-    // A password gets a new salt, and so begins a new generation, unless the old password is kept.
+    // A new password gets a new salt, and so begins a new generation, unless the old password is kept.
     this.generation = Buffer.from(record.salt).toString('base64url')
     this.passwordId = record.id
   }
@@ -56,7 +56,7 @@ type UserChange = 'grants' | 'gone'
 export class ClusterUserCache implements UserDirectory {
   readonly #logger: Logger
   /** The principals of each name: that of the password, and then that of the old one if it is kept. */
-  readonly #users = new Map<string, readonly User[]>()
+  readonly #users = new Map<string, readonly UserPrincipal[]>()
   readonly #stopWatchByName = new Map<string, Stop>()
   /** Names of the users whose znodes have not been read yet. */
   readonly #unreadNames = new Set<string>()
@@ -69,7 +69,7 @@ export class ClusterUserCache implements UserDirectory {
     this.#logger = logger
   }
 
-  /** Finds the records that check a user's passwords, and the rights of that user. */
+  /** Finds the records that check a user's passwords, and the grants of that user. */
   find(name: string): UserPasswords | null {
     const [user, old] = this.#users.get(name) ?? []
     return user === undefined ? null : { old: old?.password, ...user.password }
@@ -80,12 +80,12 @@ export class ClusterUserCache implements UserDirectory {
     return this.#hasNames && this.#unreadNames.size === 0
   }
 
-  /** Whether the users have been complete at least once. A new session or a new user does not reset it. */
+  /** Whether `isComplete` has been true at least once. A new session or a new user does not reset it. */
   hasLoaded(): boolean {
     return this.#hasLoaded
   }
 
-  /** All users, by name. */
+  /** Returns all users, sorted by name. */
   list(): readonly Principal[] {
     return [...this.#users.values()]
       .flatMap(([user]) => user ?? [])
@@ -155,7 +155,7 @@ export class ClusterUserCache implements UserDirectory {
     const known = this.#users.get(name) ?? []
     const records = znode.oldRecord === undefined ? [znode.record] : [znode.record, znode.oldRecord]
     const principals = records.map((record) => {
-      const user = known.find((one) => one.hasPassword(record)) ?? new User(name, record)
+      const user = known.find((one) => one.hasPassword(record)) ?? new UserPrincipal(name, record)
       user.grants = znode.grants
       user.usesOldPassword = record === znode.oldRecord
       return user
@@ -173,13 +173,13 @@ export class ClusterUserCache implements UserDirectory {
     for (const user of known) this.#revoke(user)
   }
 
-  #revoke(user: User): void {
+  #revoke(user: UserPrincipal): void {
     user.grants = []
     user.usesOldPassword = false
     this.#notifyListeners(user, 'gone')
   }
 
-  #notifyListeners(user: User, change: UserChange): void {
+  #notifyListeners(user: UserPrincipal, change: UserChange): void {
     for (const listener of [...this.#listeners]) listener(user, change)
   }
 }

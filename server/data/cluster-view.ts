@@ -61,7 +61,7 @@ export class ClusterView {
 
   /**
    * Keeps the newest configuration of each chain.
-   * @returns whether this one is newer.
+   * @returns whether `config` is newer than the known one.
    */
   learnConfig(config: ChainConfig): boolean {
     const known = this.#chains.get(config.chain)
@@ -149,8 +149,8 @@ export class ClusterView {
   }
 
   /**
-   * The addresses for clients. A server that has left is left out once a registered one has its address, as
-   * after a machine was replaced. Otherwise all clients would dial it for ever, and reach the wrong server.
+   * The addresses for clients. A former server is omitted once a registered one has its address, for example
+   * after a machine was replaced. Otherwise all clients would keep dialling it, and reach the wrong server.
    */
   get #currentAddresses(): [ServerId, ServerAddressAndLocation][] {
     const all = [...this.#addresses]
@@ -206,7 +206,7 @@ export class ClusterView {
     return [...newest.values()]
   }
 
-  /** Whether this server knows that the upgrade from 0.4.0 is unfinished. */
+  /** Whether the upgrade from 0.4.0 is known to be unfinished, so that the cluster may still go back. */
   get mayGoBackToRelease04(): boolean {
     const options = this.#savedState?.options
     return options != null && mayGoBackToRelease04(options)
@@ -260,8 +260,8 @@ export class ClusterView {
 function ownsOrReceivesKeys({ chain, slots, moving }: ChainConfig, keys: readonly Key[]): boolean {
   const ranges = moving?.to === chain ? [...slots, ...moving.slots] : slots
   // A chain that has all slots needs no hash of any key.
-  const [only] = ranges
-  if (ranges.length === 1 && only?.[0] === 0 && only[1] === SLOT_COUNT - 1) return true
+  const [first] = ranges
+  if (ranges.length === 1 && first?.[0] === 0 && first[1] === SLOT_COUNT - 1) return true
   return keys.every((key) => rangesContainSlot(ranges, slotOfKey(key)))
 }
 

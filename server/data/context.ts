@@ -10,7 +10,7 @@ import type { UserTicket } from '../../protocol/ticket.ts'
 import type { FsyncPolicy } from '../../storage/wal/wal.ts'
 import type { DataServerEnvironment, WorkSignCarrier } from './environment.ts'
 
-/** All parts of a data server share this context. It holds no part: each part names those that it uses. */
+/** The context that all parts of a data server share. Each part extends it with the other parts it uses. */
 export interface ServerContext {
   readonly id: ServerId
   readonly options: ServerSettings
@@ -41,8 +41,8 @@ export interface ServerSettings {
   /** Interval of retries, heartbeats and expiry. Default: that of the protocol. */
   readonly tickMs?: number
   /**
-   * A chain's old records are released or copied once the shared log has grown by this much after them.
-   * Default: 64 MiB.
+   * The shared log may grow by this much after a chain's oldest record. Then that chain's old records are
+   * released, or copied to the end of the log. Default: 64 MiB.
    */
   readonly logLagBytes?: number | undefined
   /** Most bytes of old log segments to keep. Default: only the disk and the stores set the limit. */
@@ -53,13 +53,11 @@ export interface ServerSettings {
   readonly rests?: boolean
   /** Returns the client addresses of the coordinators, for the status. Default: the status names none. */
   readonly coordinators?: () => readonly string[]
-  /** Returns the ticket of a user who has logged in. Default: nobody gets one. */
+  /** Returns the ticket of a user who has logged in. Default: no tickets are issued. */
   readonly ticketOf?: (principal: Principal) => UserTicket | null
-  /**
-   * Returns the CA of the cluster's certificates, for a command that has logged in. Default: there is none.
-   */
+  /** Returns the CA of the cluster's certificates, for a client that has logged in. Default: none. */
   readonly ca?: () => string | null
-  /** Whether the cluster's secret was not generated, for the status. Default: false. */
+  /** Whether the status warns that the cluster's secret was chosen by a person. Default: false. */
   readonly hasGuessableSecret?: boolean
   /** Returns the field `node` of the status. Absent unless the server is part of a node. */
   readonly nodeStatus?: () => { readonly plainRedisLogins: number }
@@ -68,7 +66,7 @@ export interface ServerSettings {
   /** Called with each report of a replica for the manager. */
   readonly onReport: (chain: ChainId, report: ReplicaReport) => void
   /**
-   * Called with a health report that says something new. If absent, the server sends no probes.
+   * Called when the health report has changed. If absent, the server sends no probes.
    *
    * @returns false if the report cannot be published yet. It is then offered again at the next tick.
    */
@@ -84,8 +82,8 @@ export interface ServerSettings {
   /** Whether the server refuses its clients while it is cut off. Default: true. */
   readonly noticesCutOff?: boolean
   /**
-   * Whether late clients without a login are refused delegations. The simulator turns it off, so that caches
-   * stay in use under its faults and in slow motion. Default: true.
+   * Whether a client without a login is refused delegations for a while after it has returned them late. The
+   * simulator turns this off, so that caches stay in use under faults and in slow motion. Default: true.
    */
   readonly pausesHoldersWithoutLogin?: boolean
   /**
@@ -95,6 +93,6 @@ export interface ServerSettings {
   readonly onReader?: (isCaching: boolean) => void
   /** Called when a message arrives from a server that the coordinators have not announced. */
   readonly onUnknownServer?: (server: ServerId) => void
-  /** The disk has failed, and this server has left every chain. */
+  /** Called when the disk has failed, and this server has left every chain. */
   readonly onStorageFailed: (error: Error) => void
 }

@@ -8,8 +8,8 @@ const BACKGROUND_MS = 10
 export class CurrentIteration {
   readonly #environment: DataServerEnvironment
   readonly #end: () => void
-  /** The replicas that had events in this iteration. */
-  #touched: ReplicaHost[] = []
+  /** The replicas to flush at the end of this iteration. */
+  #toFlush: ReplicaHost[] = []
   #isScheduled = false
   #flushingSinceMs = 0
 
@@ -18,12 +18,9 @@ export class CurrentIteration {
     this.#end = end
   }
 
-  /**
-   * Marks a replica to be flushed at the end of this iteration. Call it at most once per replica and
-   * iteration.
-   */
-  touch(hosted: ReplicaHost): void {
-    this.#touched.push(hosted)
+  /** Schedules a replica's `flush` for the end of this iteration. Call it only once before that flush. */
+  scheduleFlush(hosted: ReplicaHost): void {
+    this.#toFlush.push(hosted)
     this.schedule()
   }
 
@@ -31,9 +28,9 @@ export class CurrentIteration {
    * Whether this event loop iteration still has time for background work, such as deleting expired keys. If
    * not, the replica that asks goes first in the next iteration.
    *
-   * Background work has this time limit of its own, and does not use the fair scheduler. There, among a
-   * thousand connections, it would get a thousandth of the time. Clients could then write keys faster than
-   * the background work deletes them.
+   * Background work has this time limit of its own, and does not use the fair scheduler. Among a
+   * thousand connections, the scheduler would give it a thousandth of the time. Clients could then write
+   * keys faster than the background work deletes them.
    */
   get hasTime(): boolean {
     return this.#environment.clock.nowMs() - this.#flushingSinceMs < BACKGROUND_MS
@@ -48,14 +45,14 @@ export class CurrentIteration {
 
   // Methods for the driver.
 
-  get hasTouched(): boolean {
-    return this.#touched.length > 0
+  get hasReplicasToFlush(): boolean {
+    return this.#toFlush.length > 0
   }
 
-  takeTouched(): readonly ReplicaHost[] {
-    const touched = this.#touched
-    this.#touched = []
-    return touched
+  takeReplicasToFlush(): readonly ReplicaHost[] {
+    const toFlush = this.#toFlush
+    this.#toFlush = []
+    return toFlush
   }
 
   /** Notes that all input has been handled. From now on, `schedule` asks for a further iteration. */
@@ -63,7 +60,7 @@ export class CurrentIteration {
     this.#isScheduled = false
   }
 
-  /** Starts the time for background work. */
+  /** Notes that the replicas are about to be flushed. `hasTime` counts from now. */
   beginFlushing(): void {
     this.#flushingSinceMs = this.#environment.clock.nowMs()
   }

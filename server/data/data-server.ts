@@ -50,7 +50,7 @@ export interface DataServerOptions extends ServerSettings {
   readonly protocol: ReplicationProtocol
 }
 
-/** Each part uses only parts that are listed above it. It reaches the others through callbacks. */
+/** Holds the parts of a server. A part uses those above it directly, and those below it by callbacks. */
 export class DataServer {
   readonly id: ServerId
   readonly options: DataServerOptions
@@ -71,7 +71,7 @@ export class DataServer {
   readonly damage: DamageTracker
   /** Watches the room on the disk, so that the chains stop growing before it is full. */
   readonly space: SpaceMonitor
-  /** Stores each configuration before a replica obeys it. */
+  /** Stores each configuration before a replica adopts it. */
   readonly configs: ChainConfigReceiver
   /** Sends signs of life during long work. */
   readonly work: WorkSigns
@@ -88,10 +88,7 @@ export class DataServer {
    * negative.
    */
   readonly local: LocalCalls
-  /**
-   * Handles the requests of clients that use the native protocol. Their request ids are
-   * positive.
-   */
+  /** Handles the requests of clients that use the native protocol. Their request ids are positive. */
   readonly native: NativeProtocolListener
   /** Decodes what servers and native clients send. */
   readonly incoming: IncomingMessageDispatcher
@@ -106,7 +103,7 @@ export class DataServer {
   readonly driver: ServerIterationDriver
   /** The manager's notes on the chains, and the zxid of their last change. Null until they have been read. */
   managerNotes: { readonly zxid: number; readonly notes: readonly ChainStatusNote[] } | null = null
-  /** Port of this server's http listener, which status pages show. 0: it has none. */
+  /** The port of this server's http listener, which status pages show, or 0 if it has none. */
   httpPort = 0
   readonly #wal: ServerWal
   #address: Address | null = null

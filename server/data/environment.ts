@@ -34,16 +34,16 @@ export interface DataServerEnvironment {
   /**
    * Opens the write-ahead log. `records` is its content, and must be read to the end before the first append.
    */
-  openWal(events: WalCallbacks): {
+  openWal(callbacks: WalCallbacks): {
     readonly wal: ServerWal
     readonly writer: ChainRecordWriter
     readonly records: Iterable<ChainWalRecord>
   }
-  /** Keeps and reads the entries that have left memory. If absent, they cannot be read. */
+  /** Keeps and reads the log entries that were dropped from memory. If absent, they cannot be read. */
   readonly retainedLog?: RetainedLog
   /** Names the chains that have a store here. */
   storedChains(): Iterable<ChainId>
-  openStore(chain: ChainId, events: DurableStoreCallbacks): DurableStore
+  openStore(chain: ChainId, callbacks: DurableStoreCallbacks): DurableStore
   /**
    * Deletes a store that is not open, if it exists.
    * @throws if the disk fails.
@@ -95,15 +95,16 @@ export interface TrafficAndSyncCounters {
 }
 
 export interface WalCallbacks {
+  /** Called when more of the log has become durable. */
   onDurable(): void
   /**
    * Called when a sync begins.
    * @returns the function to call when it has ended.
    */
   beginSync(): () => void
-  /** The log is damaged, and may have lost records of this chain. It is called while `records` is read. */
+  /** Called while `records` is read, if the log is damaged and may have lost records of this chain. */
   onDamage(chain: ChainId, reason: string): void
-  /** The disk has failed, so nothing more becomes durable. */
+  /** Called when the disk has failed. Nothing more becomes durable. */
   onFailure(error: Error): void
 }
 
@@ -131,11 +132,11 @@ export interface MessageSender {
   close(): PromiseLike<void>
 }
 
-/** A second way to the other servers, which does not need this server's event loop. */
+/** Sends signs of life to the other servers from a second thread, so it does not need the event loop. */
 export interface WorkSignCarrier extends Pick<MessageSender, 'setAddress'> {
   send(server: ServerId, sign: WorkSign): void
-  /** Set if the server's own links cannot send while its event loop is held. */
+  /** Whether signs must use this carrier, because the usual links cannot send during long work. */
   readonly isOnlyWay: boolean
-  /** Notes that the event loop runs, so that a sign which is repeated later can say whether it is held. */
+  /** Notes a tick. When the carrier repeats a sign, the ticks tell it whether the event loop is held. */
   onTick?(): void
 }

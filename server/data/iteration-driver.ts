@@ -25,10 +25,10 @@ import type { PeerRouter } from './network/peers.ts'
 import type { ClientWorkScheduler } from './scheduler.ts'
 import type { SpaceMonitor } from './space/space-monitor.ts'
 
-/** After this many timer ticks in which no replica had anything to do, the server slows down its timer. */
+/** After this many ticks in which every replica was idle, the server *rests*: it slows down its timer. */
 const IDLE_TICKS = 8
 /**
- * An idle server's timer runs this many times slower than usual. The factor must stay small enough that a
+ * A resting server's timer runs this many times slower than usual. The factor must stay small enough that a
  * heartbeat is still sent within `4 * retryMs`.
  */
 const RESTING_FACTOR = 4
@@ -72,7 +72,7 @@ export class ServerIterationDriver {
   end(): void {
     if (this.#isStopped) return
     const { scheduler, iteration } = this.#server
-    if (scheduler.isBehind && iteration.hasTouched) this.#performEffects()
+    if (scheduler.isBehind && iteration.hasReplicasToFlush) this.#performEffects()
     scheduler.runWaiting()
     this.#server.damage.tellReplicas()
     this.#server.space.measureIfDue()
@@ -96,32 +96,31 @@ export class ServerIterationDriver {
    */
   #performEffects(): void {
     const { iteration, durability, log, lifecycle, peers, work } = this.#server
-    const touched = iteration.takeTouched()
+    const hosts = iteration.takeReplicasToFlush()
     // With this policy the log is never synced, so a record counts as durable once it is written. The
-    // messages that are sent below may already report records as durable. So write the log before sending
-    // them.
+    // messages below may already report records as durable, so the log must be written before they are sent.
     if (durability.policy === 'never') log.write()
-    for (const { config } of touched) if (config !== null) lifecycle.remember(config)
+    for (const { config } of hosts) if (config !== null) lifecycle.remember(config)
     work.nextStep()
-    this.#flushReplicas(touched)
+    this.#flushReplicas(hosts)
     peers.broadcast?.flush()
     work.nextStep()
     this.#send()
     work.nextStep()
     log.write()
     // Apply committed entries to the stores only now, after the ack has been sent to the predecessor.
-    for (const { store } of touched) store.endIteration()
-    for (const { chain, config } of touched) if (config?.removed) lifecycle.remove(chain)
+    for (const { store } of hosts) store.endIteration()
+    for (const { chain, config } of hosts) if (config?.removed) lifecycle.remove(chain)
     peers.deliverLocalMessages()
-    if (this.#isResting && touched.some(({ isIdle }) => !isIdle)) this.#wake()
-    if (touched.some(this.#needsShorterTicks)) this.#tickEvery(this.#usualTickMs)
+    if (this.#isResting && hosts.some(({ isIdle }) => !isIdle)) this.#wake()
+    if (hosts.some(this.#needsShorterTicks)) this.#tickEvery(this.#usualTickMs)
   }
 
   /** Lets each replica batch this iteration's output into one message for each neighbour. */
-  #flushReplicas(touched: readonly ReplicaHost[]): void {
+  #flushReplicas(hosts: readonly ReplicaHost[]): void {
     const { replicas, sendQuotas, iteration } = this.#server
     iteration.beginFlushing()
-    for (const hosted of touched) hosted.flush()
+    for (const host of hosts) host.flush()
     for (let next = sendQuotas.next(); next !== null; next = sendQuotas.next()) replicas.get(next)?.flush()
   }
 
@@ -140,7 +139,7 @@ export class ServerIterationDriver {
   }
 
   /**
-   * Starts the tick timer, which slows down while the server is idle. Ticks and heartbeats wake the process,
+   * Starts the tick timer, which slows down while the server rests. Ticks and heartbeats wake the process,
    * and are nearly all the CPU cost of an idle server.
    */
   startTicks(): void {

@@ -14,10 +14,7 @@
  * time.
  */
 
-/**
- * The time that client requests may take in one event loop iteration. No client work starts after it is used
- * up.
- */
+/** The time that client work may take in one event loop iteration. None starts after it is used up. */
 const BUDGET_MS = 20
 /**
  * The time slice of one queue, which usually holds one connection's requests. After it has run for this long,
@@ -114,7 +111,7 @@ export class ClientWorkScheduler {
     return this.#current
   }
 
-  /** Whether the last iteration has left work undone. */
+  /** Whether queues were still waiting when the last iteration ended. */
   get isBehind(): boolean {
     return this.#isBehind
   }
@@ -190,6 +187,7 @@ export class ClientWorkScheduler {
   /** Charges a queue for its last run, and enqueues it again if it has more work. */
   #charge(queue: Queue, isSparse: boolean): void {
     const { lastRunMs } = queue
+    // A short run with priority is charged only to the shared `#sparseMs`, and not to the queue.
     if (!isSparse || !queue.isShort) queue.usedMs += lastRunMs
     this.#sparseMs = Math.min(BUDGET_MS, this.#sparseMs + (isSparse ? -lastRunMs : lastRunMs))
     // The sparse queues have used up their share of the time. Move the remaining ones to the normal list.
@@ -289,7 +287,7 @@ class Queue implements WorkQueue {
   #hadManyShortRuns = false
   #pieces: (() => void)[] = []
   /** The index of the first piece that has not run. */
-  #next = 0
+  #nextPieceIndex = 0
 
   constructor(owner: QueueOwner, work: () => void, usedMs: number) {
     this.#owner = owner
@@ -356,13 +354,14 @@ class Queue implements WorkQueue {
    */
   #runPieces(): boolean {
     let isOver = false
-    while (this.#next < this.#pieces.length && !isOver) {
-      this.#pieces[this.#next++]?.()
+    while (this.#nextPieceIndex < this.#pieces.length && !isOver) {
+      this.#pieces[this.#nextPieceIndex++]?.()
       isOver = this.isOver
     }
-    if (2 * this.#next >= this.#pieces.length) {
-      this.#pieces = this.#pieces.slice(this.#next)
-      this.#next = 0
+    // Drop the finished pieces once they are half of the array, so that the copying stays linear.
+    if (2 * this.#nextPieceIndex >= this.#pieces.length) {
+      this.#pieces = this.#pieces.slice(this.#nextPieceIndex)
+      this.#nextPieceIndex = 0
     }
     return !isOver
   }

@@ -72,6 +72,7 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
     onProblem: (err) =>
       machine.logger.warn({ err }, 'old entries of the log are lost. No data depends on them'),
   })
+  // The retained log counts as free space, because it is deleted when room is needed.
   const usableDisk = () => {
     const space = machine.disk?.()
     return space && { ...space, freeBytes: space.freeBytes + retainedLog.bytes }
@@ -96,7 +97,7 @@ export function recoverDataServer(options: WiredServerOptions, machine: ServerMa
         joinPath(path, PROBE_FILE),
         `${data.environment.wallMs()}\n`,
       )
-      // A failure is left to the next real write, which reports it.
+      // A failure is ignored here, because the next real write reports it.
       written.then(onEnded, onEnded).catch(machine.onBug)
     },
     ...(savedState !== undefined && { savedState }),
@@ -116,12 +117,12 @@ function openServerWal(
   { onDamage, ...events }: WalCallbacks,
 ) {
   const loggedChains = new Set<ChainId>()
-  /** Nothing shows whose records are lost, so all chains of this server count as damaged. */
+  /** Marks all chains as damaged, because a corrupt log does not show which chains have lost records. */
   const markAllChains = ({ finding }: WalCorruptError): string => {
     for (const chain of new Set([...storedChains(), ...loggedChains])) {
       onDamage(chain, finding)
       // Once the log is set aside, only the mark shows the damage. `onDamage` merely logs a failure to store
-      // the mark, so try again here, where an error stops the start.
+      // the mark, so try again here, where an error keeps the server from starting.
       if (!damage.marks().has(chain)) damage.mark(chain, finding + OWN_MARK_SUFFIX)
     }
     const path = createAsideFolder(data.environment, data.path, 'log')
@@ -182,7 +183,7 @@ export class MembershipWiring {
     return this.#agent
   }
 
-  /** @param onStorageFailed - is also told when the disk has failed. */
+  /** @param onStorageFailed - called when the disk has failed, after the membership has begun to stop. */
   callbacks(onBug: (error: unknown) => void, onStorageFailed: (error: Error) => void = () => {}) {
     return {
       onReport: (chain, report) => this.#agent?.report(chain, report),

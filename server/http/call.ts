@@ -18,15 +18,15 @@ export interface KeyCall {
   readonly response: ServerResponse
   /** The part of the URL after the question mark. */
   readonly query: string
-  /** It is undefined in a process without replicas. */
+  /** Reads at this server's own replica. It is undefined in a process without replicas. */
   readonly readLocally: LocalReader | undefined
   /**
    * Returns a signal that aborts when the caller hangs up, and for a stream also when the server stops.
-   * Node.js creates it at the first call, which costs more than reading a key.
+   * It is a function because Node.js creates a signal lazily, and that costs more than reading a key.
    */
   signal(): AbortSignal
   /**
-   * Returns the client that all requests share.
+   * Returns the native client, which is shared with other calls.
    * @throws {StoreError} the cluster cannot be reached now.
    */
   client(): Promise<Client>
@@ -37,13 +37,13 @@ export interface KeyCall {
   /**
    * Counts bytes that are in memory for this request, until it ends or `release` is called.
    *
-   * @throws {StoreError} `OVERLOADED`: the caller's requests hold too much.
+   * @throws {StoreError} `OVERLOADED`: the caller's requests hold too many bytes.
    */
   hold(bytes: number): void
   release(): void
 }
 
-/** These keep a browser from storing, running or rendering an answer, and from handing it to another site. */
+/** These headers keep a browser from storing, running or rendering an answer, or sharing it across sites. */
 const INERT_HEADERS = {
   'cache-control': 'no-store',
   'x-content-type-options': 'nosniff',

@@ -27,9 +27,9 @@ interface StreamOptions {
   readonly demandRead: () => void
 }
 
-/** A quiet stream sends its id this often. That keeps proxies from closing it, and keeps the id recent. */
+/** A quiet stream sends an event id this often, so proxies keep it open and its position stays recent. */
 const HEARTBEAT_MS = 5_000
-/** The id after `POSITION_LOST`. A browser reconnects with it, gets the status 410, and gives up. */
+/** The event id after `POSITION_LOST`. A browser reconnects with it, gets the status 410, and gives up. */
 const LOST_ID = 'lost'
 /** The cluster and a position in each chain, such as `5f1c09ab,c0:17,c1:4`. */
 const EVENT_ID = /^[\w-]+(,[\w-]+:[1-9]\d{0,14})+$/
@@ -47,7 +47,7 @@ export async function streamChanges(call: KeyCall): Promise<void> {
   const cluster = shortClusterId(client.clusterId)
   const fromSeq = parseId(String(request.headers['last-event-id'] ?? ''), cluster)
 
-  // A watch waits without a limit while a chain is down. This read fails then, so the caller gets an error.
+  // A watch waits without a limit while a chain is down. This scan fails instead, and tells the caller.
   await client.scan({ prefix, pageSize: 1, signal }).next()
   const watch = client.watch(prefix, { signal, ...(fromSeq !== null && { fromSeq }) })
   try {
@@ -98,7 +98,7 @@ function* formatEvents(
     const value = keysOnly || isExpiryOnlyChange(change) ? null : change.value
     yield 'data: '
     yield* jsonWithValue(keyChangeToJson(change, { keysOnly: true }), value)
-    yield `\n${idLine(cluster, after)}\n` // the id comes last, so a script that notes each id has its change
+    yield `\n${idLine(cluster, after)}\n` // last, so that a script never saves an id without its change
   }
 }
 
@@ -120,19 +120,19 @@ function parseId(id: string, cluster: string): Positions | null {
   if (id === '') return null
   if (id === LOST_ID) throw positionLostError('this stream has missed changes')
   if (!EVENT_ID.test(id)) throw badArgumentError('Last-Event-ID: give the id of an earlier event')
-  const [origin, ...pairs] = id.split(',')
-  if (origin !== cluster) throw positionLostError('this id is from another cluster')
+  const [clusterOfId, ...pairs] = id.split(',')
+  if (clusterOfId !== cluster) throw positionLostError('this id is from another cluster')
   return Object.fromEntries(pairs.map((pair) => pair.split(':')).map(([chain, seq]) => [chain, Number(seq)]))
 }
 
 /**
- * Pairs each change of a page with the positions from which a stream resumes after it. A position passes a
- * log entry only with its last change, so a stream that breaks inside a transaction repeats the transaction.
+ * Pairs each change of a page with the positions from which a stream resumes after it. The position moves
+ * past a log entry only at the entry's last change. So a stream that breaks inside a transaction repeats it.
  */
 function withPositions(page: readonly Change[], before: Positions, { positions: end }: Watch) {
   const lastOfEntry = new Map(page.map((change) => [`${change.chain} ${change.seq}`, change]))
   // Begin with the chains' positions from before the page. Take the fields that name the newest entries seen
-  // (`isSeenField`) from its end, because those cover every change of the page.
+  // (`isSeenField`) from the page's end, because those cover every change of the page.
   let positions: Positions = Object.fromEntries([
     ...Object.entries(before).filter(([name]) => !isSeenField(name)),
     ...Object.entries(end).filter(([name]) => isSeenField(name)),

@@ -3,9 +3,9 @@ import { badArgumentError } from '../../client/arguments.ts'
 /** Returns the name that a cluster has in ETags and in the ids of events. */
 export const shortClusterId = (clusterId: string): string => clusterId.slice(0, 8)
 
-/** An ETag of any cluster, or a bare version. A shell easily swallows the quotes, so they may be missing. */
+/** An ETag of any cluster, or a bare version. The quotes are optional, because a shell often removes them. */
 const ETAG = /^("?)(?:([\w-]+)-)?([1-9]\d{0,14})\1$/
-/** No key ever has this version. */
+/** The version of an ETag from another cluster. No key ever has it, so such an ETag never matches. */
 const UNMATCHED_VERSION = Number.MAX_SAFE_INTEGER
 
 /**
@@ -17,8 +17,8 @@ export class ETags {
   readonly #areBare: boolean
 
   /**
-   * @param areBare - set while a node may run 0.4.0, which knows only bare versions. An ETag with the cluster
-   * matches even then, because another node may have heard first that the upgrade is finished.
+   * @param areBare - true while a node may run release 0.4.0, whose ETags are bare versions. An ETag that
+   * names the cluster matches even then, because another node may already know that the upgrade is finished.
    */
   constructor(clusterId: string, areBare: boolean) {
     this.#cluster = shortClusterId(clusterId)

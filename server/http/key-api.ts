@@ -1,7 +1,7 @@
 /**
  * Serves keys over HTTP (docs/using/HTTP.md). All requests share one native client, which finds the replicas
- * and repeats a write safely. So the grants and the quotas of each caller are checked here. A `GET` of one
- * key tries this server's own replica first.
+ * and repeats a write safely. That client does not log in as the caller, so each caller's grants and quotas
+ * are checked here. A `GET` of one key tries this server's own replica first.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -28,9 +28,9 @@ export interface KeyApiOptions {
   readonly connect: () => Promise<Client>
   /** Reads at this server's replicas. Default: the client makes every read. */
   readonly readLocally?: LocalReader
-  /** Returns why this server should not be asked now, or null. Default: it may always be. */
+  /** Returns why this server is cut off and must refuse requests, or null. Default: it is never cut off. */
   readonly whyCutOff?: () => string | null
-  /** Whether an ETag is still a bare version, because a node may run 0.4.0. Default: it is not. */
+  /** Whether an ETag is still a bare version, because a node may run release 0.4.0. Default: false. */
   readonly hasBareETags?: () => boolean
   /** Handlers of further paths, for GET. */
   readonly routes?: Handlers
@@ -42,10 +42,10 @@ type Handlers = Readonly<Record<string, (call: KeyCall) => Promise<void>>>
 
 /** The most unanswered requests, the most streams, and the most bytes that they hold together. */
 export const KEY_API_LIMITS = { requests: 1024, streams: 512, bytes: 128 * 1024 * 1024 }
-/** The first bytes of each call are free of quota. So small calls succeed while large ones use it up. */
+/** The quota ignores this many bytes of each call, so small calls succeed even when the quota is used up. */
 const UNCOUNTED_BYTES = 16 * 1024
 /** A server that stops waits this long for the requests that are under way. */
-const STOP_MS = 2_000
+const STOP_GRACE_MS = 2_000
 const STOPPING = 'this server is stopping'
 
 export class KeyApi implements KeyRoutes {
@@ -74,7 +74,7 @@ export class KeyApi implements KeyRoutes {
     target: RequestTarget,
     logIn: () => Promise<Principal>,
   ): Promise<void> {
-    // Pipelined requests run one after the other. Node.js gives a response its socket when it is next.
+    // Pipelined requests run one after the other. A response has no socket until the earlier ones end.
     if (response.socket === null) await new Promise((resolve) => response.once('socket', resolve))
     try {
       if (isFromOtherSite(request)) throw new StoreError('FORBIDDEN', 'a page of another site may not ask')
@@ -92,7 +92,7 @@ export class KeyApi implements KeyRoutes {
     }
   }
 
-  /** Runs a handler within the quotas of its caller. They are given back when the answer has left. */
+  /** Runs a handler within the quotas of its caller, and releases its share when the answer has been sent. */
   async #run(
     handle: Handlers[string],
     parts: {
@@ -156,7 +156,7 @@ export class KeyApi implements KeyRoutes {
     quota.leave(owner)
   }
 
-  /** @throws {StoreError} with a definite outcome. */
+  /** @throws {StoreError} `NOT_SERVING`: the server is stopping, is cut off, or cannot connect. */
   async #sharedClient(use: 'requests' | 'streams'): Promise<Client> {
     const { connect, whyCutOff } = this.#options
     const refusal = this.#isStopping ? STOPPING : whyCutOff?.()
@@ -181,11 +181,11 @@ export class KeyApi implements KeyRoutes {
     sendJson(response, httpStatusOfError(reported), errorToJson(reported), HEADERS_OF_ERRORS[reported.code])
   }
 
-  /** Ends the streams, refuses new requests, and gives the others a moment to finish. */
+  /** Ends the streams, refuses new requests, and gives running requests `STOP_GRACE_MS` to finish. */
   async close(): Promise<void> {
     this.#isStopping = true
     for (const stream of this.#running.values()) stream?.abort()
-    await Promise.race([Promise.all(this.#running.keys()), sleep(STOP_MS, null, { ref: false })])
+    await Promise.race([Promise.all(this.#running.keys()), sleep(STOP_GRACE_MS, null, { ref: false })])
     for (const connecting of this.#clients.values()) {
       const client = await connecting.catch(() => null)
       await client?.close()
@@ -206,8 +206,8 @@ function handlersOf(path: string): Handlers {
 
 /**
  * Whether a browser sends this request for the page of another site. We send no CORS headers, so such a page
- * could neither write nor read an answer. But it could learn from the status or the time whether a key
- * exists.
+ * could neither write nor read an answer. But it could learn from the status or the response time whether
+ * a key exists.
  */
 function isFromOtherSite({ headers }: IncomingMessage): boolean {
   const { origin, host, 'sec-fetch-site': site } = headers

@@ -17,7 +17,7 @@ const LIMIT = { default: 100, max: 1000 }
 /** A page ends when it has this many bytes, or has taken this long to read, even if `limit` allows more. */
 const PAGE_BYTES = 1024 * 1024
 const PAGE_MS = 500
-/** After this many keys of one group, a new scan behind the group is cheaper than reading on. */
+/** After this many keys of one group, a new scan that starts after the group is cheaper than reading on. */
 const SKIPPED_KEYS_MAX = 32
 
 interface Listing {

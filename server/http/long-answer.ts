@@ -10,7 +10,7 @@ import type { KeyCall } from './call.ts'
 
 const PIECE_BYTES = 64 * 1024
 
-/** Yields the JSON of `fields`, which is not empty, with `value` or `valueBase64` as one more field. */
+/** Yields the JSON of `fields`, with `value` or `valueBase64` added. `fields` must not be empty. */
 export function* jsonWithValue(fields: object, value: Uint8Array | null): Generator<string> {
   if (value === null) return yield JSON.stringify(fields)
   const isText = isUtf8(value)

@@ -1,4 +1,4 @@
-/** Reads the parts of a request for keys. Whatever would be ignored is refused. */
+/** Parses the URL, conditions and body of a request for keys. Unsupported options are refused. */
 import type { IncomingMessage } from 'node:http'
 import { badArgumentError, type ConditionOptions } from '../../client/arguments.ts'
 import { StoreError } from '../../protocol/errors.ts'
@@ -15,6 +15,9 @@ export function percentDecode(text: string): Buffer {
   return Buffer.from(text.replace(/%(..)/g, decode), 'latin1')
 }
 
+/** An error quotes at most this many characters of an unknown parameter's name. */
+const QUOTED_NAME_LENGTH_MAX = 64
+
 /** The parameters after the question mark. As in a form, `+` stands for a space. */
 export class QueryParameters<Name extends string> {
   readonly #values = new Map<string, Buffer>()
@@ -24,8 +27,10 @@ export class QueryParameters<Name extends string> {
     for (const pair of query.split('&').filter((one) => one !== '')) {
       const [name = '', ...value] = pair.replaceAll('+', ' ').split('=')
       const advice = names.length === 0 ? 'write a question mark in a key as %3F' : `use ${names.join(', ')}`
-      if (!names.includes(name as Name))
-        throw badArgumentError(`there is no parameter ${JSON.stringify(name.slice(0, 64))} here; ${advice}`)
+      if (!names.includes(name as Name)) {
+        const quotedName = JSON.stringify(name.slice(0, QUOTED_NAME_LENGTH_MAX))
+        throw badArgumentError(`there is no parameter ${quotedName} here; ${advice}`)
+      }
       if (this.#values.has(name)) throw badArgumentError(`give ${name} only once`)
       this.#values.set(name, percentDecode(value.join('=')))
     }
@@ -66,7 +71,7 @@ export function conditionOfWrite({ headers }: IncomingMessage, etags: ETags): Co
 }
 
 /**
- * Reads the body of a request. `hold` is told of its bytes as they arrive, and may throw.
+ * Reads the body of a request. `hold` is called with the size of each part as it arrives, and may throw.
  *
  * @throws {StoreError} `TOO_LARGE`, or `BAD_ARGUMENT` if the body is cut short.
  */

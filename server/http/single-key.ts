@@ -72,7 +72,7 @@ export async function deleteKey(call: KeyCall, key: Buffer): Promise<void> {
   const { ifAbsent, ifPresent, ...condition } = conditionOfWrite(call.request, etags)
   if (ifAbsent) throw badArgumentError('a DELETE cannot have If-None-Match')
   const outcome = await client.delete(key, { signal: call.signal(), ...condition })
-  // The store accepts the deletion of an absent key, and gives it no version. `If-Match: *` must refuse it.
+  // The store accepts the deletion of an absent key, and reports version 0. `If-Match: *` must refuse it.
   const wasAbsent = outcome.applied && outcome.version === 0
   if (ifPresent && wasAbsent) return sendOutcome(call, etags, { applied: false, current: null })
   sendOutcome(call, etags, outcome, outcome.applied ? undefined : outcome.current?.version)

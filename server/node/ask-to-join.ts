@@ -20,13 +20,13 @@ import {
 } from './join-messages.ts'
 import { hasExpired, type JoinToken } from './token.ts'
 
-const ANSWER_TIMEOUT_MS = 20_000
+const REPLY_TIMEOUT_MS = 20_000
 const BUSY_ATTEMPTS = 10
 const BUSY_PAUSE_MS = 1000
 const NEW_TOKEN_ADVICE = '`catenary node token --data DIR` prints a new one on any running node'
 
 type JoinReply =
-  /** The sender has proved that it knows the token's key. */
+  /** The answering node has proved that it knows the token's key. */
   | { readonly type: 'decided'; readonly decision: JoinDecision }
   | JoinRefusal
   | { readonly type: 'not-our-cluster' }
@@ -82,7 +82,7 @@ async function askOnce(
   tls: ProcessTlsCertificates | null,
 ): Promise<JoinReply> {
   try {
-    return await exchangeJoinMessages(token, application, { tls, timeoutMs: ANSWER_TIMEOUT_MS })
+    return await exchangeJoinMessages(token, application, { tls, timeoutMs: REPLY_TIMEOUT_MS })
   } catch (cause) {
     if (cause instanceof WrongCaError) return { type: 'not-our-cluster' }
     const reason = outboundTlsFailureText(asError(cause))
@@ -110,7 +110,7 @@ function describeRefusal(reason: JoinRefusalReason, token: JoinToken): string {
 }
 
 /**
- * Sends one request.
+ * Sends one join request, and reads the reply.
  *
  * @throws {WrongCaError} the port does not have the CA that the token pins. Nothing was sent to it.
  */

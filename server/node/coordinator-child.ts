@@ -23,7 +23,7 @@ export interface CoordinatorChildProcessOptions {
   readonly program: string
   readonly binding: Binding
   readonly tls: TlsFilePaths | null
-  /** Further names for a certificate of the cluster's own CA. */
+  /** Further host names for the certificate that the cluster's own CA issues. */
   readonly tlsNames: readonly string[]
   readonly formerSecretFile: string | null
   readonly logger: Logger
@@ -36,7 +36,7 @@ const RESTART_MS_MIN = 250
 const RESTART_MS_MAX = 10_000
 const STOP_GRACE_MS = 10_000
 /** A coordinator whose last report is older than this counts as hanging. */
-const REPORT_MS_MAX = 3000
+const REPORT_AGE_MS_MAX = 3000
 
 export class CoordinatorChildProcess {
   /** Why the coordinator's directory is damaged or lost, or null. */
@@ -46,6 +46,7 @@ export class CoordinatorChildProcess {
   readonly #directory: NodeDirectory
   readonly #options: CoordinatorChildProcessOptions
   #child: ChildProcess | null = null
+  /** Whether the coordinator should run: true between `start` and `stop`. */
   #isWanted = false
   #hasCaughtUp = false
   /** Whether a forced recovery has asked for the coordinator's directory. */
@@ -60,12 +61,12 @@ export class CoordinatorChildProcess {
     this.#options = options
   }
 
-  /** Returns null if the coordinator has caught up with its leader, or if none should run. */
+  /** Why the coordinator has not caught up with its leader. Null if it has, or if none should run. */
   get whyUnsynced(): string | null {
     if (!this.#isWanted || this.loss !== null) return this.loss
     if (this.#isPaused) return 'it is paused for a recovery'
     if (this.#report === null) return 'it is starting'
-    return performance.now() - this.#report.atMs > REPORT_MS_MAX ? 'it hangs' : this.#report.unsynced
+    return performance.now() - this.#report.atMs > REPORT_AGE_MS_MAX ? 'it hangs' : this.#report.unsynced
   }
 
   /** Whether the coordinator has caught up at some time since the node started, or none should run. */
@@ -150,9 +151,9 @@ export class CoordinatorChildProcess {
       {
         // The IPC channel carries the child's reports. The child sees it close when the node exits.
         stdio: ['ignore', 'pipe', 'pipe', 'ipc'],
-        // Ctrl-C must not reach the child, because the data server needs it to leave its chains.
+        // Ctrl-C must not reach the child, because the data server needs a coordinator to leave its chains.
         detached: true,
-        // The node's variables would be taken as options of the child.
+        // The child would read the node's `CATENARY_` variables as its own options.
         env: Object.fromEntries(
           Object.entries(process.env).filter(([name]) => !name.startsWith('CATENARY_')),
         ),

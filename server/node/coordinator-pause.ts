@@ -1,5 +1,6 @@
 /**
- * Lets a forced recovery work on the coordinator of a running node, because a pod cannot stop its node.
+ * Lets a forced recovery work on the coordinator of a running node. This is needed in Kubernetes, where
+ * stopping the node would also end the container in which the recovery command runs.
  *
  * 1. The command locks the folder `recovery` in the node's directory, and creates the file `requested` there.
  * 2. The node ends its coordinator, and renames the file to `paused`.
@@ -11,7 +12,6 @@
 import { existsSync, mkdirSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { basename, dirname, join, resolve } from 'node:path'
 import { setTimeout as sleep } from 'node:timers/promises'
-import type { EnsembleMember } from '../../coordinator/process/options.ts'
 import type { Logger } from '../../runtime/logger.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
 import { openProcessTls } from '../../runtime/security/tls.ts'
@@ -50,22 +50,23 @@ export async function recoverAtRunningNode<Result>(
   const secret = readSecretFile(directory.secretFile)
   const tls = await openProcessTls(tlsFiles, { secret, host, logger })
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
-  const serves = async (members: readonly EnsembleMember[], timeoutMs: number) =>
-    (await withTemporarySession({ members, clusterId, access, timeoutMs }, (client) => client.sync())) !==
-    null
+  const hasMajorityWithin = async (timeoutMs: number) => {
+    const session = { members: coordinators, clusterId, access, timeoutMs }
+    return (await withTemporarySession(session, (client) => client.sync())) !== null
+  }
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   const lock = lockDirectory(folder)
   try {
     endPause(directory) // an earlier command may have been killed
     // This check comes before the pause, which could itself take the majority away.
-    if (await serves(coordinators, MAJORITY_TIMEOUT_MS))
+    if (await hasMajorityWithin(MAJORITY_TIMEOUT_MS))
       throw new Error(
         'the coordinators have a majority, so they need no recovery: nothing was changed. See `catenary health`',
       )
     const result = await requestPause(directory)
       .then(recover)
       .finally(() => endPause(directory))
-    if (await serves(coordinators, NODE_TIMEOUT_MS)) return result
+    if (await hasMajorityWithin(NODE_TIMEOUT_MS)) return result
     throw new Error('the coordinator was recovered, but does not serve yet: see the log of its node')
   } finally {
     lock.release()

@@ -1,7 +1,7 @@
 /**
- * Finds out whether others reach a new node, before anything is written. The new node listens on all its
- * ports for a moment. A node of the cluster connects and sends a challenge, which only the new node can
- * answer. So another program that listens at that address does not pass.
+ * Finds out whether the cluster can reach a new node, before the node writes anything. The new node listens
+ * on all its ports for a moment. A node of the cluster connects and sends a challenge, which only the new
+ * node can answer. So another program that listens at that address fails the check.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -35,8 +35,8 @@ export interface NodeListeners {
 }
 
 /**
- * Checks that the node reaches itself at its advertised address. It dials its own coordinator there.
- * @throws if it does not, or cannot listen.
+ * Checks that the node reaches itself at its advertised address, where it later dials its own coordinator.
+ * @throws if the node cannot reach itself, or cannot listen.
  */
 export async function checkNodeReachesItself(listeners: NodeListeners): Promise<void> {
   const problem = await withPortsListening(listeners, (own) => whyJoiningNodeUnreachable(own, listeners.tls))
@@ -76,7 +76,7 @@ export async function withPortsListening<Result>(
       await listen(server, address, () => {}).catch((error: NodeJS.ErrnoException) => {
         throw new Error(listenProblem(error, address, name, binding), { cause: error })
       })
-      // The other ports are only checked. Their clients must not take them for open.
+      // The other ports are closed at once, so that no client takes this check for the real listener.
       if (DIALLED_PORTS.some((dialled) => dialled === name)) servers.push(server)
       else server.close()
     }
@@ -108,7 +108,7 @@ export async function checkServerPortsFree({ host, ports, binding }: NodeListene
       await listen(server, address, () => {})
       await new Promise((resolve) => server.close(resolve))
     } catch (cause) {
-      // Other errors may pass before the server listens, for example when the network comes up.
+      // Ignore other errors. They may be gone when the server listens, for example once the network is up.
       const error = cause as NodeJS.ErrnoException
       if (error.code === 'EADDRINUSE')
         throw new Error(listenProblem(error, address, name, binding), { cause })
@@ -135,10 +135,7 @@ function listenProblem(
   return `cannot listen on ${formatAddress(address)} (${binding.host === null ? '--host' : '--bind'}, --${option}): ${message}`
 }
 
-/**
- * Connects to each port of a new node. Returns the first problem, or null if that node answers at all of
- * them.
- */
+/** Connects to each port of a new node. Returns the first problem, or null if it answers at every port. */
 export async function whyJoiningNodeUnreachable(
   application: JoinApplication,
   tls: ProcessTlsCertificates | null,

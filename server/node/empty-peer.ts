@@ -37,7 +37,7 @@ const REMOVAL_TIMEOUT_MS = 30_000
 
 export class EmptyPeer {
   readonly #parts: EmptyPeerParts
-  /** Once a node has met a cluster, it may be about to join it. So it never says again that it is empty. */
+  /** The state never returns to `empty`, because a node that has found a cluster may be about to join it. */
   #state: 'empty' | 'joining' | 'founded' = 'empty'
   #waitReason = 'this node is starting'
 
@@ -45,12 +45,12 @@ export class EmptyPeer {
     this.#parts = parts
   }
 
-  /** Resolves when the directory has a node. Until then it says what it waits for, also at `/syncedz`. */
+  /** Resolves when the node's directory is written. Until then, `say` and `/syncedz` report why it waits. */
   async run(): Promise<void> {
     for (;;) {
       const token = await this.#listenUntilReadyToJoin()
       if (token === null) return
-      // The listener is closed, because the peer dials back at all ports.
+      // The listener is closed now, because the join itself listens on all ports (dial-back.ts).
       try {
         await this.#parts.join(token)
         return
@@ -96,7 +96,7 @@ export class EmptyPeer {
   }
 
   /**
-   * Finds the cluster, and removes the node that had this address there.
+   * Finds the cluster, and removes from it any former node that had this node's address.
    * @returns the token for a join, or null if this node has founded the cluster meanwhile.
    * @throws if the node cannot join yet. The message says what it waits for.
    */
@@ -110,9 +110,9 @@ export class EmptyPeer {
     // Choose at random, so that the retries do not all go to a peer through which the join fails.
     const chosen = clusterNodes[Math.floor(Math.random() * clusterNodes.length)]
     if (chosen === undefined) {
-      const others = answers.filter(({ decision }) => !('isEmpty' in decision)).map(describeAnswer)
+      const reasons = answers.filter(({ decision }) => !('isEmpty' in decision)).map(describeAnswer)
       throw new Error(
-        others.join('; ') || 'all peers are empty. For a new cluster, run `catenary node init` once',
+        reasons.join('; ') || 'all peers are empty. For a new cluster, run `catenary node init` once',
       )
     }
     this.#state = 'joining'
@@ -145,7 +145,7 @@ export class EmptyPeer {
         number,
         acceptsOneCopy: false,
         countWorking: (rows) => countWorkingCoordinators(rows, cluster),
-        // This does not wait. The error becomes the reason for waiting, and the removal is then repeated.
+        // Throw instead of waiting. The message is shown as the reason to wait, and the removal is retried.
         awaitDrain: async (describe) => {
           const left = describe(await readClusterMetadata(client))
           if (left !== null) throw new Error(left)

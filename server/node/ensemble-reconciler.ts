@@ -47,7 +47,7 @@ interface ReconcilerParts {
   readonly say: (text: string) => void
   /** Called once, when the roster says that an operator has removed this node. */
   readonly onRemoved: () => void
-  /** Called once, when the roster says that the node has moved on with another copy of its directory. */
+  /** Called once, when the roster shows that this node's directory is an outdated copy. */
   readonly onClone: (message: string) => void
 }
 
@@ -83,7 +83,7 @@ export class EnsembleReconciler {
     parts.child.onLoss = onChange
   }
 
-  /** Returns null if this node runs no coordinator and needs none, or if its coordinator has caught up. */
+  /** Why this node is not synced. Null if its coordinator has caught up, or if it has none and needs none. */
   get whyUnsynced(): string | null {
     const reason = this.#parts.child.whyUnsynced
     if (reason !== null) return `its coordinator: ${reason}`
@@ -154,7 +154,7 @@ export class EnsembleReconciler {
     return step === null
   }
 
-  /** Stores the format and the coordinators' addresses, and forgets moves that the ensemble knows. */
+  /** Stores the directory format and the coordinators' addresses, and forgets completed moves. */
   #updateDirectory({
     rows,
     options,
@@ -173,7 +173,7 @@ export class EnsembleReconciler {
     })
   }
 
-  /** Does nothing if too few coordinators work for this step. A later round chooses it again. */
+  /** Carries out a step, unless too few coordinators work for it. A later round then chooses it again. */
   async #takeStep(step: EnsembleStep, { rows }: EnsembleView, version: number): Promise<void> {
     const { client, directory, child, say } = this.#parts
     switch (step.type) {
@@ -184,7 +184,8 @@ export class EnsembleReconciler {
         return void (await client.reconfig({ joining, version }))
       }
       case 'start':
-        // A member without this directory counts as lost, also after a crash at this point.
+        // Create the directory first. Otherwise a crash could leave a member without one, which counts
+        // as lost.
         createDirectoryDurably(directory.coordinatorPath, 0o700)
         directory.update({ coordinator: 'member' })
         return child.start()
@@ -235,7 +236,7 @@ export class EnsembleReconciler {
     return countWorkingCoordinators(rows, { access, clusterId: directory.state.clusterId })
   }
 
-  /** Logs an error once. Races with other nodes and lost connections are normal. */
+  /** Logs an error, except for a repetition, a race with another node, or a lost connection. */
   #logErrorOnce(error: unknown): void {
     const isNormal = isCoordinatorError(
       error,

@@ -14,15 +14,15 @@ import type { ClusterOptions } from '../../protocol/cluster.ts'
 import type { PersistedNodeState } from './node-directory.ts'
 import { coordinatorIdForNode, type NodeRoster, serverIdForNode } from './roster.ts'
 
-/** The number of coordinators, unless the cluster's options name another. */
+/** How many coordinators the ensemble has, unless the cluster's options set another size. */
 export const ENSEMBLE_SIZE = 3
-/** The number of a coordinator is part of its session ids, and cannot be greater. */
+/** The highest number that a coordinator can have, because that number is part of its session ids. */
 const NUMBER_MAX = 127
 
 export type EnsembleStep =
   /** Add this node's coordinator to the ensemble, as a learner. */
   | { readonly type: 'add' }
-  /** Start the coordinator, because the ensemble has it. */
+  /** Start the coordinator, because the ensemble lists it. */
   | { readonly type: 'start' }
   /** Give the ensemble the new address of this node's coordinator, which keeps its role. */
   | { readonly type: 'move'; readonly role: EnsembleRow['role'] }
@@ -30,7 +30,7 @@ export type EnsembleStep =
   | { readonly type: 'promote'; readonly learners: readonly EnsembleRow[] }
   /** Remove this coordinator from the ensemble, if a majority of the voters works without it. */
   | { readonly type: 'remove'; readonly number: number }
-  /** Stop the coordinator and move its directory aside, because the ensemble no longer has it. */
+  /** Stop the coordinator and move its directory aside, because the ensemble no longer lists it. */
   | { readonly type: 'retire' }
 
 export type LocalNodeInfo = Pick<PersistedNodeState, 'host' | 'ports' | 'coordinator'> & {
@@ -59,7 +59,7 @@ export function chooseEnsembleStep(view: EnsembleView, node: LocalNodeInfo): Ens
     (row) => row.number === node.number && (hasMoved || hasPortConflictWithNode(node, row)),
   )
   if (node.coordinator === 'removed') return own === undefined ? { type: 'retire' } : null
-  // An observer that an operator has added belongs to no node. It is neither counted nor promoted.
+  // A learner that an operator has added belongs to no node. It is neither counted nor promoted.
   const members = rows.filter((row) => row.role === 'participant' || isCoordinatorInRoster(row, roster))
   const wanted = options.coordinators ?? ENSEMBLE_SIZE
   if (own === undefined) {
@@ -92,7 +92,7 @@ function mayAddCoordinator({ rows, drained }: EnsembleView, node: LocalNodeInfo)
   return node.number <= NUMBER_MAX && !clashes && !drained.includes(serverIdForNode(node.number))
 }
 
-/** Learners leave first, then the coordinators of nodes that are down or drained, and then the newest. */
+/** Removes learners first, then the coordinators of nodes that are down or drained, and then the newest. */
 function chooseSurplusRemoval(
   { roster, registered, drained }: EnsembleView,
   members: readonly EnsembleRow[],
@@ -131,7 +131,7 @@ export const coordinatorOfNode = ({
 export const isSameCoordinator = (a: EnsembleMember, b: EnsembleMember): boolean =>
   a.id === b.id && a.host === b.host && a.peerPort === b.peerPort && a.clientPort === b.clientPort
 
-/** Returns the addresses that a node remembers of this ensemble, which may not know of all moves yet. */
+/** Returns the coordinators' addresses that a node stores. They include moves that `rows` lacks so far. */
 export function coordinatorsToRemember(
   rows: readonly EnsembleRow[],
   node: Pick<PersistedNodeState, 'host' | 'ports' | 'moveIds' | 'movedCoordinators'> & {

@@ -1,8 +1,8 @@
 /**
  * The two messages with which a new node exchanges a token for the cluster's secret
- * (docs/operating/SECRET.md, "Joining with a token"). The token's key is never sent. The request is sealed
- * with it. The reply is sealed with it and the result of a key exchange, so a token that leaks later does not
- * decrypt a recorded reply.
+ * (docs/operating/SECRET.md, "Joining with a token"). The token's key is never sent. The request is *sealed*
+ * (encrypted and authenticated) with that key. The reply is sealed with that key and the result of a key
+ * exchange, so a token that leaks later does not decrypt a recorded reply.
  */
 import * as v from 'valibot'
 import { countSchema, parseJsonWithSchema, portSchema, type SchemaOutput } from '../../protocol/json.ts'
@@ -22,7 +22,7 @@ export const JOIN_HTTP_PATH = '/join'
 export const JOIN_REQUEST_BYTES_MAX = 2048
 export const JOIN_REPLY_BYTES_MAX = 65_536
 
-/** Where the new node listens, and the random words with which it shows that it does (see dial-back.ts). */
+/** The addresses of a new node, and the random challenge and answer that verify them (dial-back.ts). */
 export type JoinApplication = SchemaOutput<typeof joinApplicationSchema>
 const joinApplicationSchema = v.object({
   host: v.string(),
@@ -45,7 +45,7 @@ const joinDecisionSchema = v.union([
     coordinators: coordinatorListSchema,
   }),
   v.object({ problem: v.string() }),
-  // Only a peer that has no node yet gives these two answers (empty-peer.ts).
+  // Only a peer with an empty directory gives these two answers (empty-peer.ts).
   v.object({ isEmpty: v.literal(true) }),
   v.object({ hasFounded: v.literal(true) }),
 ])
@@ -66,14 +66,14 @@ export interface JoinRefusal {
   readonly reason: JoinRefusalReason
 }
 
-const publicKey = v.pipe(v.string(), v.maxLength(100))
+const publicKeySchema = v.pipe(v.string(), v.maxLength(100))
 const requestSchema = v.object({
   ...tokenRecordSchema.entries,
   cluster: v.string(),
-  publicKey,
+  publicKey: publicKeySchema,
   sealed: v.string(),
 })
-const replySchema = v.object({ publicKey, sealed: v.string() })
+const replySchema = v.object({ publicKey: publicKeySchema, sealed: v.string() })
 
 /**
  * Makes the request of a new node. `readReply` returns null unless the reply's sender knows the token's key.
@@ -97,18 +97,18 @@ export function buildJoinRequest({ cluster, id, expires, key }: JoinToken, appli
   }
 }
 
-/** A request whose sender has a valid token, or a copy of such a request. */
+/** A request that was made with a valid token. It may be a replay of an earlier request. */
 export interface AuthenticatedJoinRequest {
   readonly type: 'authenticated'
   /** The sender's public key, which is new in every request. */
   readonly id: string
-  /** Null if the sender has proved that it has the secret. */
+  /** The sender's token, or null if the sender has proved that it has the cluster's secret. */
   readonly token: TokenRecord | null
   readonly application: JoinApplication
   reply(decision: JoinDecision): string
 }
 
-/** Checks a request at a node of the cluster. A caller without a token causes no key exchange. */
+/** Checks a request at a node of the cluster. The costly key exchange runs only for a valid token. */
 export function authenticateJoinRequest(
   text: string,
   { secret, cluster }: { readonly secret: ClusterSecret; readonly cluster: string },

@@ -33,7 +33,7 @@ type TokenCheck =
   | { readonly type: 'valid'; readonly clusterOptions: Pick<ClusterOptions, 'protocolVersion'> }
   | JoinRefusal
 
-/** The number of valid requests that are worked on at a time. */
+/** The most authenticated requests that are handled at the same time. */
 const JOINS_MAX = 16
 /** The longest wait for the coordinators to say whether a token was revoked. */
 const COORDINATORS_TIMEOUT_MS = 5000
@@ -58,7 +58,7 @@ export function joinRequestRoute(options: {
     REFUSAL_LINES_PER_SECOND,
   )
   // Copies of one recorded request share an id, so they take only one of the `JOINS_MAX` slots.
-  const running = new Set<string>()
+  const pendingJoinIds = new Set<string>()
 
   return async (request, response) => {
     const remote = formatRemoteAddress(request.socket)
@@ -69,19 +69,19 @@ export function joinRequestRoute(options: {
     const body = await readHttpBody(request, JOIN_REQUEST_BYTES_MAX)
     const join = authenticateJoinRequest(body ?? '', { secret, cluster })
     if (join.type === 'refused') return refuse(join.reason)
-    if (running.has(join.id) || running.size >= JOINS_MAX) return refuse('busy')
-    running.add(join.id)
+    if (pendingJoinIds.has(join.id) || pendingJoinIds.size >= JOINS_MAX) return refuse('busy')
+    pendingJoinIds.add(join.id)
     const { token, application } = join
     const check = await checkTokenAtCoordinators(client, token)
     if (check.type === 'refused') {
-      running.delete(join.id)
+      pendingJoinIds.delete(join.id)
       return refuse(check.reason)
     }
     let problem: string | null = versionProblem(application, check.clusterOptions)
     problem ??= await addressProblem(application, directory.state.host, tls)
-    running.delete(join.id)
+    pendingJoinIds.delete(join.id)
 
-    // A peer that names no ports only asks for the cluster, and may do so every second.
+    // A peer that names no ports only asks which cluster this is. It may do so every second: do not log that.
     if (token !== null || application.ports.length > 0)
       logger.warn({ audit: true }, describeJoin(join, { remote, problem }))
     const { clusterId, coordinators } = directory.state

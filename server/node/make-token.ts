@@ -13,7 +13,7 @@ const COORDINATORS_TIMEOUT_MS = 10_000
 
 /**
  * Returns a new token, with which other nodes join through this one.
- * @throws if the coordinators do not answer. Before the first start of a new cluster, none is needed.
+ * @throws if the coordinators do not answer. They are not asked before a new cluster's first start.
  */
 export async function makeJoinToken(
   directory: NodeDirectory,

@@ -39,7 +39,7 @@ export async function moveNode(
   if (directory.state.isRemoved) throw new Error(removedNodeText(directory))
   await checkHost(host, '--host')
   for (const node of nodes) await checkHost(node.host, '--nodes')
-  // Report a mistake before the checks that take seconds.
+  // `stateAfterMove` validates the options. Call it now, because the check for clones takes seconds.
   const { coordinators = [] } = stateAfterMove(directory.state, options)
   const kinds = await Promise.all(coordinators.map((member) => classifyHost(member.host)))
   if ((await classifyHost(host)) === 'loopback' && kinds.includes('network'))
@@ -68,7 +68,7 @@ function stateAfterMove(state: PersistedNodeState, options: MoveOptions): Partia
   if (nodes.length > 0 && !nodes.some((node) => known.has(coordinatorIdForNode(node.number))))
     throw new Error(`--nodes names none of the nodes that this one knows: ${[...known].sort().join(', ')}`)
   const moves = state.coordinators.map((member) => ({
-    // If the command is repeated, the ensemble still has the address from before the first time.
+    // After a second move without a start in between, the ensemble still has the original address.
     from: state.movedCoordinators.find(({ from }) => from.id === member.id)?.from ?? member,
     to: member.id === own.id ? own : withNewAddress(member),
   }))

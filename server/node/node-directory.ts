@@ -62,11 +62,11 @@ const stateSchema = v.object({
   format: v.picklist(READABLE_DIRECTORY_FORMATS),
   /** The name of the cluster in its tokens. */
   cluster: v.string(),
-  /** The id in the cluster's tree, by which the node knows its coordinators. Null until the tree exists. */
+  /** The cluster's id, by which the node recognises its coordinators. Null until they have stored it. */
   clusterId: v.nullable(v.string()),
-  /** A random name of this directory, by which it finds its record in the roster again after a crash. */
+  /** A random id of this directory, by which the node finds its record in the roster after a crash. */
   id: v.string(),
-  /** The node's name is `n<number>`. Null until the roster has it. */
+  /** The node's name is `n<number>`. Null until the node is in the roster. */
   number: v.nullable(positiveCountSchema),
   host: v.string(),
   ports: portsSchema,
@@ -83,7 +83,7 @@ const stateSchema = v.object({
   ),
   /** The tokens that were made before the cluster first ran. Its first start makes them valid. */
   firstTokens: v.optional(v.array(tokenRecordSchema), []),
-  /** `--bind` and `--bind-ports` of the last start, only to notice a change. */
+  /** The `--bind` and `--bind-ports` of the last start. They are stored only to detect a change. */
   binding: v.optional(v.string()),
   /** The hash of the secret at the last start. */
   secretHash: v.optional(v.string()),
@@ -96,7 +96,7 @@ const stateSchema = v.object({
   coordinators: coordinatorListSchema,
   /** The coordinators that have moved, while the ensemble still has their former addresses. */
   movedCoordinators: v.optional(v.array(v.object({ from: coordinatorSchema, to: coordinatorSchema })), []),
-  /** A random id for each move of this node, the oldest first. The roster has the last that it has accepted. */
+  /** A random id for each move of this node, oldest first. The roster stores the newest accepted one. */
   moveIds: v.optional(v.array(v.string()), []),
   /** Where clients reached this node before it moved. Null once the roster has accepted the move. */
   movedFrom: v.optional(v.nullable(v.object({ host: v.string(), port: portSchema })), null),
@@ -107,7 +107,9 @@ const stateSchema = v.object({
 })
 
 /** These files may be in a directory without `node.json`, because a first start was interrupted. */
-const LEFTOVER = /^(lock|cluster\.secret|ca\.pem|(admin|app)\.password|lost\+found|.*\.[0-9a-f]{12}\.tmp)$/
+const LEFTOVER = /^(lock|cluster\.secret|ca\.pem|(admin|app)\.password|lost\+found)$/
+/** `writeFileAtomically` adds this suffix to the name of a file until it is complete. */
+const TEMPORARY_SUFFIX = /\.[0-9a-f]{12}\.tmp$/
 
 /** The users of a new cluster, with their roles for all keys. The first node has their passwords. */
 export const FIRST_USERS = [
@@ -172,7 +174,7 @@ export class NodeDirectory {
     })
   }
 
-  /** Notes a token for the first start of a new cluster. Returns false if that start has begun. */
+  /** Stores a token for the first start of a new cluster. Returns false if that start has begun. */
   addFirstToken(record: TokenRecord): boolean {
     try {
       this.lock()
@@ -186,7 +188,7 @@ export class NodeDirectory {
     return coordinator === 'founding'
   }
 
-  /** Returns the secret itself, without what its file says about TLS. Null if there is no such file. */
+  /** Returns the secret without the TLS settings in its file. Null if there is no such file. */
   readSecretText(): string | null {
     return readSecretTextIn(this.secretFile)
   }
@@ -194,23 +196,23 @@ export class NodeDirectory {
   /** Writes the secret's file, which also says how this node encrypts, and the CA's file. */
   writeSecret(secretText: string, tls: ProcessTlsCertificates | null): void {
     const ca = tls?.files === null ? tls.ca : null
-    this.#explainingFileErrors(() => createDirectoryDurably(this.path, 0o700))
+    this.#withFileErrorContext(() => createDirectoryDurably(this.path, 0o700))
     writeIfDifferent(this.secretFile, formatSecretFileText(secretText, tls && { ca }))
     if (ca !== null) writeIfDifferent(this.caFile, ca)
   }
 
   /**
-   * Deletes the secret durably, with what an interrupted write has left of it.
-   * @param tokenFile - a valid token is as good as the secret, so it is deleted if it is in this directory.
+   * Deletes the secret's file durably, and any temporary copy that an interrupted write has left.
+   * @param tokenFile - is deleted too if it is in this directory, because a valid token yields the secret.
    */
   deleteSecret(tokenFile: string | null): void {
-    const token = tokenFile === null ? '' : resolve(tokenFile)
-    this.#explainingFileErrors(() => {
+    const tokenPath = tokenFile === null ? '' : resolve(tokenFile)
+    this.#withFileErrorContext(() => {
       for (const name of readdirSync(this.path)) {
         const file = join(this.path, name)
-        if (file.replace(/\.[0-9a-f]{12}\.tmp$/, '') === this.secretFile) rmSync(file)
+        if (file.replace(TEMPORARY_SUFFIX, '') === this.secretFile) rmSync(file)
       }
-      if (token.startsWith(join(this.path, '/'))) rmSync(token, { force: true })
+      if (tokenPath.startsWith(join(this.path, '/'))) rmSync(tokenPath, { force: true })
       syncPath(nodeFiles, this.path)
     })
   }
@@ -230,7 +232,7 @@ export class NodeDirectory {
   }
 
   /**
-   * Takes back the rights that Kubernetes gives a group whenever it mounts the volume (`fsGroup`). A secret
+   * Removes the permissions that Kubernetes gives a group whenever it mounts the volume (`fsGroup`). A secret
    * that everybody could read is left as it is, so that the start reports it.
    */
   revokeGroupAccess(): void {
@@ -246,8 +248,8 @@ export class NodeDirectory {
 
   /** @throws if the directory has files that a new node must not be mixed with. */
   checkEmpty(): void {
-    const names = this.#explainingFileErrors(() => (existsSync(this.path) ? readdirSync(this.path) : []))
-    const found = names.filter((name) => !LEFTOVER.test(name))
+    const names = this.#withFileErrorContext(() => (existsSync(this.path) ? readdirSync(this.path) : []))
+    const found = names.filter((name) => !LEFTOVER.test(name) && !TEMPORARY_SUFFIX.test(name))
     if (found.length > 0)
       throw new Error(
         `data directory ${this.path} is not empty (${found.slice(0, 3).join(', ')}) and has no node.json. ` +
@@ -257,7 +259,7 @@ export class NodeDirectory {
 
   /** @throws if another process uses the directory. */
   lock(): void {
-    this.#lock = this.#explainingFileErrors(() => lockDirectory(this.path))
+    this.#lock = this.#withFileErrorContext(() => lockDirectory(this.path))
     this.#read()
   }
 
@@ -266,7 +268,7 @@ export class NodeDirectory {
     state: PersistedNodeState,
     { secret, tls }: { readonly secret: string; readonly tls: ProcessTlsCertificates | null },
   ): void {
-    this.#explainingFileErrors(() => createDirectoryDurably(this.path, 0o700))
+    this.#withFileErrorContext(() => createDirectoryDurably(this.path, 0o700))
     this.lock()
     this.checkEmpty()
     restrictToOwner(this.path) // if this fails, the files still have mode 0600
@@ -297,13 +299,13 @@ export class NodeDirectory {
     if (!existsSync(this.#stateFile)) return
     const refuse = (problem: string) =>
       new Error(`${this.#stateFile} is damaged: ${problem}. ${KEEP_DIRECTORY_ADVICE}`)
-    const text = this.#explainingFileErrors(() => readFileSync(this.#stateFile, 'utf8'))
+    const text = this.#withFileErrorContext(() => readFileSync(this.#stateFile, 'utf8'))
     checkDirectoryFormat({ path: this.path, version: packageVersion() }, text)
     if (hasWrongChecksum(text)) throw refuse('its checksum does not match')
     this.#state = parseJsonOrThrow(stateSchema, text, refuse)
   }
 
-  #explainingFileErrors<Result>(work: () => Result): Result {
+  #withFileErrorContext<Result>(work: () => Result): Result {
     try {
       return work()
     } catch (cause) {

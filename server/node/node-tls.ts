@@ -1,4 +1,4 @@
-/** Decides how a node that has a directory encrypts. Once it has used TLS, it never runs without. */
+/** Chooses a node's TLS certificates. A node that has once used TLS never runs without it. */
 import { resolve } from 'node:path'
 import type { Logger } from '../../runtime/logger.ts'
 import { readSecretFile } from '../../runtime/security/secret.ts'
@@ -10,10 +10,10 @@ import {
 import type { NodeDirectory } from './node-directory.ts'
 
 /**
- * Returns the certificates of a node at `host`, or null if its cluster is plain. It writes nothing.
+ * Returns the certificates of a node at `host`, or null if its cluster has no TLS. It writes nothing.
  *
- * @param given - the files of the options. Without them, a node takes the cluster's own CA if it has ever
- * used that, and otherwise the files of its last start.
+ * @param options.tls - the files named on the command line. Without them, a node takes the cluster's own CA
+ * if it has ever used that, and otherwise the files of its last start.
  * @throws if a file is invalid, or the node needs files and knows none.
  */
 export async function openNodeTls(
@@ -24,7 +24,7 @@ export async function openNodeTls(
   if (!directory.hasNode || directory.state.isRemoved) return null
   const { usesTls, hasClusterCa, tlsFiles } = directory.state
   const secret = readSecretFile(directory.secretFile)
-  // A plain cluster becomes an encrypted one when it gets a secret that asks for TLS.
+  // A cluster without TLS turns it on when it gets a secret that asks for TLS.
   if (hasClusterCa || (!usesTls && secret.tls !== null)) return certificatesOfClusterCa(secret, host, logger)
   if (tlsFiles !== null) return ProcessTlsCertificates.of(tlsFiles, logger)
   if (!usesTls) return null

@@ -1,6 +1,6 @@
 /**
  * Lets nodes that all have the secret and the same list of peers find each other without tokens, as the pods
- * of a StatefulSet must (docs/internals/nodes.md). They send the messages of a join.
+ * of a StatefulSet must (docs/internals/nodes.md). They use the same messages as a join with a token.
  */
 import { isIP } from 'node:net'
 import { formatAddress } from '../../protocol/address.ts'
@@ -18,7 +18,7 @@ import { deriveTokenKey, type JoinToken, PEER_TOKEN } from './token.ts'
 
 /** The addresses of a node's peers, and the credentials with which it asks them. */
 export interface Peers {
-  /** Their http ports. A name stands for all of its addresses. */
+  /** The peers' http addresses. A host name stands for all IP addresses that it resolves to. */
   readonly addresses: readonly Address[]
   readonly host: string
   readonly secret: ClusterSecret
@@ -36,10 +36,10 @@ export interface PeerAnswer {
 
 /** A node that has a cluster may take five seconds to say that it does not reach the coordinators. */
 const ANSWER_TIMEOUT_MS = 8000
+/** The first peer asks all others before it founds a cluster, so its answer takes longer. */
+const FOUNDING_TIMEOUT_MS = 3 * ANSWER_TIMEOUT_MS
 
-/**
- * Asks every address of every peer whether it is empty, or else for its cluster. That changes nothing there.
- */
+/** Asks every address of every peer which cluster it belongs to, if any. The request changes nothing. */
 export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
   const askAddressesOfName = async ({ host, port }: Address): Promise<PeerAnswer[]> => {
     const found = await lookUpName(host).catch(() => [])
@@ -60,14 +60,14 @@ export async function askPeers(peers: Peers): Promise<PeerAnswer[]> {
  * Asks the first peer to found a cluster. It does so only if every peer answers that it is empty. No other
  * peer ever founds one, so two of these calls cannot both succeed.
  *
- * @throws if it has not done so.
+ * @throws if no cluster was founded.
  */
 export async function askFirstPeerToFound(peers: Peers): Promise<void> {
   const [first] = peers.addresses
   if (first === undefined) throw new Error('--peers names no peer')
   const decision = await askPeer(peers, peerToken(peers, first, first.host), {
     founds: true,
-    timeoutMs: 3 * ANSWER_TIMEOUT_MS,
+    timeoutMs: FOUNDING_TIMEOUT_MS,
   })
   if ('hasFounded' in decision) return
   throw new Error(`no cluster was founded: ${describeAnswer({ peer: formatAddress(first), decision })}`)

@@ -64,24 +64,22 @@ import {
 
 export interface NodeAddressOptions {
   readonly host: string
-  /**
-   * The ports that were given. 0 takes a free one. The others are those of the last start, or the defaults.
-   */
+  /** The ports that were given. 0 takes a free one. A missing one is as at the last start, or the default. */
   readonly ports: { readonly [Name in keyof NodePorts]?: number | undefined }
   readonly binding: Binding
 }
 
 export interface NodeSetupOptions extends NodeAddressOptions {
-  /** The token, or a file that has it or will have it. A directory that has a node needs neither. */
+  /** The join token, or a file that contains it now or later. A restart needs neither. */
   readonly join: { readonly token: string } | { readonly file: string } | null
   /**
-   * In place of `join`: the http ports of the other nodes, and the file with the secret that all of them
-   * have.
+   * The alternative to `join`: the http addresses of the other nodes, and the file with the secret that all
+   * nodes share.
    */
   readonly peers: { readonly addresses: readonly Address[]; readonly secretFile: string } | null
   /** A file in which the node keeps a valid token, or null. */
   readonly tokenFile: string | null
-  /** Prints text for people. */
+  /** Prints a message for the operator. */
   readonly say: (text: string) => void
   readonly logger: Logger
 }
@@ -104,24 +102,28 @@ export async function foundCluster(
     )
   const listeners = await checkNewNode(directory, options, tls)
   const { host } = listeners
-  const provided = existsSync(directory.secretFile) ? readSecretFile(directory.secretFile) : null
-  if (options.isPlain && provided?.tls)
+  const providedSecret = existsSync(directory.secretFile) ? readSecretFile(directory.secretFile) : null
+  if (options.isPlain && providedSecret?.tls)
     throw new Error(`${directory.secretFile} may only be used with TLS: delete it, or leave out --insecure`)
-  if (provided !== null && (await isUnfitForNewCluster(provided)))
+  if (providedSecret !== null && (await isUnfitForNewCluster(providedSecret)))
     throw new Error(`${guessableSecretText(directory)}. Or delete the file, and this command makes one`)
   const prefix = options.isPlain ? '' : TLS_SECRET_PREFIX
-  const secret = directory.readSecretText() ?? prefix + generateSecret()
+  const secretText = directory.readSecretText() ?? prefix + generateSecret()
   const needsCa = tls === null && !options.isPlain
   const nodeTls = needsCa
-    ? await certificatesOfClusterCa(provided ?? new ClusterSecret(Buffer.from(secret)), host, options.logger)
+    ? await certificatesOfClusterCa(
+        providedSecret ?? new ClusterSecret(Buffer.from(secretText)),
+        host,
+        options.logger,
+      )
     : tls
   await checkNodeReachesItself({ ...listeners, tls: nodeTls })
   const token = newTokenRecord()
-  createFirstNode(directory, { ...listeners, tls: nodeTls }, { secret, firstTokens: [token] })
+  createFirstNode(directory, { ...listeners, tls: nodeTls }, { secretText, firstTokens: [token] })
   return directory.token(token)
 }
 
-/** Lets the first of the peers found a cluster. The node of this directory must be waiting for that. */
+/** Lets the first of the peers found a cluster. A node with `--peers` must be waiting in this directory. */
 export async function foundAmongPeers(
   directory: NodeDirectory,
   { host, addresses, logger }: Pick<Peers, 'host' | 'addresses'> & { readonly logger: Logger },
@@ -140,7 +142,7 @@ export async function foundAmongPeers(
 function createFirstNode(
   directory: NodeDirectory,
   listeners: NodeListeners,
-  { secret, firstTokens }: { readonly secret: string; readonly firstTokens: TokenRecord[] },
+  { secretText, firstTokens }: { readonly secretText: string; readonly firstTokens: TokenRecord[] },
 ): void {
   directory.create(
     {
@@ -153,7 +155,7 @@ function createFirstNode(
       coordinators: [coordinatorOfNode({ ...listeners, number: 1 })],
       firstTokens,
     },
-    { secret, tls: listeners.tls },
+    { secret: secretText, tls: listeners.tls },
   )
 }
 
@@ -169,7 +171,7 @@ async function checkNewNode(
   return { host: options.host, ports, binding: options.binding, tls }
 }
 
-/** A node whose disk was lost looks like a first one. So only `catenary node init` founds a cluster. */
+/** A node with a lost disk looks like a new first node. So only `catenary node init` founds a cluster. */
 const emptyDirectoryError = ({ path }: NodeDirectory): Error =>
   new Error(
     [
@@ -252,7 +254,7 @@ async function awaitPeers(
   await new EmptyPeer({
     peers: { addresses: options.peers.addresses, host, secret, tls },
     listeners,
-    foundCluster: () => createFirstNode(directory, listeners, { secret: secretText, firstTokens: [] }),
+    foundCluster: () => createFirstNode(directory, listeners, { secretText, firstTokens: [] }),
     join: async (token) => {
       tlsAfterJoin = (await joinCluster(directory, token, listenersForJoin, logger)) ?? tls
     },
@@ -328,16 +330,16 @@ function checkCoordinatorAddressIsUnchanged(
   host: string,
   ports: NodePorts,
 ): void {
-  // The ensemble's log has these three, and the other coordinators dial them.
-  const fixed = [
+  // These options are stored in the ensemble's configuration, and the other coordinators dial that address.
+  const fixedOptions = [
     ['host', state.host, host],
     ['coordinator-port', state.ports['coordinator-port'], ports['coordinator-port']],
     ['peer-port', state.ports['peer-port'], ports['peer-port']],
   ]
-  for (const [name, before, now] of fixed)
-    if (before !== now)
+  for (const [name, stored, given] of fixedOptions)
+    if (stored !== given)
       throw new Error(
-        `${path} belongs to a node with --${name} ${before}, not ${now}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
+        `${path} belongs to a node with --${name} ${stored}, not ${given}. If the node has moved, run \`catenary node move\` once, with the new options. A new node needs an empty directory`,
       )
 }
 
@@ -364,7 +366,7 @@ async function newPorts({ ports: given }: NodeAddressOptions): Promise<NodePorts
   return ports
 }
 
-/** Certificates that come from no files of the operator are those of the cluster's own CA. */
+/** Whether the certificates come from the cluster's own CA, and not from files of the operator. */
 export const usesClusterCa = (tls: ProcessTlsCertificates | null): boolean => tls?.files === null
 
 const newState = ({ host, ports, binding, tls }: NodeListeners) =>

@@ -27,7 +27,7 @@ export function redundancyText(
     .filter(({ number }) => !idleCoordinators.includes(number))
     .filter((row) => !isCoordinatorInRoster(row, roster) || registered.includes(serverIdForNode(row.number)))
   const wantedVoters = Math.max(cluster?.coordinators ?? ENSEMBLE_SIZE, voters.length)
-  // Two failures must leave one copy, and a majority of the voters.
+  // Two nodes may fail if that leaves one copy (of three) and a majority of the voters (three of five).
   const mayFail = copies >= 3 && wantedVoters >= 5 ? 'two nodes' : 'one node'
   if (copies >= Math.max(2, wantedCopies) && liveVoters.length === wantedVoters)
     return `Cluster: ${copies} copies of the data, ${wantedVoters} voting coordinators. Any ${mayFail} may fail.`

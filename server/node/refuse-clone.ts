@@ -21,7 +21,7 @@ import type { NodeDirectory } from './node-directory.ts'
 import { checkIsNewestCopy, readEnsembleAndRoster, serverIdForNode } from './roster.ts'
 import { coordinatorClientAddresses } from './sessions.ts'
 
-/** The longest wait for a session. Each of three silent coordinators takes a second. */
+/** The longest wait for a session. It allows a second for each of three coordinators that do not answer. */
 const CONNECT_TIMEOUT_MS = 3500
 
 /**
@@ -29,7 +29,7 @@ const CONNECT_TIMEOUT_MS = 3500
  * the majority may need it. Its data server asks again before it registers.
  *
  * @param options.isMoving - whether the node is about to get a new address.
- * @throws if the node is a clone, or has moved on with another copy of the directory.
+ * @throws if this directory is a clone, or an outdated copy that was left behind when the node moved.
  */
 export async function refuseIfClone(
   directory: NodeDirectory,
@@ -72,7 +72,7 @@ export async function refuseIfClone(
   }
 }
 
-/** @throws if the cluster knows a newer copy of the directory, or one that runs. */
+/** @throws if the cluster knows a newer copy of the directory, or another copy is in use. */
 export async function refuseIfClusterHasOtherCopy(
   client: CoordinatorClient,
   { serverPath, state }: NodeDirectory,

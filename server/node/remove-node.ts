@@ -19,7 +19,7 @@ export interface NodeRemoval {
   readonly acceptsOneCopy: boolean
   /** Counts how many of these coordinators follow a leader of this ensemble. */
   readonly countWorking: (rows: readonly EnsembleRow[], config: EnsembleConfig) => Promise<number>
-  /** Is called after the order to drain. It must wait until `describe` returns null, or throw. */
+  /** Waits for the drain to end, which is when `describe` returns null. It throws if it gives up. */
   readonly awaitDrain: (describe: (metadata: ClusterMetadata) => string | null) => Promise<void>
 }
 
@@ -38,12 +38,12 @@ export async function removeNode(client: CoordinatorClient, removal: NodeRemoval
       `without ${name}, the data would have only one copy. Add a node first, or repeat the command with --yes`,
     )
 
-  // The order stays for ever. So the server joins no chain if it returns, before it has learnt of its
-  // removal.
+  // The drain order is never deleted. So a server that returns joins no chain, even if it has not yet learnt
+  // of its removal.
   await submitDrainOrder(client, name, hasReplacement(metadata, name) ? 'once-replaced' : 'at-once')
-  await removal.awaitDrain((now) => describeChainsLeftToDrain(now, name))
+  await removal.awaitDrain((current) => describeChainsLeftToDrain(current, name))
 
-  // The drain may have taken long, so look again.
+  // The drain may have taken long, so check the majority again.
   const { hasCoordinator } = await checkRemainingMajority(client, removal)
   if (hasCoordinator) await client.reconfig({ leaving: String(removal.number) })
   await markRemovedInRoster(client, removal.number)

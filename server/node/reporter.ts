@@ -1,4 +1,4 @@
-/** Polls a node's status, and reports when it is ready, and whenever the cluster's redundancy changes. */
+/** Polls a node's status. Tells the operator when the node is ready, and when the redundancy changes. */
 
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
 import { rowToEnsembleMember } from '../../coordinator/process/fetch-members.ts'
@@ -90,7 +90,7 @@ function announceReady(parts: ReporterParts, status: DataServerStatus): void {
 
 /**
  * Returns the numbers of the coordinators that follow no leader although their node runs. This also finds a
- * coordinator that has lost its data, even before it learns that the others refuse it.
+ * coordinator that has lost its data, even before that coordinator learns that the others refuse it.
  */
 async function findIdleCoordinators(
   rows: readonly EnsembleRow[],
@@ -113,10 +113,11 @@ export function whyNodeServerNotSynced(status: DataServerStatus): string | null 
   const { configurations, cluster } = status
   const reason = whyServerNotSynced(status)
   if (reason !== null || isMember(status)) return reason
-  const isShort = (chain: ChainConfig) =>
+  const lacksMembers = (chain: ChainConfig) =>
     cluster === null ||
     (!chain.removed && servingMembers(chain).length < desiredChainLength(cluster, chain.chain))
-  return configurations.length === 0 || configurations.some(isShort) ? 'waiting for a place in a chain' : null
+  const isSpare = configurations.length > 0 && !configurations.some(lacksMembers)
+  return isSpare ? null : 'waiting for a place in a chain'
 }
 
 /**

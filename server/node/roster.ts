@@ -36,7 +36,7 @@ export const serverIdForNode = (number: number): string => `n${number}`
 /** A node has one name, which both of its processes use. */
 export const coordinatorIdForNode = serverIdForNode
 
-/** The node has moved on with another copy of this directory. */
+/** This directory is an outdated copy: the node has moved to another address, with another copy. */
 export class OutdatedCopyError extends Error {}
 
 /** @throws {OutdatedCopyError} */

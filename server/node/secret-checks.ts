@@ -6,7 +6,7 @@ import { nodeStorage } from '../../storage/files/node-storage.ts'
 import { type NodeDirectory, readSecretTextIn } from './node-directory.ts'
 
 /**
- * A node with a wrong secret would run, but no other process would talk to it.
+ * Checks the stored secret before a start. With a wrong one, the node would run but reach no other process.
  * @throws if the secret is missing, has changed although the operator has not announced that, or has
  * changed to one that can be guessed.
  */
@@ -26,8 +26,8 @@ export function checkSecret(
 }
 
 /**
- * Makes sure that a node with `--peers` has the secret that it is given. It takes a new one only while the
- * operator changes the secret of all nodes.
+ * Copies the secret that a node with `--peers` is given into its directory. A stored secret is replaced only
+ * while the operator changes the secret of all nodes.
  */
 export function adoptGivenSecret(
   directory: NodeDirectory,
@@ -50,8 +50,8 @@ export const guessableSecretText = ({ secretFile }: { readonly secretFile: strin
   `${secretFile} was not made by \`catenary secret\`, and one handshake lets anybody guess a chosen secret offline. Use the output of \`echo "tls.$(catenary secret)"\``
 
 /**
- * Whether a secret can be guessed. One that was kept from an earlier cluster, with that cluster's CA, passes:
- * a restore needs the same CA, however weak the secret is, and `health` then warns.
+ * Whether a secret is too easy to guess for a new cluster. A weak secret is accepted if its file has the CA
+ * of an earlier cluster, because a restore needs the same CA. `catenary health` then warns.
  */
 export async function isUnfitForNewCluster(secret: ClusterSecret): Promise<boolean> {
   if (!secret.isGuessable) return false

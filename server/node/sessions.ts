@@ -11,14 +11,12 @@ import { foreignCoordinatorRefusal, openClusterSession } from '../../runtime/clu
 import type { CoordinatorSecurityOptions } from '../../runtime/node-control-environment.ts'
 
 const RETRY_MS = 100
-const CATCH_UP_MS = 5000
+const SYNC_TIMEOUT_MS = 5000
 
 export const coordinatorClientAddresses = (members: readonly EnsembleMember[]): string[] =>
   members.map(({ host, clientPort }) => formatAddress({ host, port: clientPort }))
 
-/**
- * Repeats `work` until it ends in another way than by a lost connection or session, or by a missing znode.
- */
+/** Runs `work`, and repeats it after a lost connection, an expired session or a missing znode. */
 export async function retryOnSessionLossOrMissingZnode<Result>(work: () => Promise<Result>): Promise<Result> {
   for (;;) {
     try {
@@ -64,7 +62,7 @@ export async function countWorkingCoordinators(
 ): Promise<number> {
   const answers = rows.map((row) =>
     withTemporarySession(
-      { ...cluster, members: [rowToEnsembleMember(row)], timeoutMs: CATCH_UP_MS },
+      { ...cluster, members: [rowToEnsembleMember(row)], timeoutMs: SYNC_TIMEOUT_MS },
       (client) => client.sync(),
     ),
   )

@@ -87,7 +87,7 @@ const CONFIRM_TIMEOUT_MS = 10_000
 export async function startNode(options: NodeOptions): Promise<{ stop(): Promise<void> }> {
   const { say, site } = options
   if (site !== undefined) checkClusterNodeOrSiteName('site', site)
-  if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile)
+  if (options.formerSecretFile !== null) readSecretFile(options.formerSecretFile) // throws if it is invalid
   const { directory, tls, tlsFiles } = await openDirectory(options)
   const isLoopback = await checkForLoopbackHost(options)
 
@@ -95,8 +95,8 @@ export async function startNode(options: NodeOptions): Promise<{ stop(): Promise
   const access = { ...deriveZnodeAuthAndAcl(secret), ...(tls && { tls: tls.dial }) }
   const source = coordinatorSourceOf(directory, options)
   const child = new CoordinatorChildProcess(directory, { ...options, tls: tlsFiles })
-  const role = directory.state.coordinator
-  if (role === 'founding' || role === 'member') child.start()
+  const coordinatorState = directory.state.coordinator
+  if (coordinatorState === 'founding' || coordinatorState === 'member') child.start()
   const client = openClusterSession(
     { servers: source.addresses, renewExpired: true, ...access },
     source.refusalOf,
@@ -174,11 +174,11 @@ async function enterRoster(
   options: NodeOptions,
 ): Promise<number> {
   const { say } = options
-  const role = directory.state.coordinator
+  const coordinatorState = directory.state.coordinator
   const waitingReportTimer = setTimeout(() => say(waitingText(directory)), NOT_READY_REPORT_DELAY_MS)
   if (directory.state.movedFrom !== null)
     await answerHealthChecksDuring(directory, options, () => finishMove(client, directory))
-  if (role === 'founding')
+  if (coordinatorState === 'founding')
     await answerHealthChecksDuring(directory, options, () => finishFounding(client, directory))
   const number =
     directory.state.number ??
@@ -228,8 +228,8 @@ function startServer(
     port: ports.port,
     httpPort: ports['http-port'],
     posts: { [JOIN_HTTP_PATH]: joinRoute },
-    // `?or-serving` applies only once the node's coordinator has caught up, so a rolling update waits for
-    // that.
+    // A rolling update must wait until this node's coordinator has caught up. So `?or-serving` is ignored
+    // until then.
     unsynced: (status, query) => {
       const acceptsServing = query.has('or-serving') && reconciler.view !== null && child.hasCaughtUp
       if (acceptsServing && servesWithoutCoordinators(status)) return null
@@ -256,8 +256,8 @@ function startServer(
 }
 
 /**
- * Answers `/healthz` while a step of the start waits. A new node does so only once it has its number, so that
- * a script which starts the next node after that answer knows the names that the nodes get.
+ * Answers `/healthz` while a step of the start waits. A new node answers only once it has its number. So if a
+ * script waits for the answer before it starts the next node, the nodes are numbered in that order.
  */
 async function answerHealthChecksDuring(
   directory: NodeDirectory,
@@ -307,7 +307,7 @@ async function deleteSecretAndConfirm(
   const confirmed = retryOnSessionLossOrMissingZnode(() =>
     markRemovedInRoster(client, directory.state.number ?? 0, { hasDeletedSecret: true }),
   )
-  // Without the confirmation, the operator is only told to replace the secret.
+  // If the confirmation is lost, `catenary node remove` advises the operator to replace the secret.
   await Promise.race([confirmed.catch(() => {}), sleep(CONFIRM_TIMEOUT_MS, null, { ref: false })])
 }
 
@@ -320,9 +320,9 @@ function waitingText({ state }: NodeDirectory): string {
 }
 
 /**
- * Enters the node's new address into the roster, once no other copy of its directory runs, and raises the
- * cluster's generation above that of the directory which may have stayed behind. Only then does the node give
- * that address to the ensemble, and start its server.
+ * Checks that no other copy of the directory is in use, and enters the node's new address into the roster.
+ * It also raises the cluster's generation, so that a copy which stayed at the old address is ignored. Only
+ * afterwards may the node give its new address to the ensemble, and start its server.
  */
 async function finishMove(client: CoordinatorClient, directory: NodeDirectory): Promise<void> {
   if (directory.state.coordinator !== 'founding')

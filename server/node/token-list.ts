@@ -1,4 +1,4 @@
-/** The tokens that are valid. Each has a znode, so deleting that revokes it. No znode has a token's key. */
+/** The list of valid tokens. Each has a znode without its key. Deleting the znode revokes the token. */
 
 import * as v from 'valibot'
 import type { CoordinatorClient } from '../../client/coordinator/api.ts'
@@ -8,7 +8,7 @@ import { nullIfNoNode } from '../../runtime/cluster-session.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../runtime/cluster-znodes.ts'
 import { hasExpired, type TokenRecord, tokenRecordSchema } from './token.ts'
 
-/** `host` is that of the node which has made the token, and through which it joins. */
+/** A token's record, plus the host of the node that has made it. New nodes join through that node. */
 export type ListedToken = SchemaOutput<typeof listedSchema>
 const listedSchema = v.object({ ...tokenRecordSchema.entries, host: v.string() })
 
@@ -23,11 +23,11 @@ export async function recordToken(client: CoordinatorClient, token: ListedToken)
   })
 }
 
-/** Returns the tokens that are valid now, the one that expires first at the beginning. */
+/** Returns the tokens that are valid now, sorted by expiry. */
 export const listTokens = async (client: CoordinatorClient): Promise<ListedToken[]> =>
   (await readTokens(client)).filter((token) => !hasExpired(token)).sort((a, b) => a.expires - b.expires)
 
-/** Returns false if there is no such token. */
+/** Deletes a token's znode. Returns false if there is no such token. */
 export const revokeToken = async (client: CoordinatorClient, id: string): Promise<boolean> =>
   (await nullIfNoNode(client.delete(pathOf(id)))) !== null
 

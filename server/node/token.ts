@@ -1,6 +1,6 @@
 /**
  * The join token. It names a node to join through, pins the cluster's CA, and holds a key that is derived
- * from the cluster's secret and the token's record. It is valid while that record is in the tree
+ * from the cluster's secret and the token's record. It is valid while the coordinators store that record
  * (token-list.ts).
  */
 import { createHash, randomBytes } from 'node:crypto'
@@ -14,6 +14,7 @@ import { deriveKey } from './encryption.ts'
 
 /** An expiry so far away that it stands for never. */
 const EXPIRY_MAX = 2 ** 40
+const ID_BYTES = 6
 
 /** The stored part of a token. It is not a secret. */
 export type TokenRecord = SchemaOutput<typeof tokenRecordSchema>
@@ -30,14 +31,14 @@ export interface JoinToken extends TokenRecord {
   readonly usesTls: boolean
   /** The fingerprint of the cluster's own CA. Null if the cluster does not use that CA. */
   readonly caPin: string | null
-  /** The http port of the node that has made the token. */
+  /** The http address of the node that has made the token. */
   readonly address: Address
   /** The name in that node's certificate. Default: the host of `address`. */
   readonly servername?: string
 }
 
 /** The token that a peer derives from the secret. It needs no record, and no other token has its key. */
-export const PEER_TOKEN = { cluster: 'peers', id: '0'.repeat(12), expires: EXPIRY_MAX } as const
+export const PEER_TOKEN = { cluster: 'peers', id: '00'.repeat(ID_BYTES), expires: EXPIRY_MAX } as const
 
 export const JOIN_TOKEN_TTL_MS = 3_600_000
 export const JOIN_TOKEN_TTL_MS_MAX = 7 * 86_400_000
@@ -46,7 +47,6 @@ export const CLUSTER_NAME_BYTES = 8
 const PREFIX = 'cat1_'
 const EXPIRY_BYTES = 5
 const KEY_BYTES = 16
-const ID_BYTES = 6
 const CHECKSUM_BYTES = 4
 /** The layout: cluster, expiry, key, flags (1 byte), id, pin, address, checksum. */
 const EXPIRY_OFFSET = CLUSTER_NAME_BYTES
@@ -75,13 +75,13 @@ export const deriveTokenKey = (
 
 export function formatJoinToken(secret: ClusterSecret, token: Omit<JoinToken, 'key'>): string {
   const { cluster, id, expires, usesTls, caPin, address } = token
-  const head = Buffer.alloc(ID_OFFSET)
-  head.write(cluster, 'hex')
-  head.writeUIntBE(expires, EXPIRY_OFFSET, EXPIRY_BYTES)
-  deriveTokenKey(secret, token).copy(head, KEY_OFFSET)
-  head.writeUInt8(FLAGS.id | (usesTls ? FLAGS.tls : 0) | (caPin === null ? 0 : FLAGS.pin), FLAGS_OFFSET)
+  const header = Buffer.alloc(ID_OFFSET)
+  header.write(cluster, 'hex')
+  header.writeUIntBE(expires, EXPIRY_OFFSET, EXPIRY_BYTES)
+  deriveTokenKey(secret, token).copy(header, KEY_OFFSET)
+  header.writeUInt8(FLAGS.id | (usesTls ? FLAGS.tls : 0) | (caPin === null ? 0 : FLAGS.pin), FLAGS_OFFSET)
   const body = Buffer.concat([
-    head,
+    header,
     Buffer.from(id + (caPin ?? ''), 'hex'),
     Buffer.from(formatAddress(address)),
   ])
@@ -106,7 +106,7 @@ export function parseJoinToken(text: string, source: string): JoinToken {
   const pinOffset = ID_OFFSET + (has('id') ? ID_BYTES : 0)
   const addressOffset = pinOffset + (has('pin') ? CA_FINGERPRINT_BYTES : 0)
   const address = parseHostPort(body.subarray(addressOffset).toString())
-  // The decoder skips foreign characters and spare bits, so also compare the text with its own encoding.
+  // The decoder ignores invalid characters and unused bits, so also compare the text with its own encoding.
   const isWhole =
     PREFIX + bytes.toString('base64url') === trimmed &&
     checksumOf(body).equals(bytes.subarray(-CHECKSUM_BYTES))

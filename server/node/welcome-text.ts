@@ -12,9 +12,7 @@ export interface WelcomeOptions {
   /** Whether further nodes join by `--peers`, and so need no token. */
   readonly hasPeers: boolean
   readonly isRedisProxy: boolean
-  /**
-   * False for a service, whose output is kept in a log. A token is as good as the secret until it expires.
-   */
+  /** Whether to print a token. A service must not: its output is logged, and a token yields the secret. */
   readonly showsToken: boolean
 }
 
@@ -29,7 +27,7 @@ export function welcomeText(options: WelcomeOptions): string {
   const forCommands = ['For commands on this machine, such as `catenary health`, run once:', login, '']
   const appPassword = directory.state.number === 1 ? readTrimmedFile(directory.passwordFile('app')) : null
   if (appPassword === null) return ['', ...forCommands].join('\n')
-  // Other output than a terminal is usually kept, for example in a journal, and must not have the password.
+  // Print the password only to a terminal. Other output is usually stored, for example in a journal.
   const password = process.stdout.isTTY ? appPassword : 'PASSWORD'
   return [
     '',
@@ -57,7 +55,7 @@ function storeUrlParts(directory: NodeDirectory) {
 
 function addNodeLines({ directory, isLoopback, showsToken }: WelcomeOptions): string[] {
   const { tlsFiles, firstTokens } = directory.state
-  const record = showsToken ? firstTokens.find((one) => !hasExpired(one)) : undefined
+  const record = showsToken ? firstTokens.find((candidate) => !hasExpired(candidate)) : undefined
   const token = record === undefined ? '<token>' : directory.token(record)
   const tlsOptions = tlsFiles === null ? '' : ' --tls-cert <file> --tls-key <file> --tls-ca <file>'
   return [

@@ -21,7 +21,6 @@ type Flag =
   | 'fast'
   | 'pubsub'
   | 'no_auth'
-  | 'movablekeys'
   | 'allow_busy'
 
 /**
@@ -62,11 +61,14 @@ interface CommandFields {
   /** The number of arguments, including the command name. A negative value -n means at least n. */
   readonly arity: number
   readonly flags: readonly Flag[]
-  /** Positions of its keys among the arguments; a negative `last` counts from the end. */
+  /**
+   * The fixed positions of keys among the arguments, which COMMAND INFO reports. A negative `last` counts
+   * from the end. If the command has `keysOf`, it may have more keys than these.
+   */
   readonly keys?: { readonly first: number; readonly last: number; readonly step: number }
   /**
-   * Finds the keys among the arguments, for a command whose keys are not at the regular positions that `keys`
-   * can describe. EVAL is an example.
+   * Finds all keys among the arguments, for a command such as EVAL whose keys are not all at fixed positions.
+   * It takes precedence over `keys`.
    */
   readonly keysOf?: (args: RespRequestArguments) => Key[]
   /**
@@ -174,7 +176,7 @@ export function fullCommandName(
   return args.count > 1 && subcommands.includes(args.lower(1)) ? `${name}|${args.lower(1)}` : name
 }
 
-/** Reads a key, with the prefix of the client's database. It reuses a key that is decoded already. */
+/** Reads a key, with the prefix of the client's database. A key that is already decoded is reused. */
 export const readKeyArgument = (args: RespRequestArguments, index: number): Key =>
   args.leadingKeys[index - 1] ??
   asKey(args.databasePrefix === '' ? args.text(index) : args.databasePrefix + args.text(index))

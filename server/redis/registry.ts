@@ -70,7 +70,7 @@ export const LISTENER_TASKS: ReadonlyMap<string, ListenerTask<unknown, unknown>>
 
 /**
  * Copies a command into an object that has all fields, in a fixed order. Node.js then gives all commands one
- * hidden class, and the code that every request passes reads their fields much faster.
+ * hidden class, and the code that handles every request reads their fields much faster.
  */
 function inOneShape(command: SessionCommand): SessionCommand {
   const blank: Record<keyof SessionCommand, unknown> = {
@@ -157,7 +157,7 @@ function isNamed(name: string, buffer: Buffer, start: number): boolean {
   return true
 }
 
-/** Text up to its first zero byte, as C prints it. */
+/** Cuts a text at `lengthMax` or at its first zero byte, as C's `printf` does. */
 const truncateAsC = (text: string, lengthMax: number) => text.slice(0, lengthMax).replace(/\0.*$/s, '')
 
 /** Redis's message for an unknown command, with the beginning of its arguments. */

@@ -6,7 +6,7 @@ import type { FsyncPolicy } from '../wal/wal.ts'
 import type { ChainRecordWriter, ChainWalRecord, CopyMark } from './chain-records.ts'
 import { estimateRecordBytes, type RecordLocation, UnflushedRecords } from './unflushed-records.ts'
 
-/** A chain is *lagging* if the other chains have appended this much after a record that it needs. */
+/** A chain is *lagging* if the others have appended this much more than it has (see `#isLagging`). */
 const LAG_BYTES = 64 * 1024 * 1024
 /** Records are released in spans, each of which covers `LAG_BYTES / SPANS_PER_LAG` of the log. */
 const SPANS_PER_LAG = 64
@@ -18,7 +18,7 @@ const SPANS_PER_LAG = 64
 export interface ServerWal {
   /** Every record up to here is durable, as the fsync policy defines it. */
   readonly durablePosition: number
-  /** Every record up to here is synced. With the policy `never`, it is only written. */
+  /** Every record up to here is synced. With the policy `never`, these records are only written. */
   readonly syncedPosition: number
   readonly lastPosition: number
   /** The fsync policy that applies now. If absent, the log still has the policy that it was opened with. */
@@ -47,7 +47,7 @@ interface PendingPosition extends ChainDurablePosition {
 }
 
 /** The state of one chain's part of the log. */
-interface ChainTrack {
+interface ChainState {
   /**
    * The positions of this chain that were written to the log but are not reported as durable yet. There is
    * one for each event loop iteration that wrote records.
@@ -84,7 +84,7 @@ export class ChainLog {
   /** The records of this iteration, and earlier ones of the chains in `#heldChains`. */
   #queued: { readonly chain: ChainId; record: NonCommitRecord }[] = []
   readonly #heldChains = new Set<ChainId>()
-  readonly #tracks = new Map<ChainId, ChainTrack>()
+  readonly #states = new Map<ChainId, ChainState>()
   readonly #commits = new ShortLivedMap<ChainId, LogPosition>()
   readonly #lagBytes: number
   readonly #askFlush: (chain: ChainId) => void
@@ -115,7 +115,7 @@ export class ChainLog {
       return
     }
     if (record.type === 'reset') this.#commits.delete(chain) // that commit point is in the discarded log
-    // Entries share a record where they can, because each costs a header, a checksum and a dozen calls.
+    // Entries share a record where they can, because a record costs a header, a checksum and a dozen calls.
     const last = this.#queued.at(-1)
     const entries =
       last?.record.type === 'entries' && record.type === 'entries'
@@ -132,7 +132,7 @@ export class ChainLog {
     if (this.#queued.some(({ chain }) => !this.#heldChains.has(chain))) {
       for (const { chain, record } of this.#queued) this.#writeRecord(chain, record)
       this.#queued = []
-      for (const track of this.#tracks.values()) track.open = null
+      for (const state of this.#states.values()) state.open = null
     }
     for (const [chain, position] of this.#commits)
       this.#writer.appendHint(chain, { type: 'commit', position })
@@ -142,14 +142,15 @@ export class ChainLog {
 
   #writeRecord(chain: ChainId, record: NonCommitRecord): void {
     const walPosition = this.#writer.append(chain, record)
-    const track = this.#track(chain)
-    track.needed.add(record, { walPosition, atBytes: this.#bytes })
+    const state = this.#stateOf(chain)
+    state.needed.add(record, { walPosition, atBytes: this.#bytes })
     this.#bytes += estimateRecordBytes(record)
     if (record.type === 'truncate' || record.type === 'reset') this.#lastCancellingPosition = walPosition
     if (record.type === 'encoded' && record.needsSync === true) this.#wal.requireSync?.()
-    // Under any durability, the chain can restart after a power cut only if some disk proves a membership.
+    // A `member` record is synced under every durability setting. After a power cut, the chain can restart
+    // only if some server can prove that it was a member.
     if (record.type === 'member') this.#wal.syncSoon?.()
-    else addPendingPosition(track, record, walPosition)
+    else addPendingPosition(state, record, walPosition)
   }
 
   /**
@@ -166,7 +167,7 @@ export class ChainLog {
 
   /** Forgets a removed chain, so that its records no longer prevent the deletion of old parts of the log. */
   forget(chain: ChainId): void {
-    this.#tracks.delete(chain)
+    this.#states.delete(chain)
     this.#commits.delete(chain)
     this.#heldChains.delete(chain)
     this.#queued = this.#queued.filter((queued) => queued.chain !== chain)
@@ -180,18 +181,18 @@ export class ChainLog {
     this.#wal.writeHints()
   }
 
-  #track(chain: ChainId): ChainTrack {
-    let track = this.#tracks.get(chain)
-    if (track === undefined) {
-      track = {
+  #stateOf(chain: ChainId): ChainState {
+    let state = this.#states.get(chain)
+    if (state === undefined) {
+      state = {
         pending: [],
         open: null,
         rewrites: 0,
         needed: new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG),
       }
-      this.#tracks.set(chain, track)
+      this.#states.set(chain, state)
     }
-    return track
+    return state
   }
 
   /**
@@ -202,13 +203,13 @@ export class ChainLog {
     // Mutant: ack-before-durable
     const walPosition = this.#wal.durablePosition
     const durable: [ChainId, ChainDurablePosition][] = []
-    for (const [chain, track] of this.#tracks) {
-      if (track.pending.length === 0 || !mayConfirm(chain)) continue
+    for (const [chain, state] of this.#states) {
+      if (state.pending.length === 0 || !mayConfirm(chain)) continue
       let count = 0
-      while ((track.pending[count]?.walPosition ?? Infinity) <= walPosition) count++
-      const newest = track.pending[count - 1]
+      while ((state.pending[count]?.walPosition ?? Infinity) <= walPosition) count++
+      const newest = state.pending[count - 1]
       if (newest === undefined) continue
-      track.pending.splice(0, count)
+      state.pending.splice(0, count)
       durable.push([chain, newest])
     }
     return durable
@@ -219,9 +220,9 @@ export class ChainLog {
    * drops the part of the shared log that no store needs any more.
    */
   onStoreFlushed(chain: ChainId, seq: number, memberEpoch: number): void {
-    this.#track(chain).needed.release(seq, memberEpoch)
+    this.#stateOf(chain).needed.release(seq, memberEpoch)
     let oldestNeeded = this.#wal.lastPosition
-    for (const [other, { needed }] of this.#tracks) {
+    for (const [other, { needed }] of this.#states) {
       oldestNeeded = Math.min(oldestNeeded, needed.oldest?.walPosition ?? oldestNeeded)
       if (other !== chain && this.#isLagging(needed)) this.#askFlush(other)
     }
@@ -230,9 +231,9 @@ export class ChainLog {
   }
 
   /**
-   * Whether a chain keeps too much of the log from being dropped. That is so if, since the oldest record that
-   * it needs, the other chains have appended `#lagBytes` more than it has. So copying its records forward
-   * never writes more than it frees.
+   * Whether a chain keeps too much of the log from being dropped. Count from the oldest record that the chain
+   * needs: it is lagging if the other chains have since appended `#lagBytes` more than the chain itself. So
+   * copying its records forward never writes more than it frees.
    */
   #isLagging({ oldest, bytes }: UnflushedRecords): boolean {
     return oldest !== null && this.#bytes - oldest.atBytes >= this.#lagBytes + 2 * bytes
@@ -245,22 +246,23 @@ export class ChainLog {
    * @param restate - returns the records of the copy, or null if there can be none now.
    */
   copyForward(chain: ChainId, restate: () => readonly WriteAheadLogRecord[] | null): void {
-    const track = this.#track(chain)
-    if (!this.#isLagging(track.needed) || track.needed.hasMember) return
-    if (this.#queued.some((queued) => queued.chain === chain)) return // they would follow the copy, which has them
+    const state = this.#stateOf(chain)
+    if (!this.#isLagging(state.needed) || state.needed.hasMember) return
+    // The copy would contain the queued records, and they would be written again after it.
+    if (this.#queued.some((queued) => queued.chain === chain)) return
     const records = restate()
     if (records === null) return
-    track.needed = new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG)
-    this.#mark(chain, 'begin')
+    state.needed = new UnflushedRecords(this.#lagBytes / SPANS_PER_LAG)
+    this.#appendCopyMark(chain, 'begin')
     for (const record of records) {
       this.#writer.appendHint(chain, record)
       const location = { walPosition: this.#wal.lastPosition, atBytes: this.#bytes }
-      track.needed.add(record, location)
+      state.needed.add(record, location)
     }
-    this.#mark(chain, 'end')
+    this.#appendCopyMark(chain, 'end')
   }
 
-  #mark(chain: ChainId, step: CopyMark['step']): void {
+  #appendCopyMark(chain: ChainId, step: CopyMark['step']): void {
     this.#writer.appendHint(chain, { type: 'copy', step })
     this.#lastCancellingPosition = this.#wal.lastPosition
   }
@@ -288,14 +290,14 @@ export class ChainLog {
       }
     }
 
-    for (const [chain, begin] of copyStarts) {
-      located.get(chain)?.splice(begin)
-      this.#mark(chain, 'abort')
+    for (const [chain, copyStart] of copyStarts) {
+      located.get(chain)?.splice(copyStart)
+      this.#appendCopyMark(chain, 'abort')
     }
 
     const byChain = new Map<ChainId, WriteAheadLogRecord[]>()
     for (const [chain, chainRecords] of located) {
-      const { needed } = this.#track(chain)
+      const { needed } = this.#stateOf(chain)
       for (const { record, ...location } of chainRecords) needed.add(record, location)
       byChain.set(
         chain,
@@ -308,18 +310,18 @@ export class ChainLog {
 
 /** Remembers the log position of a chain's newest record, so that it can be reported as durable. */
 function addPendingPosition(
-  track: ChainTrack,
+  state: ChainState,
   record: Exclude<NonCommitRecord, { type: 'member' }>,
   walPosition: number,
 ): void {
   const position: LogPosition = record.type === 'entries' ? record.entries.lastPosition : record.to
-  if (record.type === 'truncate' || record.type === 'reset') track.rewrites++
-  if (track.open === null) {
-    track.open = { walPosition, position, rewrites: track.rewrites }
-    track.pending.push(track.open)
+  if (record.type === 'truncate' || record.type === 'reset') state.rewrites++
+  if (state.open === null) {
+    state.open = { walPosition, position, rewrites: state.rewrites }
+    state.pending.push(state.open)
   } else {
-    track.open.walPosition = walPosition
-    track.open.position = position
-    track.open.rewrites = track.rewrites
+    state.open.walPosition = walPosition
+    state.open.position = position
+    state.open.rewrites = state.rewrites
   }
 }

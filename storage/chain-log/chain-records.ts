@@ -87,7 +87,7 @@ export function encodeChainRecord(record: WriteAheadLogRecord | CopyMark): Uint8
     case 'commit':
       return encodePosition(record.position)
     case 'member':
-      return encodePosition({ epoch: record.epoch, seq: asSeq(0) })
+      return encodePosition({ epoch: record.epoch, seq: NO_SEQ })
     case 'encoded': {
       const bytes = new Uint8Array(POSITION_BYTES + record.payload.length)
       bytes.set(encodePosition(record.to))

@@ -9,7 +9,7 @@ import type { EntrySpan } from './log-index.ts'
 const READ_BYTES = 256 * 1024
 const BOOKMARKS_MAX = 256
 
-/** Says that the entries of a span after `seq` come after `cursor`. */
+/** A point at which a read can resume: the span's entries after `seq` are in the records from `cursor` on. */
 interface Bookmark {
   readonly span: EntrySpan
   readonly seq: number
@@ -48,7 +48,7 @@ export class EntryReader {
           type === WAL_RECORD_TYPE.entries && prefix.every((byte, i) => payload[i] === byte),
       )
       for (const [i, { payload, next }] of chainRecords.entries()) {
-        // Decoding takes most of the time, so skip a record if the next one begins early enough.
+        // Decoding takes most of the time, so skip a record if the first wanted entry is in a later one.
         const following = chainRecords[i + 1]?.payload.subarray(prefix.length)
         if (following !== undefined && batches.length === 0 && firstSeqIn(following) <= lastReadSeq + 1)
           continue
@@ -95,7 +95,7 @@ function continuesSpan(entries: EntryBatch, span: EntrySpan, afterSeq: number): 
   return isInSpan && entries.isInOrder && entries.firstSeq === afterSeq + 1
 }
 
-/** An entry begins with its epoch and its seq. */
+/** Returns the seq of the first encoded entry. An entry begins with its epoch and its seq. */
 function firstSeqIn(entries: Uint8Array): number {
   const reader = new FieldReader(entries)
   reader.count() // skips the epoch

@@ -24,7 +24,7 @@ export class ChainLogIndex implements LogOnDisk {
   /** The position before the first span, or null if nothing is known. */
   start: LogPosition | null
   spans: EntrySpan[]
-  /** The last span, if it may still grow. It may not if dropped entries follow it in the files. */
+  /** The last span, or null if that span may not grow, because dropped entries follow it in the files. */
   #open: EntrySpan | null = null
 
   constructor(start: LogPosition | null = null, spans: EntrySpan[] = []) {
@@ -55,7 +55,7 @@ export class ChainLogIndex implements LogOnDisk {
     const before = asSeq(entries.firstSeq - 1)
     if (before !== this.#open?.lastSeq) {
       // The entries do not extend the open span. If the entry before them is known and its epoch fits, the
-      // index continues from there. Otherwise it starts anew after the first of them.
+      // index continues from there. Otherwise the index starts anew after the first new entry.
       const first = entries.positionAt(entries.firstSeq)
       const epoch = before === NO_SEQ ? NO_EPOCH : this.epochAt(before)
       const follows = epoch !== null && epoch <= first.epoch
@@ -82,8 +82,8 @@ export class ChainLogIndex implements LogOnDisk {
   }
 
   /**
-   * Makes the index end at a position. It keeps the entries up to there only if it has that very entry,
-   * because two logs that share an entry share all earlier ones.
+   * Makes the index end at a position. The earlier entries are kept only if the index has the entry at that
+   * position, because two logs that share an entry share all earlier ones.
    */
   continueAt(position: LogPosition): void {
     this.#open = null

@@ -1,7 +1,7 @@
 /**
  * Keeps the segments that the log has dropped, and reads old entries from them and from the log itself
- * (docs/internals/server.md). No recovery depends on these files. So no failure here is a failure of the disk
- * or damage of a replica: the entries are forgotten, and a replica that needs them gets a copy of the store.
+ * (docs/internals/server.md). No recovery depends on these files. So an error here never counts as a failed
+ * disk or a damaged replica. The entries are forgotten, and a replica that needs them copies a whole store.
  */
 import * as v from 'valibot'
 import type { WriteAheadLogRecord } from '../../chain/events.ts'
@@ -50,7 +50,7 @@ export class RetainedLog {
   readonly #reader: EntryReader
   readonly #indexes = new Map<ChainId, ChainLogIndex>()
   #wal: Wal | null = null
-  /** The oldest comes first. The last one ends where the log begins. */
+  /** The retained segments, oldest first. The last one ends where the log begins. */
   readonly #segments: RetainedSegment[] = []
   /** The files that wait for their deletion. */
   readonly #toDelete: RetainedSegment[] = []
@@ -69,7 +69,7 @@ export class RetainedLog {
     this.#reader = new EntryReader({ ...options, segmentAt })
   }
 
-  /** The size of the files. That room counts as free, because they are deleted when it is needed. */
+  /** The size of the files. It counts as free space, because the files are deleted when space is needed. */
   get bytes(): number {
     return totalBytes(this.#segments) + totalBytes(this.#toDelete)
   }
@@ -140,10 +140,11 @@ export class RetainedLog {
     this.indexOf(chain).add(record.entries, walPosition, segment?.firstPosition ?? 0)
   }
 
-  /** Notes where a replica's log ends after a start. Its store may have put it there, and not a record. */
+  /** Notes where a replica's log ends after a start. That position may come from the store, not a record. */
   onRestored(chain: ChainId, last: LogPosition): void {
     const index = this.indexOf(chain)
-    // The next start would otherwise take the replica's new entries for a continuation of the indexed ones.
+    // If the index has another epoch there, delete its file. Otherwise the next start would take the
+    // replica's new entries for a continuation of the indexed ones.
     if ((index.epochAt(last.seq) ?? last.epoch) !== last.epoch) this.#tryOrReport(() => this.#deleteIndex())
     index.continueAt(last)
   }
@@ -213,7 +214,7 @@ export class RetainedLog {
     this.#deleteNext()
   }
 
-  /** Deletes one file in each iteration of the event loop, because a deletion may block it. */
+  /** Deletes one file in each iteration of the event loop, because a deletion may block the loop. */
   #deleteNext(): void {
     if (this.#isDeleting || this.#toDelete.length === 0) return
     const { files, nextIteration } = this.#options.environment

@@ -16,6 +16,7 @@ interface Span extends RecordLocation {
   bytes: number
 }
 
+/** The estimated size of a record without its payload. */
 const HEADER_BYTES = 32
 
 /** Returns the approximate size of a record in the log. */
@@ -34,7 +35,7 @@ export class UnflushedRecords {
    */
   #member: (RecordLocation & { readonly epoch: Epoch }) | null = null
 
-  /** @param spanBytes - a new span begins when the log has grown by this much, by whichever chain. */
+  /** @param spanBytes - a new span begins when all chains together have appended this much. */
   constructor(spanBytes: number) {
     this.#spanBytes = spanBytes
   }

@@ -11,8 +11,8 @@ const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id'
 const CLONE_FILE = 'clone'
 
 /**
- * Returns an id of what the directory's lock covers: this inode, under this running kernel. So whoever holds
- * the lock knows that every earlier process with the same id has ended. A copy has another id.
+ * Returns an id that is made from the directory's inode and the running kernel, so a copy has another id. The
+ * directory's lock has the same scope. So its holder knows that every earlier process with this id has ended.
  */
 export function directoryCopyId(path: string): string {
   const { dev, ino } = statSync(path, { bigint: true })

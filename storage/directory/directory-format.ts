@@ -24,7 +24,7 @@ export type DirectoryFormat = (typeof READABLE_DIRECTORY_FORMATS)[number]
  * Returns the format that a directory must have before it stores anything of this protocol version. So the
  * previous release starts on a directory until the upgrade is finished, and refuses it from then on.
  *
- * @param present - the format that the directory has. A format never falls.
+ * @param present - the format that the directory has. The result is never lower.
  */
 export const directoryFormatFor = (
   cluster: Pick<ClusterOptions, 'protocolVersion'>,
@@ -38,7 +38,7 @@ const formatSchema = v.object({ format: v.number(), version: v.optional(v.unknow
  * Checks the format's number. Call this before anything in the directory is written, even its lock.
  *
  * @param options.version - the release of this build.
- * @param json - the text of `identity.json` or `node.json`. If it has no number, this function accepts it, and
+ * @param json - the text of `identity.json` or `node.json`. A text without a format number is accepted, and
  * the caller's parser reports the damage.
  * @throws if the directory has an older or a newer format.
  */

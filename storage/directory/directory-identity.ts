@@ -14,7 +14,7 @@ import { directoryFormatFor, READABLE_DIRECTORY_FORMATS } from './directory-form
 
 export const IDENTITY_FILE = 'identity.json'
 
-/** The names that a new directory may have: the lock, an unfinished identity file, and `lost+found`. */
+/** The names that a new directory may contain: the lock, an unfinished identity file, and `lost+found`. */
 const HARMLESS_NAME = /^(lock|identity\.json\..*\.tmp|lost\+found)$/
 
 export const KEEP_DIRECTORY_ADVICE =
@@ -174,7 +174,7 @@ class LockedDataDirectory implements DataDirectory {
 
   async nextIncarnationAsync(): Promise<Incarnation> {
     this.#identity = this.#nextIdentity()
-    // If another change was written meanwhile, this write may have replaced it, and is repeated.
+    // This write may overwrite another change that was written meanwhile. Then write the newest identity.
     let written: Identity | null = null
     while (written !== this.#identity) {
       written = this.#identity

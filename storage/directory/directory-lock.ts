@@ -1,6 +1,6 @@
 // The lock of a data directory is `flock` on the directory itself. The kernel ties it to an open file
-// descriptor. So it holds between containers and while its holder is frozen, it ends with any death of the
-// holder, nobody can delete it, and taking it writes nothing.
+// descriptor. So the lock works across containers, stays while its holder is frozen, and ends when its holder
+// dies. Nobody can delete the lock, and taking it writes nothing.
 //
 // Node.js has no call for `flock`. On macOS and the BSDs, a flag of `open` takes the lock. On Linux the
 // program `flock` takes it on a descriptor that it inherits, and the lock stays when that program has ended.
@@ -59,14 +59,14 @@ export function lockDirectory(directory: string): DirectoryLock {
   }
 }
 
-/** Whether a process holds the lock of a directory. If none does, this one holds it for a moment. */
+/** Whether a process holds the lock of a directory. If none does, the check holds it for a moment. */
 export function isDirectoryLocked(directory: string): boolean {
   const fd = tryLock(directory)
   if (fd !== null) fs.closeSync(fd)
   return fd === null
 }
 
-/** Returns the descriptor that holds the lock, or null if another one holds it. */
+/** Returns the descriptor that holds the lock, or null if the directory is already locked. */
 const tryLock = (directory: string): number | null =>
   process.platform === 'linux' ? lockOnLinux(directory) : lockOnBsd(directory)
 

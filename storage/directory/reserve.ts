@@ -4,7 +4,8 @@
  */
 
 const MIB = 1024 * 1024
-export const RESERVE_BYTES_MAX = 1024 * 1024 * 1024
+const SIXTEENTH_BYTES_MIN = 64 * 1024
+export const RESERVE_BYTES_MAX = 1024 * MIB
 
 /** The folder of old log segments in a server's data directory. It is deleted when its room is needed. */
 export const RETAINED_LOG_FOLDER = 'wal-retained'
@@ -15,13 +16,13 @@ export const reserveBytesForDisk = (totalBytes: number): number =>
 
 /** Divides the reserve among its uses. The shares are proportional, so that they also fit on a small disk. */
 export function reserveShares(reserveBytes: number) {
-  const sixteenth = Math.max(64 * 1024, Math.floor(reserveBytes / 16))
+  const sixteenth = Math.max(SIXTEENTH_BYTES_MIN, Math.floor(reserveBytes / 16))
   return {
     /** One file of a log, at a data server and at a coordinator. */
     segmentBytes: sixteenth,
     /** The keys and values of one batch of a store. */
     batchBytes: Math.floor(sixteenth / 2),
-    /** The pages that one batch of a store rewrites. It needs free ones for them, even if it only deletes. */
+    /** The pages that one batch of a store rewrites. Each needs a free page, even for a deletion. */
     batchPageBytes: sixteenth,
     /** The changes that wait in memory to be written to the stores, for all chains together. */
     overlayBytes: 3 * sixteenth,
@@ -30,8 +31,8 @@ export function reserveShares(reserveBytes: number) {
 
 /**
  * Returns the most bytes of old log segments to keep. It is the smaller of two limits:
- * - The size of the stores, because a longer log takes longer to send than they do. This limit is at least
- *   one reserve and at most 16.
+ * - The size of the stores, because sending a longer log is slower than sending the stores. This limit is at
+ *   least one reserve and at most 16 reserves.
  * - Half of the free space beyond two reserves. The other half stays free, because a deletion takes time.
  *
  * @param disk.freeBytes - includes the segments that are kept now.
@@ -45,8 +46,8 @@ export function retainedLogBytesMax(
 }
 
 /**
- * Whether an error, or one of its causes, says that the disk had no room. The words are those of Node.js and
- * of the C library, which LMDB passes on. The store reports a full disk in the same words.
+ * Whether an error, or one of its causes, says that the disk had no room. It matches the message,
+ * because LMDB passes on the C library's text. Node.js and the store report a full disk in the same words.
  */
 export const isOutOfSpaceError = (error: unknown): boolean =>
   error instanceof Error && (/ENOSPC|no space left/i.test(error.message) || isOutOfSpaceError(error.cause))

@@ -9,7 +9,8 @@ import { diskSpaceAt, lacksInodes } from '../files/disk-space.ts'
 import { isOutOfSpaceError } from './reserve.ts'
 
 const POLL_EVERY_MS = 1000
-const NO_INODES = 'the disk has too few free inodes: waiting until other files are deleted (see `df -i`)'
+const NO_INODES_MESSAGE =
+  'the disk has too few free inodes: waiting until other files are deleted (see `df -i`)'
 
 /** A start has found the disk full, and has closed all that it had opened. So it can be tried again. */
 export class NoRoomToStartError extends Error {}
@@ -25,13 +26,13 @@ interface RestartOptions<Running> {
   readonly logger: Logger
   /** @param onFailure - must be called when a write to the disk has failed. */
   readonly start: (onFailure: (error: Error) => void) => Promise<Running>
-  /** Gets any error of a restart but a `NoRoomToStartError`. It must end the process. */
+  /** Called with any error of a restart, except a `NoRoomToStartError`. It must end the process. */
   readonly onFatal: (error: unknown) => void
 }
 
-/** Every start creates files. Without inodes it would fail, and its supervisor would soon give up. */
+/** Waits for free inodes. Without them every start would fail, and the service manager would give up. */
 export async function waitForInodes({ path, logger }: { path: string; logger: Logger }): Promise<void> {
-  if (lacksInodes(path)) logger.error(NO_INODES)
+  if (lacksInodes(path)) logger.error(NO_INODES_MESSAGE)
   while (lacksInodes(path)) await sleep(POLL_EVERY_MS)
 }
 
@@ -65,7 +66,7 @@ export class RestartWithRoom<Running extends { stop(): Promise<void> }> {
   async #restart(): Promise<void> {
     const { path, logger } = this.#options
     for (;;) {
-      if (lacksInodes(path)) logger.error(NO_INODES)
+      if (lacksInodes(path)) logger.error(NO_INODES_MESSAGE)
       // Between two tries, only this timer keeps the process alive.
       do await sleep(POLL_EVERY_MS)
       while (!this.#isStopped && !this.#hasRoom)

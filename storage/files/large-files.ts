@@ -1,5 +1,5 @@
 /**
- * Deletes large files without holding the event loop. A file system frees the blocks of a file when the last
+ * Deletes large files without blocking the event loop. A file system frees the blocks of a file when the last
  * name and the last descriptor are gone, and that takes seconds for each gigabyte. So a descriptor is kept
  * while the name is deleted, and the blocks are freed through it in the background. If the process ends
  * first, the kernel frees the rest.

@@ -41,9 +41,9 @@ export const nodeStorage: StorageEnvironment = {
 
 /** Creates a directory and its missing parents, so that they survive a power cut. */
 export function createDirectoryDurably(path: string, mode?: number): void {
-  const first = fs.mkdirSync(resolve(path), { recursive: true, mode })
-  if (first === undefined) return
-  for (let created = resolve(path); created.length >= first.length; created = dirname(created))
+  const firstCreated = fs.mkdirSync(resolve(path), { recursive: true, mode })
+  if (firstCreated === undefined) return
+  for (let created = resolve(path); created.length >= firstCreated.length; created = dirname(created))
     syncPath(nodeFiles, dirname(created))
 }
 

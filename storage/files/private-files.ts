@@ -54,10 +54,10 @@ function restrict(path: string, stat: (path: string) => fs.Stats): Error[] {
       return undefined
     }
   }
-  const found = attempt(() => stat(path))
-  if (found === undefined || !(found.isDirectory() || found.isFile())) return errors
-  if ((found.mode & GROUP_AND_OTHERS_MODE) !== 0) attempt(() => fs.chmodSync(path, found.mode & 0o700))
-  if (!found.isDirectory()) return errors
+  const stats = attempt(() => stat(path))
+  if (stats === undefined || !(stats.isDirectory() || stats.isFile())) return errors
+  if ((stats.mode & GROUP_AND_OTHERS_MODE) !== 0) attempt(() => fs.chmodSync(path, stats.mode & 0o700))
+  if (!stats.isDirectory()) return errors
   const names = attempt(() => fs.readdirSync(path)) ?? []
   for (const name of names) errors.push(...restrict(join(path, name), fs.lstatSync))
   return errors

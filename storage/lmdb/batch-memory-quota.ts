@@ -1,6 +1,6 @@
 /**
  * Shares the memory for batches among the stores of a process. Sizes here are fractions of a *full batch*,
- * which is the batch of a store that is alone.
+ * which is the batch that a store gets if the process has no other store.
  *
  * A batch costs memory twice. Its changes wait in an overlay, until they are written. And LMDB keeps the
  * buffers of the pages that a file's largest transaction has changed, until that file is closed. So both the
@@ -25,13 +25,13 @@ export class BatchMemoryQuota {
   readonly #quotas: Set<BatchMemoryQuota>
   /** The size of the batch that the store is collecting. */
   #size = 0
-  /** The size up to which the batch may grow before the other stores are looked at again. */
+  /** The size up to which the batch may grow before the limit is computed again. */
   #grantedSize = 0
   #lastSize = 0
   #lastAtMs = 0
   #largestSize = 0
 
-  /** @param quotas - the quotas of all open stores. This one is a member until it is closed. */
+  /** @param quotas - the quotas of all open stores. This quota is in the set until it is closed. */
   constructor(quotas: Set<BatchMemoryQuota>) {
     this.#quotas = quotas.add(this)
   }
@@ -67,7 +67,7 @@ export class BatchMemoryQuota {
   onSealed(): void {
     this.#lastSize = this.#size
     this.#lastAtMs = performance.now()
-    // One large entry can take a batch far beyond its limit. That must not count as a right to this size.
+    // One large entry can take a batch far beyond its limit. That must not raise the limit of later batches.
     this.#largestSize = Math.max(this.#largestSize, Math.min(this.#size, this.#grantedSize))
     this.#size = this.#grantedSize = 0
   }

@@ -57,7 +57,7 @@ type Range = Omit<RangeOptions, 'start' | 'end' | 'transaction'> &
  */
 const ZERO_COPY_ENCODER = { encode: (bytes: Uint8Array) => bytes, decode: (bytes: Uint8Array) => bytes }
 
-/** A page holds fewer rows than this. */
+/** The number of rows that `readAround` reads on each side of a key. A page holds fewer. */
 const ROWS_AROUND = 256
 
 /** After this many absent keys in a row, `get` expects the next key to be absent, too. */
@@ -111,7 +111,7 @@ export class CheckedDatabase {
   /** Returns the value of a `StoredRow`, or undefined if the key is certainly absent. */
   get(key: PhysicalKey): Buffer | undefined {
     const isInLastGap = this.#lastGap !== null && isInGap(key, this.#lastGap)
-    // The check of a gap proves by itself that a key is absent. If it comes first, it saves one search of three.
+    // Checking the gap alone proves that a key is absent. Doing that first saves one of three searches.
     if (this.#absentStreak >= ABSENT_STREAK_MIN && !isInLastGap) {
       this.#lastKeys?.note(this.#databaseIndex, key)
       if (this.#isAbsent(key)) return undefined
@@ -179,7 +179,7 @@ export class CheckedDatabase {
     }
   }
 
-  /** Returns false if a cursor finds the key. Otherwise it checks the rows on both sides. */
+  /** Whether a cursor finds no row with this key. If so, the rows on both sides of the key are checked. */
   #isAbsent(key: PhysicalKey): boolean {
     const after = this.#firstKey(key, 'forward')
     if (after === key) return false
@@ -205,7 +205,7 @@ export class CheckedDatabase {
     if (!isLast) throw new DamagedRowError(`some rows of the table "${this.name}" cannot be reached`)
   }
 
-  /** Returns the checked key of the first row of a range. Without `start`, it begins at the edge. */
+  /** Returns the checked key of the first row from `start`, or from the table's edge without `start`. */
   #firstKey(
     start: PhysicalKey | undefined,
     direction: 'forward' | 'backward',
@@ -229,7 +229,7 @@ export class CheckedDatabase {
     }
   }
 
-  /** An edge must be given as undefined. If it is left out, the library puts in a key of its own. */
+  /** An open `start` or `end` must be undefined. If it is left out, the library uses its own key. */
   #range(range: Range): Iterable<StoredRow> {
     return this.#database.getRange(range as RangeOptions)
   }

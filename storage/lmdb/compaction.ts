@@ -38,7 +38,7 @@ export interface StoreCompactionHooks {
   /** Called before each step. It may throw to abandon the compaction. */
   beforeStep(step: CompactionProgress): void
   /**
-   * Makes the store read from the copy, which now has the name of its file.
+   * Makes the store read from the copy, which has now replaced the store's file.
    *
    * @param oldFd - a descriptor of the replaced file. The store must pass it to `closeReplacedFile`.
    */
@@ -51,7 +51,7 @@ export interface StoreCompactionHooks {
 
 /** After each step, the compaction pauses for as long as the step took, but at most for this long. */
 const PAUSE_MS_MAX = 100
-/** LMDB reads the first pages of a file when it closes it. */
+/** A replaced file is truncated to this size, because LMDB reads the first pages when it closes a file. */
 const KEPT_BYTES = 64 * 1024
 
 const copyPathOf = (path: string): string => join(path, 'compacting')
@@ -62,11 +62,11 @@ export const deleteUnfinishedCompactionCopy = (path: string): void => removePath
 /**
  * @throws if the compaction is abandoned or fails. The store then keeps its file, and the copy is deleted.
  */
-export async function compactFile(store: StoreCompactionHooks): Promise<void> {
-  const { path, stepBytes } = store
+export async function compactFile(hooks: StoreCompactionHooks): Promise<void> {
+  const { path, stepBytes } = hooks
   const file = buildLmdbOpenOptions(path)
   const copyPath = copyPathOf(path)
-  store.beforeStep({ share: 0, copiedBytes: 0 })
+  hooks.beforeStep({ share: 0, copiedBytes: 0 })
   try {
     removePath(copyPath)
     await runInWriterThread(async () => {
@@ -78,13 +78,13 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
       const progress = await runInWriterThread(async () => ({ type: 'copy', file }))
       for (const { database, key } of progress?.damaged ?? []) {
         const error = damagedValueErrorAt(SUB_DATABASE_NAMES[database] ?? 'state', key)
-        if (error !== null) store.onDamage(error)
+        if (error !== null) hooks.onDamage(error)
       }
-      store.beforeStep({ share: progress?.share ?? 0, copiedBytes: storeFileBytes(copyPath) })
+      hooks.beforeStep({ share: progress?.share ?? 0, copiedBytes: storeFileBytes(copyPath) })
       if (progress?.isComplete) break
       await sleep(Math.min(performance.now() - begunMs, PAUSE_MS_MAX))
     }
-    await withExclusiveWriter((run) => replaceFile(store, run))
+    await withExclusiveWriter((run) => replaceFile(hooks, run))
   } catch (cause) {
     throw isDiskFull(path) ? new Error('the disk is full. Make room', { cause }) : cause
   } finally {
@@ -99,8 +99,8 @@ export async function compactFile(store: StoreCompactionHooks): Promise<void> {
  * The lock file is replaced, too. The library recognizes a file that this process has open by the inode of
  * its lock file. With the old lock file, it would answer a later `open` with the old data.
  */
-async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): Promise<void> {
-  const { path } = store
+async function replaceFile(hooks: StoreCompactionHooks, run: WriterJobRunner): Promise<void> {
+  const { path } = hooks
   const file = buildLmdbOpenOptions(path)
   const copyPath = copyPathOf(path)
   await run({ type: 'copy', file }) // throws if the copy has missed a batch since the last step
@@ -122,17 +122,17 @@ async function replaceFile(store: StoreCompactionHooks, run: WriterJobRunner): P
     await syncPathAsync(nodeFiles, path)
   } catch (error) {
     // A power cut may bring the old file back. So it stays whole, and no later batch may count as durable.
-    store.onBroken(asError(error))
+    hooks.onBroken(asError(error))
     fs.closeSync(oldFd)
     await copy.close()
     throw error
   }
-  store.adopt(copy, oldFd)
+  hooks.adopt(copy, oldFd)
 }
 
 /**
- * Closes a replaced file that nobody reads any more. It is truncated first, in the background. Otherwise closing it
- * would unmap all its pages at once, on the event loop.
+ * Closes a replaced file that nobody reads any more. It is truncated first, in the background. Otherwise
+ * closing it would unmap all its pages at once, on the event loop.
  *
  * @param mayWait - false once the store is being closed, which must not wait for the disk to free a large
  * file.

@@ -4,7 +4,7 @@
  * read with `O_DIRECT`, and compared with ordinary reads. No page is parsed.
  *
  * A page that differs is written again from the cache. That repairs any kind of page, and moves nothing over
- * the network. If the cached page was the wrong one, the checksums of its rows show that, as they did before.
+ * the network. If the cached page was the wrong one, the checksums of its rows still show that.
  */
 import fs from 'node:fs'
 import type { FileHandle } from 'node:fs/promises'
@@ -121,7 +121,7 @@ export class FileDeviceScrub implements DeviceScrub {
     }
   }
 
-  /** If this fails, a restart only repeats more of the pass. */
+  /** Saves the progress. If this fails, a restart only repeats more of the pass. */
   async #save(): Promise<void> {
     this.#savedAtMs = performance.now()
     await writeJsonAtomicallyAsync(nodeStorage, join(this.#path, STATE_FILE), this.#state).catch(() => {})
@@ -156,7 +156,7 @@ declare const WebAssembly: { Memory: new (pages: { initial: number }) => { buffe
 const WASM_PAGE_BYTES = 65_536
 let memory: Buffer | undefined
 
-/** `O_DIRECT` needs a buffer that begins at a page. In JavaScript, only WebAssembly's memory does. */
+/** `O_DIRECT` needs a page-aligned buffer. In JavaScript, only WebAssembly's memory is aligned like that. */
 function alignedMemory(): Buffer | null {
   try {
     memory ??= Buffer.from(new WebAssembly.Memory({ initial: (2 * STEP_BYTES) / WASM_PAGE_BYTES }).buffer)
@@ -167,7 +167,7 @@ function alignedMemory(): Buffer | null {
 }
 
 /**
- * Compares one part of the file, and repairs it.
+ * Compares one part of the file on the device with the page cache, and repairs the pages that differ.
  *
  * @returns null if the file cannot be read directly here.
  * @throws {DamagedRowError} if a page cannot be repaired.
@@ -178,7 +178,7 @@ async function scrubStep(path: string, at: number): Promise<{ rewritten: number;
   if (buffer === null || fs.constants.O_DIRECT === undefined) return null
   try {
     const suspects = await withFile(path, buffer, (file) => file.differingPages(at, STEP_BYTES))
-    // A batch may have written a page between the two reads. So they are repeated while none runs.
+    // A batch may have written a page between the two reads. So both are repeated while no batch runs.
     const repair = () => withFile(path, buffer, (file) => file.repair(suspects))
     const rewritten = suspects.length === 0 ? 0 : await withExclusiveWriter(repair)
     return { rewritten, tookMs: performance.now() - begunMs }
@@ -229,8 +229,8 @@ class ComparedFile {
   }
 
   /**
-   * Writes those pages again that still differ. No batch may run meanwhile.
-   * @returns their number.
+   * Rewrites the pages that still differ. No batch may run meanwhile.
+   * @returns the number of rewritten pages.
    */
   async repair(offsets: readonly number[]): Promise<number> {
     const rewritten: number[] = []

@@ -14,7 +14,7 @@ export class Doorkeeper {
   readonly #bits = new Uint8Array(2 ** HASH_BITS / 8)
   #keyCount = 0
 
-  /** Notes a read of a key. @returns whether the key seems to have been read recently. */
+  /** Notes a read of a key, and returns whether the key seems to have been read recently. */
   noteRead(key: Key): boolean {
     const hash = hashKey(key)
     const index = hash >>> 3

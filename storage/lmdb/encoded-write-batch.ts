@@ -22,7 +22,7 @@ const CHUNK_BYTES = 256 * 1024
 /** The offsets of the fields in the header of an encoded write, after its first byte. */
 export const WRITE_HEADER_OFFSETS = { keyBytes: 1, valueBytes: 3 } as const
 export const WRITE_HEADER_BYTES = 7
-/** The length of the value that marks a write as a removal. */
+/** The value length that stands for a removal. */
 const REMOVAL = -1
 /**
  * A flag in the first byte of an encoded write. The other bits hold the number of the database. The flag says
@@ -55,7 +55,7 @@ export class EncodedWriteBatch {
     this.reserve(database, key, value.length).set(value)
   }
 
-  /** Adds a put. @returns the bytes that the caller must fill with the value. */
+  /** Adds a put, and returns the bytes that the caller must fill with the value. */
   reserve(database: SubDatabaseName, key: PhysicalKey, valueBytes: number): Buffer {
     this.#add(SUB_DATABASE_NAMES.indexOf(database), key, PAYLOAD_OFFSET + valueBytes)
     return this.#chunk.subarray(this.#usedBytes - valueBytes, this.#usedBytes)

@@ -1,6 +1,6 @@
 /**
- * Copies a store's file row by row into a new one, while batches are still written. The writer thread does
- * both, in turns. A *cursor* divides the rows:
+ * Copies a store's file row by row into a new one, while batches are still written. The writer thread
+ * alternates between the two jobs. A *cursor* divides the rows:
  *
  * - The copy has exactly the rows up to the cursor. A batch that changes such a row changes it in both files.
  * - A row after the cursor is copied later, as it is then.
@@ -57,15 +57,16 @@ export interface IncrementalFileCopy {
    */
   step(onRow: (database: number, key: Buffer) => void): CopyProgress
   /**
-   * Repeats a batch that the source has committed. A failure is kept for `step`, because the store is unharmed.
+   * Repeats a batch that the source has committed. It never throws, because a failed copy does not harm the
+   * store. The next `step` throws the error.
    */
   follow(changes: readonly RowChange[], clears: boolean): void
 }
 
-/** A step also copies this many times what batches have added since the last one, so the copy catches up. */
+/** To catch up, a step also copies this multiple of the bytes that batches have added since the last step. */
 const CATCH_UP_FACTOR = 2
 /** The most that one step copies, as a multiple of `stepBytes`. */
-const STEPS_AT_ONCE_MAX = 16
+const STEP_FACTOR_MAX = 16
 
 /** Begins a copy into an empty file. */
 export function beginFileCopy(
@@ -137,7 +138,7 @@ export function beginFileCopy(
     let rows: RowChange[]
     const damaged: DamagedRow[] = []
     try {
-      const bytesMax = Math.min(stepBytes + CATCH_UP_FACTOR * addedBytes, STEPS_AT_ONCE_MAX * stepBytes)
+      const bytesMax = Math.min(stepBytes + CATCH_UP_FACTOR * addedBytes, STEP_FACTOR_MAX * stepBytes)
       rows = nextRows(bytesMax, onRow, damaged)
     } catch (error) {
       source.root.resetReadTxn()
@@ -146,11 +147,11 @@ export function beginFileCopy(
     addedBytes = 0
     const sourceRowCount = rowCountOf(source)
     if (rows.length > 0) write(rows, { clears: false, append: true })
-    const copied = rowCountOf(target)
+    const copiedRowCount = rowCountOf(target)
     const isComplete = cursor.database === source.databases.length
-    if (isComplete && copied !== sourceRowCount)
-      throw new DamagedRowError(`a copy of the store has ${copied} rows instead of ${sourceRowCount}`)
-    return { share: copied / Math.max(sourceRowCount, 1), isComplete, damaged }
+    if (isComplete && copiedRowCount !== sourceRowCount)
+      throw new DamagedRowError(`a copy of the store has ${copiedRowCount} rows instead of ${sourceRowCount}`)
+    return { share: copiedRowCount / Math.max(sourceRowCount, 1), isComplete, damaged }
   }
 
   function follow(changes: readonly RowChange[], clears: boolean): void {

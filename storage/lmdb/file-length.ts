@@ -3,8 +3,7 @@
  *
  * A short file alone proves nothing: LMDB does not write free pages at the end. So the file is padded after
  * each batch. The header describes the last two transactions, and the sync of the newer one has made the
- * padding of the older one durable. Therefore only the newer one can reach beyond a sound file, after a
- * crash.
+ * padding of the older one durable. So after a crash, a sound file can lack only pages of the newer one.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -19,8 +18,8 @@ const PAGE_NUMBER_BYTES = 6
  * Tells whether a store's file is as long as its header says.
  * - `whole`: it is, or it has no header yet, and so no rows.
  * - `unpadded`: the file lacks only pages of its last transaction, which may be free ones.
- * - `cut-short`: it lacks more, or its header is wrong. A sound file of release 0.3.0 may look like this,
- * too.
+ * - `cut-short`: it lacks more, or its header is wrong. A sound file that release 0.3.0 has written may
+ *   look like this, too.
  */
 export function checkFileLength(path: string): 'whole' | 'unpadded' | 'cut-short' {
   const fileBytes = storeFileBytes(path)
@@ -32,9 +31,9 @@ export function checkFileLength(path: string): 'whole' | 'unpadded' | 'cut-short
 }
 
 /**
- * Makes a file as long as its header says, which takes no space. Nothing may write to it meanwhile.
+ * Makes a file as long as its header says. The padding takes no disk space. Nothing may write meanwhile.
  *
- * @returns whether it was shorter.
+ * @returns whether the file was shorter.
  */
 export function padToLastPage(path: string): boolean {
   const fileBytes = storeFileBytes(path)
@@ -49,11 +48,11 @@ export function padToLastPage(path: string): boolean {
 /** Returns the length of the file after each of its last two transactions, or null if the header is wrong. */
 function lengthsInHeader(path: string): number[] | null {
   const header = Buffer.alloc(HEADER_BYTES)
-  const file = fs.openSync(join(path, DATA_FILE), 'r')
+  const fd = fs.openSync(join(path, DATA_FILE), 'r')
   try {
-    fs.readSync(file, header)
+    fs.readSync(fd, header)
   } finally {
-    fs.closeSync(file)
+    fs.closeSync(fd)
   }
   const pages = [0, PAGE_BYTES]
   if (pages.some((page) => header.readUInt32LE(page + META_PAGE.magicAt) !== META_PAGE.magic)) return null

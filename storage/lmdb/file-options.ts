@@ -61,7 +61,7 @@ export function prepareStoreDirectory(path: string): void {
 export const storeFileInode = (path: string): bigint | null =>
   fs.statSync(join(path, DATA_FILE), { bigint: true, throwIfNoEntry: false })?.ino ?? null
 
-/** The codes of LMDB's errors for a file that makes no sense, from `lmdb.h`. */
+/** The codes of LMDB's errors for a corrupt file, from `lmdb.h`. */
 const DAMAGE_CODES = Object.values({
   MDB_PAGE_NOTFOUND: -30797,
   MDB_CORRUPTED: -30796,
@@ -81,7 +81,7 @@ export const isDamageErrorCode = (code: unknown): boolean => DAMAGE_CODES.includ
 /**
  * Creates a store's directory and the folder of all stores, unless they exist.
  *
- * @throws `ENOENT` if the data directory is gone. It must not come back without its identity and its lock.
+ * @throws `ENOENT` if the data directory is gone. It must not be created anew without its identity and lock.
  */
 export function createStoreDirectory(path: string): void {
   for (const folder of [dirname(path), path]) if (!fs.existsSync(folder)) fs.mkdirSync(folder)

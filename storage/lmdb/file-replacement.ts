@@ -14,7 +14,7 @@ import { removePath } from '../files/large-files.ts'
 import { nodeFiles, nodeStorage } from '../files/node-storage.ts'
 import { createStoreDirectory, DATA_FILE, LOCK_FILE, storeFileBytes } from './file-options.ts'
 
-/** Holds the folder for the old file, relative to the store's. It is empty if that file is to be deleted. */
+/** The order names the folder for the old file, relative to the store's. An empty order deletes that file. */
 const ORDER_FILE = 'replace'
 
 /** @param startOver - makes the chain's store carry out the order, if that store is open. */

@@ -33,7 +33,7 @@ const ABSENT_VERSION = -1
  * reserve, so that a full disk can be backed up. A larger file must leave `spare` free, or the snapshot
  * fails.
  */
-const RESERVES = { freelyUsed: 1 / 16, spare: 3 / 2 }
+const RESERVE_FACTORS = { freelyUsed: 1 / 16, spare: 3 / 2 }
 
 let snapshotCount = 0
 
@@ -48,7 +48,8 @@ export function deleteSnapshotFiles(path: string): void {
 export class FileSnapshot {
   readonly #storePath: string
   readonly #reader: () => StoreReader
-  readonly #options
+  /** The options with which the second file is opened. */
+  readonly #openOptions
   /** The writer thread reports a problem in this shared number (see `readSnapshotProblem`). */
   readonly #state = new Int32Array(new SharedArrayBuffer(4))
   /** Null until the second file is open. No later batch is written before that. */
@@ -68,14 +69,14 @@ export class FileSnapshot {
     const path = join(storePath, `${FOLDER_PREFIX}${++snapshotCount}`)
     this.#storePath = storePath
     this.#reader = reader
-    this.#options = { ...buildLmdbOpenOptions(path), noSync: true }
+    this.#openOptions = { ...buildLmdbOpenOptions(path), noSync: true }
     this.#opening = this.#open().catch((error: unknown) => {
       this.#failure = `the old values of changed keys cannot be kept: ${asError(error).message}`
     })
   }
 
   #open(): Promise<void> {
-    const target = this.#options
+    const target = this.#openOptions
     return withExclusiveWriter(async (run) => {
       if (this.#closing !== null) return
       prepareStoreDirectory(target.path)
@@ -86,8 +87,8 @@ export class FileSnapshot {
         path: target.path,
         databases: KEPT_DATABASES.map((name) => SUB_DATABASE_NAMES.indexOf(name)),
         absentRow,
-        freelyUsedBytes: RESERVES.freelyUsed * reserveBytes,
-        spareBytes: RESERVES.spare * reserveBytes,
+        freelyUsedBytes: RESERVE_FACTORS.freelyUsed * reserveBytes,
+        spareBytes: RESERVE_FACTORS.spare * reserveBytes,
         state: this.#state,
       }
       await run({ type: 'begin-snapshot', file: buildLmdbOpenOptions(this.#storePath), target, options })
@@ -102,8 +103,9 @@ export class FileSnapshot {
   }
 
   /**
-   * Yields the rows from `start` on, also those of `isAbsentItem`. So a reader can pause among any number of
-   * new keys. The caller must end the iteration before it returns to the event loop.
+   * Yields the rows from `start` on. Each key that was created later also has a row (see `isAbsentItem`),
+   * so that the caller can pause among many such keys. The caller must close the generator before it returns
+   * to the event loop.
    */
   *from(start: Key): Generator<StoredRow, void> {
     const { root, items } = this.#reader()
@@ -128,20 +130,24 @@ export class FileSnapshot {
   close(): Promise<void> {
     this.#closing ??= this.#opening
       .then(async () => {
-        await runInWriterThread(async () => ({ type: 'drop-snapshot', file: this.#options }))
+        await runInWriterThread(async () => ({ type: 'drop-snapshot', file: this.#openOptions }))
         await this.#root?.close()
-        removePath(this.#options.path)
+        removePath(this.#openOptions.path)
       })
       .catch(() => {}) // the next start deletes what is left
     return this.#closing
   }
 }
 
-/** Merges two ranges. Both use the same memory for their values, so a row that has to wait is copied. */
+/**
+ * Merges two ranges, and prefers the old row of a key. Both ranges use the same memory for their values, so a
+ * row that has to wait is copied.
+ */
 function* withOldRows(
   present: Generator<StoredRow, void>,
   old: Generator<StoredRow, void>,
 ): Generator<StoredRow, void> {
+  // The library overrides `length` for each row, so `subarray` takes only this row's part of the buffer.
   const copy = ({ key, value }: StoredRow) => ({ key, value: Buffer.from(value.subarray(0, value.length)) })
   const nextOld = () => {
     const next = old.next()

@@ -18,7 +18,7 @@ const slab = new SlabAllocator()
  * Caches items that were recently read from LMDB, where a lookup and copy take five times as long. There are
  * two generations. When the young one is full, the old one is dropped. So items that are read often stay, and
  * nothing has to be sorted by age. The caches of all stores change generations together, so a store that is
- * read much gets the memory that the others do not use.
+ * read often gets the memory that the others do not use.
  */
 export class ItemReadCache {
   #young = new Map<Key, VersionedValue>()
@@ -88,7 +88,7 @@ export class ItemReadCache {
   }
 }
 
-/** Copies a small value, which would otherwise keep the uncached values in its buffer from being collected. */
+/** Copies a value that shares its buffer. Otherwise the cache would keep the whole buffer in memory. */
 function copyToKeep(item: VersionedValue): VersionedValue {
   if (item.value.length === item.value.buffer.byteLength) return item
   const value = slab.allocate(item.value.length)

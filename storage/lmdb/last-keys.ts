@@ -3,8 +3,8 @@
  * crashed the process. Each note costs a system call. So a store notes keys only while its directory has the
  * file for them, which the launcher creates when the server seems to be in a crash loop.
  *
- * The file has a slot for each sub-database, first for the main thread and then for the writer thread. A slot
- * holds the length of its last key plus one (2 bytes), and that key. It is never synced.
+ * The file has a slot for each table, first for the main thread and then for the writer thread. A slot holds
+ * the length of its last key plus one (2 bytes), and that key. The file is never synced.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
@@ -25,7 +25,7 @@ const KEY_BYTES_MAX = 1977
 /** After this many notes, the main thread checks whether the file still exists. */
 const CHECK_EVERY_NOTES = 1024
 
-/** Makes a store note its keys from when it is opened next. */
+/** Makes a store note its keys, from the next time that it is opened. */
 export const beginNotingKeys = (path: string): void =>
   fs.writeFileSync(join(path, FILE_NAME), Buffer.alloc(SLOT_TABLES.length * SLOT_BYTES))
 
@@ -90,10 +90,10 @@ export class LastKeys {
     this.#writer = createKeyWriter(path)
   }
 
-  /** @param database - an index in `SUB_DATABASE_NAMES`. */
-  note(database: number, key: PhysicalKey): void {
+  /** @param tableIndex - an index in `SUB_DATABASE_NAMES`. */
+  note(tableIndex: number, key: PhysicalKey): void {
     if (this.#writer === null) return
-    this.#writer.write(database, Buffer.from(key, 'latin1'))
+    this.#writer.write(tableIndex, Buffer.from(key, 'latin1'))
     if (++this.#count % CHECK_EVERY_NOTES === 0 && !fs.existsSync(this.#file)) this.close()
   }
 

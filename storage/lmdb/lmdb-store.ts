@@ -38,7 +38,6 @@ import {
   asMillis,
   asSeq,
   EMPTY_LOG_POSITION,
-  type Epoch,
   type Key,
   type LogPosition,
   type Millis,
@@ -84,11 +83,8 @@ const HIDDEN_ROW: ItemHeader = { ...DAMAGED_ROW, isHidden: true }
 export interface LmdbStoreOptions {
   /** A directory for this store alone, used by one process. It is created if absent. */
   readonly path: string
-  /**
-   * Called when the store is on the disk up to the position `applied`, so that the write-ahead log before it
-   * is no longer needed. `memberEpoch` is the stored last epoch in which the replica was a member.
-   */
-  readonly onFlushed?: (applied: LogPosition, memberEpoch: Epoch) => void
+  /** Called after each batch has reached the disk. */
+  readonly onFlushed?: DurableStoreCallbacks['onFlushed']
   /** Called once if a batch could not be written. Reads continue, but nothing more is written to the disk. */
   readonly onFailure?: (error: Error) => void
   /** Called whenever the store meets damage in its file, except for damage that keeps it from opening. */
@@ -120,11 +116,11 @@ const SLOT_MOVE_BATCH_KEYS = 2048
 const SNAPSHOT_PAGE_ITEMS_MAX = 2048
 const SNAPSHOT_PAGE_BYTES = 128 * 1024
 
-/** Keeps a {@link CleanStore} in LMDB. Use {@link openLmdbStore}. */
+/** A {@link DurableStore} in LMDB. Use {@link openLmdbStore}. */
 export class LmdbStore implements DurableStore {
   readonly #options: LmdbStoreOptions
   #file: StoreFile
-  /** The overlays that will be the first of a file that is not open yet (see `startOver`). */
+  /** The overlays with which a new file begins, until that file is opened (see `startOver`). */
   readonly #firstOverlaysOfNewFile = new Set<Overlay>()
   readonly #sessions = new SessionTable()
   /**
@@ -140,7 +136,7 @@ export class LmdbStore implements DurableStore {
   readonly #readCache = new ItemReadCache((key) => this.#readItem(key))
   readonly #batchLimits: typeof DEFAULT_BATCH_LIMITS
   readonly #memoryQuota: BatchMemoryQuota
-  /** The position in here may be outdated. It changes with every entry, so `meta` copies it in on demand. */
+  /** Its `applied` may be outdated. That changes with every entry, so `meta` updates it on demand. */
   #meta: StoreMeta = EMPTY_STORE_META
   #applied: LogPosition = EMPTY_LOG_POSITION
   #keyCount = 0
@@ -161,7 +157,7 @@ export class LmdbStore implements DurableStore {
   #failure: Error | null = null
   /**
    * Set while damage keeps LMDB from writing to the file. The batches then wait in memory, and the log keeps
-   * their entries. Calling it lets the writing go on.
+   * their entries. Calling this function resumes the writing.
    */
   #resumeWriting: (() => void) | null = null
   /** A function that closes each open snapshot. All must be called before the file is closed. */
@@ -179,8 +175,8 @@ export class LmdbStore implements DurableStore {
       delayMs: options.batchDelayMs ?? DEFAULT_BATCH_LIMITS.delayMs,
     }
     this.#file = new StoreFile(options.path, this.#onDamage)
-    // If there is no file yet, mark the overlay as if the store had just been
-    // cleared. Reads then skip LMDB. The file is created when changes are first written to the disk.
+    // If there is no file yet, mark the overlay as if the store had just been cleared. Reads then skip LMDB.
+    // The file is created when changes are first written to the disk.
     if (this.#file.exists) this.#load(this.#file.readSessions())
     else this.#active.clear()
     this.#memoryQuota = new BatchMemoryQuota(memoryQuotas)
@@ -205,7 +201,7 @@ export class LmdbStore implements DurableStore {
   }
 
   readonly #onDamage = (error: DamagedRowError): void => {
-    // Every read of a closed file fails. Damage in a file that is being replaced is not the new store's.
+    // Every read of a closed file fails. Damage in a file that is being replaced no longer matters.
     if (!this.#closed && this.#firstOverlaysOfNewFile.size === 0)
       this.#options.onDamage?.(error.message, error)
   }
@@ -255,7 +251,7 @@ export class LmdbStore implements DurableStore {
 
   readonly #applier = {
     onRun: (first, count) => {
-      this.#sessions.apply(first, count, this.#onSessionTouched)
+      this.#sessions.apply(first, count, this.#onSessionChanged)
       if (first.copied !== undefined) this.#active.hasCopiedKeys = true
     },
     onWrite: (write, version) => {
@@ -271,11 +267,11 @@ export class LmdbStore implements DurableStore {
 
   /** Schedules a batch even if no key has changed, because the metadata or a session has. */
   #onChanged(): void {
-    this.#active.touch()
+    this.#active.markDirty()
     this.#schedule()
   }
 
-  readonly #onSessionTouched = (session: SessionId): void => {
+  readonly #onSessionChanged = (session: SessionId): void => {
     if (this.#damagedSessions.has(session)) {
       if (this.#sessions.results(session) !== null) return
       this.#damagedSessions.delete(session) // it has expired
@@ -309,7 +305,7 @@ export class LmdbStore implements DurableStore {
 
   repairItem(item: StoredItem): void {
     const { key, version, expiresAtWallMs } = item
-    // The row exists, so no count changes. Its old version is this one, so the expiry index has this time.
+    // The row exists, so no count changes. It had the same version, so the expiry index already has its time.
     const activeItem = this.#active.items.get(key) ?? this.#active.add(key, expiresAtWallMs)
     activeItem.isRepair = true
     this.#readCache.forget(key)
@@ -356,14 +352,14 @@ export class LmdbStore implements DurableStore {
   }
 
   expired(wallMs: Millis, limit: number, from = EXPIRY_INDEX_START): ExpiryIndexEntry[] {
-    const above: Overlay[] = []
-    const isNewest = ({ key }: ExpiryIndexEntry) => !above.some((overlay) => overlay.items.has(key))
+    const newerOverlays: Overlay[] = []
+    const isNewest = ({ key }: ExpiryIndexEntry) => !newerOverlays.some((overlay) => overlay.items.has(key))
     const found: ExpiryIndexEntry[][] = []
     for (const overlay of this.#overlays()) {
       found.push(takeFirstMatching(overlay.due(wallMs, from), limit, isNewest))
-      above.push(overlay)
+      newerOverlays.push(overlay)
     }
-    if (above.at(-1)?.cleared !== true && this.#file.meta?.expiryCount !== 0) {
+    if (newerOverlays.at(-1)?.cleared !== true && this.#file.meta?.expiryCount !== 0) {
       const stored = this.#file.expiries.until(wallMs, from, (key) => {
         if (this.#overlaid(key) === undefined) this.#onDamage(damagedValueError('expiries', key))
       })
@@ -477,11 +473,11 @@ export class LmdbStore implements DurableStore {
    * was cleared, although LMDB may still have the old data.
    */
   #overlaid(key: Key): UnflushedItem | null | undefined {
-    return this.#active.items.get(key) ?? this.#overlaidBelow(key)
+    return this.#active.items.get(key) ?? this.#overlaidInSealed(key)
   }
 
   /** Looks up a key like `#overlaid`, but only in the sealed overlays. */
-  #overlaidBelow(key: Key): UnflushedItem | null | undefined {
+  #overlaidInSealed(key: Key): UnflushedItem | null | undefined {
     if (this.#active.cleared) return null
     for (const { overlay } of this.#sealed) {
       const sealed = overlay.items.get(key)
@@ -496,8 +492,9 @@ export class LmdbStore implements DurableStore {
     return overlaysSinceLastClear([this.#active, ...this.#sealed.map(({ overlay }) => overlay)])
   }
 
-  #headerBelow(key: Key): ItemHeader | null {
-    const overlaid = this.#overlaidBelow(key)
+  /** Returns the header that a key has without the changes of the active overlay. */
+  #olderHeader(key: Key): ItemHeader | null {
+    const overlaid = this.#overlaidInSealed(key)
     if (overlaid === undefined) return this.#readCache.get(key) ?? this.#readHeader(key)
     return overlaid?.isDeleted ? null : overlaid
   }
@@ -517,7 +514,7 @@ export class LmdbStore implements DurableStore {
     const { key } = write
     const isDeletion = write.bytes === null
     const activeItem = this.#active.items.get(key)
-    const stored: ItemHeader | null = activeItem?.isDeleted ? null : (activeItem ?? this.#headerBelow(key))
+    const stored: ItemHeader | null = activeItem?.isDeleted ? null : (activeItem ?? this.#olderHeader(key))
     if (stored === null && isDeletion) return
     if (stored !== null && stored.version > version && source === 'entry') return
     const hadRow = stored !== null && stored.isHidden !== true
@@ -621,8 +618,8 @@ export class LmdbStore implements DurableStore {
   }
 
   /**
-   * Seals the active overlay as a batch for LMDB, together with the current log
-   * position. Later changes go to a new overlay.
+   * Seals the active overlay as a batch for LMDB, together with the current log position. Later changes go to
+   * a new overlay.
    */
   #seal(): void {
     if (this.#timer !== null) clearTimeout(this.#timer)

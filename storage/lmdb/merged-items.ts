@@ -45,7 +45,7 @@ export type RangeReader<Row> = (...range: Parameters<typeof scanOverlaysAndLmdb>
 
 /**
  * Returns the checksums of the items in a range. A large row counts as only one page towards `bytesMax`, so
- * that a range still has dozens of rows.
+ * that a range of large values still has dozens of rows.
  */
 export const checksumsOfOverlaysAndLmdb: RangeReader<RowChecksum> = (overlays, stored, options) => {
   const { after, limit, bytesMax = Infinity } = options
@@ -89,7 +89,7 @@ function* newestVersions(
       }
       const newest = overlaid ?? lmdbRow
       if (newest !== null) yield [smallestKey, newest]
-      // Advance the cursor only now, because that overwrites the memory of the row's value.
+      // Advance LMDB's cursor only now, because that overwrites the memory of the row's value.
       if (stored !== null && lmdbRow?.key === smallestKey) lmdbRow = nextOf(stored)
     }
   } finally {
@@ -99,7 +99,7 @@ function* newestVersions(
 
 const isStoredRow = (version: UnflushedItem | StoredRow): version is StoredRow => 'key' in version
 
-/** Returns null for a deleted key. */
+/** Returns the item that a scan reports for this version, or null if the key was deleted. */
 function itemOf(key: Key, newest: UnflushedItem | StoredRow, keysOnly: boolean): StoredItem | null {
   if (isStoredRow(newest)) return decodeItemRow(newest, keysOnly)
   const { value, version, expiresAtWallMs } = newest

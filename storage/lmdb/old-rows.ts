@@ -42,11 +42,11 @@ export interface OldRowsOptions {
   readonly state: Int32Array<SharedArrayBuffer>
 }
 
-/** No method throws, because the store must go on if its snapshot fails. */
+/** Keeps the old rows of one snapshot. No method throws, because the store must go on after a failure. */
 export interface OldRowsWriter {
   readonly target: RawLmdbFile
   beforeChange(source: RawLmdbFile, database: number, key: Buffer): void
-  /** Must be called before the batch commits. */
+  /** Writes the pending old rows. It must be called before the batch commits. */
   commit(): void
   onCleared(): void
 }

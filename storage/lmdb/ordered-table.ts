@@ -15,7 +15,7 @@ type TableName = 'items' | 'expiries'
 /** Yields the rows of a sub-database from a key on, as they are now or as a snapshot sees them. */
 export type RowSource = (database: CheckedDatabase, start: PhysicalKey) => Generator<StoredRow, void>
 
-const presentRows: RowSource = (database, start) => database.from(start)
+const currentRows: RowSource = (database, start) => database.from(start)
 
 /**
  * A key that is too long for LMDB is split into segments, which form a tree like the directories of a path
@@ -70,8 +70,8 @@ export class OrderedTable {
     return bytesOf(this.#database) + bytesOf(this.#tails)
   }
 
-  /** Yields everything from `start` in byte order. */
-  from(start: string, source = presentRows): Generator<StoredRow, void> {
+  /** Yields all rows in byte order, beginning at the key `start`. */
+  from(start: string, source = currentRows): Generator<StoredRow, void> {
     return this.#rows({ keyPrefix: '', branch: '' }, start, source)
   }
 

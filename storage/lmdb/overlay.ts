@@ -2,10 +2,7 @@ import type { ClientSessionRecord, ExpiryIndexEntry, StoreMeta } from '../../cha
 import { ExpiryIndex } from '../../chain/store/expiry-index.ts'
 import { OrderedKeys } from '../../chain/store/ordered-keys.ts'
 import type { WriteInPlace } from '../../protocol/codec/entry-batch.ts'
-import { asMillis, type Key, type Millis, NO_SEQ, type Seq, type SessionId } from '../../protocol/ids.ts'
-
-/** The expiry time of a key that never expires. */
-const NO_EXPIRY = asMillis(0)
+import { type Key, type Millis, NEVER_EXPIRES, NO_SEQ, type Seq, type SessionId } from '../../protocol/ids.ts'
 
 /**
  * The newest version of a key that has not been written to LMDB yet. Later writes change this object in
@@ -13,17 +10,17 @@ const NO_EXPIRY = asMillis(0)
  */
 export class UnflushedItem {
   version: Seq = NO_SEQ
-  expiresAtWallMs = NO_EXPIRY
+  expiresAtWallMs = NEVER_EXPIRES
   /**
-   * The expiry time of the older version that this item replaces, or 0. It is needed to delete that version's
-   * row from the expiry index. It is null if that version is damaged.
+   * The expiry time of the older version that this item replaces, or `NEVER_EXPIRES`. It is needed to delete
+   * that version's row from the expiry index. It is null if that version is damaged.
    */
   readonly replacedExpiresAtWallMs: Millis | null
   /** Whether this item repairs a row, so that its row in the expiry index is written anew, too. */
   isRepair = false
   /** The length of the value; 0 if the key was deleted. */
   length = 0
-  /** The value is left in the bytes of its batch, at `#from`. Most values are replaced or written unread. */
+  /** The batch that holds the value at `#from`. The value is not copied, because most are never read here. */
   #bytes: Uint8Array | null = null
   #from = 0
 
@@ -49,12 +46,12 @@ export class UnflushedItem {
     this.#from = from
     this.length = to - from
     this.version = version
-    this.expiresAtWallMs = bytes === null ? NO_EXPIRY : expiresAtWallMs
+    this.expiresAtWallMs = bytes === null ? NEVER_EXPIRES : expiresAtWallMs
   }
 
   /**
-   * Copies the value into other bytes, and points to the copy.
-   * @returns its length.
+   * Copies the value into `to`, and uses that copy from now on.
+   * @returns the length of the value.
    */
   moveValue(to: Uint8Array, at: number): number {
     if (this.#bytes === null) return 0
@@ -72,6 +69,7 @@ export interface StoreMetaAfterOverlay extends StoreMeta {
   readonly sessionCount: number
 }
 
+/** The approximate memory of an item without its key and value. */
 const ITEM_OVERHEAD_BYTES = 150
 /** An overlay may keep this many bytes of replaced values, besides twice its own size. */
 const GARBAGE_BYTES = 2 * 1024 * 1024
@@ -131,9 +129,9 @@ export class Overlay {
   }
 
   /**
-   * Notes that the items may point into so many more bytes. One item keeps its whole batch in memory, even if
-   * all other writes of that batch were replaced. So the values are copied out when the batches are mostly
-   * garbage.
+   * Notes that the items may point into another batch of this size. One item keeps its whole batch in memory,
+   * even if all other writes of that batch were replaced. So the values are copied out when the batches are
+   * mostly garbage.
    */
   countBatchBytes(bytes: number): void {
     this.#batchBytes += bytes
@@ -149,7 +147,7 @@ export class Overlay {
    * Marks this overlay as needing a write to LMDB although no key has changed, for example because the
    * store's metadata has.
    */
-  touch(): void {
+  markDirty(): void {
     this.#dirty = true
   }
 
@@ -169,6 +167,7 @@ export class Overlay {
     return this.#keys.from(start)
   }
 
+  /** Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`. */
   due(wallMs: Millis, from: ExpiryIndexEntry): Generator<ExpiryIndexEntry, void> {
     return this.#expiries.until(wallMs, from)
   }

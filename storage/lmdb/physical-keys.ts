@@ -8,7 +8,7 @@
  * segments. So a key is found with one lookup, and keys can be read in order one at a time, however many
  * share a prefix.
  *
- *     items:     A              the key A, which has exactly one segment
+ *     items:     A              the key A, which is exactly one segment long
  *     items:     A, 0           marker
  *     tails:     hash(A), b     the key Ab
  *     tails:     hash(A), c     the key Ac
@@ -55,14 +55,14 @@ export function branchOfSegment(parent: string, segment: string): string {
   return lastHashed.hash
 }
 
+export const ORDERED_NUMBER_BYTES = 8
+
 /** Encodes a number from 0 to 2^53 as eight bytes that sort like the numbers. */
 export function encodeOrderedNumber(value: number): string {
-  const bytes = Buffer.allocUnsafe(8)
+  const bytes = Buffer.allocUnsafe(ORDERED_NUMBER_BYTES)
   bytes.writeDoubleBE(value)
   return bytes.toString('latin1')
 }
-
-export const ORDERED_NUMBER_BYTES = 8
 
 export const decodeOrderedNumber = (key: PhysicalKey) =>
   Buffer.from(key.slice(0, ORDERED_NUMBER_BYTES), 'latin1').readDoubleBE(0)

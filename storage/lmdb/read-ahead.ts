@@ -1,10 +1,10 @@
 /**
- * Decides when a store's file is read ahead. The kernel does not do that for LMDB's memory map
- * (`noReadAhead`). It would read hundreds of KiB around each missing page, and the server would wait for all
- * of them. A flag of the map cannot change while a file grows, so this class reads the whole file into the
- * page cache instead, in the background, if that is worth it:
+ * Decides when a store's file is read ahead. The kernel's own read-ahead is off for LMDB's memory map
+ * (`noReadAhead`), because it reads hundreds of KiB around each missing page while the server waits. That
+ * flag cannot change while the file is open. So this class reads the whole file into the page cache, in the
+ * background, if the file fits into memory:
  * - A small file is read when it is opened.
- * - A larger one is read when a scan, a join, a backup or a compaction needs it from the disk, if it fits.
+ * - A larger one is read when a scan, a join, a backup or a compaction needs it from the disk.
  */
 import { open } from 'node:fs/promises'
 import { totalmem } from 'node:os'
@@ -15,8 +15,8 @@ import { DATA_FILE } from './file-options.ts'
 const SMALL_FILE_BYTES = 256 * 1024 * 1024
 const CHUNK_BYTES = 1024 * 1024
 /**
- * One system call reads this many chunks. Each call waits for the event loop, which a cold join keeps busy.
- * The join would outrun a read-ahead that reads one chunk in each call, and gain nothing from it.
+ * One system call reads this many chunks. Each call waits for the event loop, which is busy during a join.
+ * With one chunk in each call, the join would overtake the read-ahead and gain nothing from it.
  */
 const CHUNKS_AT_ONCE = 64
 /** The files of all stores fit if they need at most this share of the memory that the process may use. */
@@ -57,6 +57,7 @@ export class FileReadAhead {
     const before = this.#pageFaults
     this.#scannedItems = 0
     this.#pageFaults = process.resourceUsage().majorPageFault
+    // `before` is 0 at the first measurement, which has nothing to compare with.
     if (before > 0 && this.#pageFaults - before >= COLD_SCAN.pageFaults) this.begin()
   }
 
@@ -68,7 +69,7 @@ export class FileReadAhead {
     if (nowMs - this.#begunAtMs < REREAD_AFTER_MS) return
     this.#begunAtMs = nowMs
     queue = queue.then(() => {
-      // An error needs no report here. A request that needs the same page meets it, too.
+      // An error needs no report here. A request that needs the same page gets the error, too.
       this.#reading = this.#read().catch(() => {})
       return this.#reading
     })

@@ -5,18 +5,21 @@
  *     row checksum (4)   continues the key checksum over the payload
  *     payload
  *
- * The key has a checksum of its own, so that a damaged value casts no doubt on the order of the rows around
- * it. In a large row, the key checksum also covers the beginning of the payload, where an item has its version
- * and expiry time. So these can be checked without a pass over a large value.
+ * The key has a checksum of its own, so that a row with a damaged value can still be trusted to be in the
+ * right place. In a large row, the key checksum also covers the beginning of the payload, where an item has
+ * its version and expiry time. So these can be checked without a pass over a large value.
  */
 import { crc32 } from 'node:zlib'
 import { FIRST_KEY_BYTE, type PhysicalKey } from './physical-keys.ts'
 
 export const ROW_LAYOUT = { checksumBytes: 8, largeRowBytes: 4096, headBytes: 16 } as const
 export const PAYLOAD_OFFSET = ROW_LAYOUT.checksumBytes
+const KEY_CHECKSUM_OFFSET = 0
+const ROW_CHECKSUM_OFFSET = 4
 
 export const isLargeRow = (row: Buffer): boolean => row.length >= ROW_LAYOUT.largeRowBytes
 
+/** Returns the offset of the bytes that only the row checksum covers. */
 const restOffset = (row: Buffer): number => PAYLOAD_OFFSET + (isLargeRow(row) ? ROW_LAYOUT.headBytes : 0)
 
 /** Computes both checksums of a row from LMDB's own key. `database` is an index in `SUB_DATABASE_NAMES`. */
@@ -30,16 +33,16 @@ function computeChecksums(database: number, key: Uint8Array, row: Buffer): { ofK
 /** Writes the checksums into the first bytes of `row`. */
 export function sealRow(database: number, key: Uint8Array, row: Buffer): void {
   const { ofKey, ofRow } = computeChecksums(database, key, row)
-  row.writeUInt32LE(ofKey, 0)
-  row.writeUInt32LE(ofRow, 4)
+  row.writeUInt32LE(ofKey, KEY_CHECKSUM_OFFSET)
+  row.writeUInt32LE(ofRow, ROW_CHECKSUM_OFFSET)
 }
 
 /** Returns the first part of a row that fails its checksum, or null if the row is sound. */
 export function findDamagedPart(database: number, key: Uint8Array, row: Buffer): 'key' | 'value' | null {
   if (row.length < PAYLOAD_OFFSET) return 'key'
   const { ofKey, ofRow } = computeChecksums(database, key, row)
-  if (ofKey !== row.readUInt32LE(0)) return 'key'
-  return ofRow === row.readUInt32LE(4) ? null : 'value'
+  if (ofKey !== row.readUInt32LE(KEY_CHECKSUM_OFFSET)) return 'key'
+  return ofRow === row.readUInt32LE(ROW_CHECKSUM_OFFSET) ? null : 'value'
 }
 
 /** Returns the checksum of a key alone, with which both checksums of its row begin. */
@@ -52,15 +55,16 @@ export function checksumOfKey(database: number, key: PhysicalKey): number {
 /** Whether a row matches its key checksum. */
 export const hasSoundKey = (database: number, key: PhysicalKey, row: Buffer): boolean =>
   row.length >= PAYLOAD_OFFSET &&
-  crcOfRange(row, PAYLOAD_OFFSET, restOffset(row), checksumOfKey(database, key)) === wordAt(row, 0)
+  crcOfRange(row, PAYLOAD_OFFSET, restOffset(row), checksumOfKey(database, key)) ===
+    wordAt(row, KEY_CHECKSUM_OFFSET)
 
-export const storedRowChecksum = (row: Buffer): number => wordAt(row, 4)
+export const storedRowChecksum = (row: Buffer): number => wordAt(row, ROW_CHECKSUM_OFFSET)
 
 /** Whether a row that has passed `hasSoundKey` matches its row checksum. */
 export const hasSoundPayload = (row: Buffer): boolean =>
-  crcOfRange(row, restOffset(row), row.length, wordAt(row, 0)) === wordAt(row, 4)
+  crcOfRange(row, restOffset(row), row.length, wordAt(row, KEY_CHECKSUM_OFFSET)) === storedRowChecksum(row)
 
-/** A call of zlib costs as much as about this many bytes take in JavaScript. Most rows are shorter. */
+/** From about this length on, a call of zlib is faster than JavaScript. Most rows are shorter. */
 const NATIVE_FROM_BYTES = 256
 
 /** The eight tables of the method "slicing by 8", one after another. */
@@ -78,7 +82,7 @@ const wordAt = (bytes: Buffer, at: number): number =>
 
 let lastViewed: { readonly row: Buffer; readonly view: DataView } | null = null
 
-/** Returns a view that reads whole words of a row. LMDB returns nearly all rows in one buffer, so it is reused. */
+/** Returns a view of a row. The view is cached, because LMDB returns nearly all rows in the same buffer. */
 export function viewOfRow(row: Buffer): DataView {
   // The library overrides `length` for each row, but `byteLength` stays that of the whole buffer.
   if (lastViewed?.row !== row)
@@ -93,7 +97,7 @@ const sliceWord = (word: number, bytesAfter: 0 | 4): number =>
   (TABLES[256 * (bytesAfter + 1) + ((word >>> 16) & 0xff)] as number) ^
   (TABLES[256 * bytesAfter + (word >>> 24)] as number)
 
-/** Computes what zlib's `crc32` does, with signed numbers. */
+/** Computes the same checksum as zlib's `crc32`, but as a signed number. */
 function crcOfRange(bytes: Buffer, from: number, to: number, before: number): number {
   if (to - from >= NATIVE_FROM_BYTES)
     return crc32(new Uint8Array(bytes.buffer, bytes.byteOffset + from, to - from), before >>> 0) | 0

@@ -33,7 +33,7 @@ export function decodeClientSessionRecord(bytes: Uint8Array): ClientSessionRecor
       result: readWriteResult(reader),
     },
   }))
-  // A session without an owner field belongs to the operators.
+  // The owner is stored only if it is a user.
   const owner = reader.done ? NON_USER_SESSION_OWNER : reader.text()
   reader.end()
   return { session, owner, lastSeq, origins }

@@ -1,7 +1,7 @@
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
 import { EXPIRY_INDEX_START } from '../../chain/store/expiry-index.ts'
-import { asMillis, type Key, type Millis, type SessionId } from '../../protocol/ids.ts'
+import { asMillis, type Key, type Millis, NEVER_EXPIRES, type SessionId } from '../../protocol/ids.ts'
 import { asError } from '../../runtime/as-error.ts'
 import type { CompactableFile, CompactionProgress, StoreFileUsage } from '../durable-store.ts'
 import { closeReplacedFile, compactFile, deleteUnfinishedCompactionCopy } from './compaction.ts'
@@ -28,8 +28,6 @@ import { runInWriterThread } from './writer-thread.ts'
 
 /** One iteration of the event loop encodes this many keys, or this many bytes of keys and values. */
 const ENCODED_AT_ONCE = { keys: 256, bytes: 256 * 1024 }
-/** The expiry time of a key that never expires. */
-const NO_EXPIRY = asMillis(0)
 /** One step of a compaction copies this many bytes. The batches of all stores wait for it. */
 const COMPACTION_STEP_BYTES = 2 * 1024 * 1024
 
@@ -55,8 +53,8 @@ export class StoreFile implements CompactableFile {
    * takes several syncs, which would delay the clients of the server's other chains.
    *
    * @param path - a directory for this store alone.
-   * @param onDamage - gets the damage that writes and compactions meet. Reads only throw it.
-   * @throws as `StoreReader` does.
+   * @param onDamage - is called when a write or a compaction finds damage. A read throws the error instead.
+   * @throws the errors of the constructor of `StoreReader`.
    */
   constructor(path: string, onDamage: (error: DamagedRowError) => void) {
     this.#path = path
@@ -103,7 +101,7 @@ export class StoreFile implements CompactableFile {
 
   /**
    * Returns the record of each session, or only its id if the record is damaged.
-   * @throws {DamagedRowError} after it has closed the file.
+   * @throws {DamagedRowError} the sessions cannot be listed. The file is then closed.
    */
   readSessions(): (ClientSessionRecord | SessionId)[] {
     try {
@@ -119,7 +117,7 @@ export class StoreFile implements CompactableFile {
     return this.#reader.checkSessions(range)
   }
 
-  /** @param near - the keys around which rows are read. If null, all rows are checked. */
+  /** Checks the rows around the keys `near`, or all rows if `near` is null. */
   checkRows(near: readonly LastKey[] | null): Iterable<unknown> {
     if (this.#readerIfOpen === null) return []
     return near === null ? this.#readerIfOpen.checkRows(this.#onDamage) : this.#readerIfOpen.readAround(near)
@@ -153,15 +151,15 @@ export class StoreFile implements CompactableFile {
       this.#checkIsOwnFile()
       const writes = new EncodedWriteBatch()
       const clears = batch.overlay.cleared
-      const lostTimes = await this.#findLostExpiryTimes(batch)
-      const addedExpiryRows = await encodeBatch(batch, lostTimes, writes, { isUrgent, onWork })
+      const lostExpiries = await this.#findLostExpiryTimes(batch)
+      const addedExpiryRows = await encodeBatch(batch, lostExpiries, writes, { isUrgent, onWork })
       const keptExpiryRows = clears ? 0 : (meta?.expiryCount ?? 0)
       meta = { ...batch.meta, expiryCount: keptExpiryRows + addedExpiryRows }
       putMeta(meta, writes)
       return { type: 'write', file: buildLmdbOpenOptions(this.#path), clears, chunks: writes.end() }
     })
     padToLastPage(this.#path)
-    // A snapshot that has run out of room gives its space back, also if its reader is slow.
+    // A snapshot that has run out of room gives its space back at once, even if its reader is slow.
     for (const snapshot of this.#snapshots) if (snapshot.problem !== null) this.closeSnapshot(snapshot)
     this.#readerIfOpen ??= new StoreReader(this.#path)
     this.#readerIfOpen.onWritten()
@@ -191,9 +189,9 @@ export class StoreFile implements CompactableFile {
   }
 
   /**
-   * Reports a file that was deleted, replaced or set back while it was open. Its rows have sound checksums, and
-   * LMDB goes on with a file that has lost its name. The next batch would also hide that the file was set back,
-   * because it writes a new position. No batch may be running.
+   * Reports a file that was deleted, replaced or rolled back while it was open. Nothing else would notice:
+   * the rows have sound checksums, and LMDB goes on writing to a deleted file. The next batch would hide a
+   * rollback, because it writes a new position. No batch may be running during this check.
    */
   #checkIsOwnFile(): void {
     if (this.#readerIfOpen === null) return
@@ -238,8 +236,7 @@ export class StoreFile implements CompactableFile {
     if (share !== null) throw new Error('the store is being compacted already')
     if (!this.exists) return
     this.readAhead.begin()
-    /** The release of the replaced file. */
-    let released: Promise<unknown> | null = null
+    let oldFileClosed: Promise<unknown> | null = null
     const compaction = compactFile({
       path: this.#path,
       stepBytes,
@@ -252,7 +249,7 @@ export class StoreFile implements CompactableFile {
       adopt: (copy, fd) => {
         const old = this.#reader
         this.#readerIfOpen = copy
-        released = this.#inBackground(closeReplacedFile(old, fd, () => !this.#isClosed))
+        oldFileClosed = this.#inBackground(closeReplacedFile(old, fd, () => !this.#isClosed))
         this.#measure(0)
       },
       onDamage: this.#onDamage,
@@ -263,7 +260,7 @@ export class StoreFile implements CompactableFile {
     void this.#inBackground(compaction)
     try {
       await compaction
-      await released
+      await oldFileClosed
       this.compactions = { count: count + 1, share: null, problem: null }
     } catch (error) {
       this.compactions = { count, share: null, problem: asError(error).message }
@@ -297,12 +294,12 @@ export class StoreFile implements CompactableFile {
 /**
  * Encodes the items and sessions of a batch.
  *
- * @param lostTimes - the expiry times of the damaged rows that it replaces.
+ * @param lostExpiries - the expiry times of the damaged rows that the batch replaces.
  * @returns by how many rows the expiry index grows.
  */
 async function encodeBatch(
   { overlay, sessions }: SealedOverlay,
-  lostTimes: ReadonlyMap<Key, Millis>,
+  lostExpiries: ReadonlyMap<Key, Millis>,
   writes: EncodedWriteBatch,
   { isUrgent, onWork }: { isUrgent(): boolean; readonly onWork: ((units: number) => void) | undefined },
 ): Promise<number> {
@@ -313,7 +310,7 @@ async function encodeBatch(
     addedExpiryRows += encodeItem(
       key,
       item,
-      item.replacedExpiresAtWallMs ?? lostTimes.get(key) ?? NO_EXPIRY,
+      item.replacedExpiresAtWallMs ?? lostExpiries.get(key) ?? NEVER_EXPIRES,
       writes,
     )
     onWork?.(1)
@@ -332,14 +329,14 @@ async function encodeBatch(
   return addedExpiryRows
 }
 
-/** @returns by how many rows the expiry index grows. */
+/** Encodes one item, and returns by how many rows the expiry index grows. */
 function encodeItem(key: Key, item: UnflushedItem, oldExpiry: Millis, writes: EncodedWriteBatch): number {
   const { value, version, expiresAtWallMs } = item
-  const at = value === null ? NO_EXPIRY : expiresAtWallMs
+  const newExpiry = value === null ? NEVER_EXPIRES : expiresAtWallMs
   if (value === null) LmdbItemTable.remove(key, writes)
   else LmdbItemTable.put(key, { value, version, expiresAtWallMs }, writes)
-  if (at === oldExpiry && !item.isRepair) return 0
-  if (oldExpiry !== NO_EXPIRY) LmdbExpiryIndex.remove(key, oldExpiry, writes)
-  if (at !== NO_EXPIRY) LmdbExpiryIndex.put(key, at, writes)
-  return Number(at !== NO_EXPIRY) - Number(oldExpiry !== NO_EXPIRY)
+  if (newExpiry === oldExpiry && !item.isRepair) return 0
+  if (oldExpiry !== NEVER_EXPIRES) LmdbExpiryIndex.remove(key, oldExpiry, writes)
+  if (newExpiry !== NEVER_EXPIRES) LmdbExpiryIndex.put(key, newExpiry, writes)
+  return Number(newExpiry !== NEVER_EXPIRES) - Number(oldExpiry !== NEVER_EXPIRES)
 }

@@ -1,4 +1,4 @@
-/** Opens a store's file for reading, and reads the rows that describe it: its state and its sessions. */
+/** Opens a store's file for reading, and reads the rows that describe it: its metadata and its sessions. */
 import { open, type RootDatabase } from 'lmdb'
 import * as v from 'valibot'
 import { type ClientSessionRecord, DamagedRowError } from '../../chain/store/clean-store.ts'
@@ -71,7 +71,7 @@ export class StoreReader {
 
   /**
    * @throws {FormatError} the file has a format that this version cannot read. It is left as it is.
-   * @throws {DamagedRowError} LMDB cannot open the file, or its state is damaged.
+   * @throws {DamagedRowError} LMDB cannot open the file, or the metadata is damaged.
    */
   constructor(path: string) {
     this.#path = path
@@ -109,7 +109,7 @@ export class StoreReader {
   }
 
   /**
-   * Checks the rows of some sessions. If `upTo` is null, it checks all further ones, and the state.
+   * Checks the rows of a range of sessions. If `upTo` is null, it checks up to the end, and the metadata too.
    *
    * @returns the sessions whose records are damaged.
    */
@@ -119,7 +119,7 @@ export class StoreReader {
       if (!hasSoundPayload(value)) damaged.push(sessionIdIn(key))
       if (upTo !== null && key >= encodeOrderedNumber(upTo)) break
     }
-    if (upTo === null) this.readMeta()
+    if (upTo === null) this.readMeta() // throws if the metadata is damaged
     return damaged
   }
 
@@ -129,9 +129,9 @@ export class StoreReader {
   }
 
   /**
-   * Reads and checks every row, and then their number. It pauses by yielding the bytes that it has read.
+   * Checks every row, and then the counts of rows. At each pause, it yields how many bytes it has just read.
    *
-   * @param onDamage - gets the damaged values, which do not end the check.
+   * @param onDamage - is called for each damaged value. The check then goes on.
    */
   *checkRows(onDamage: (error: DamagedRowError) => void): Generator<number, void> {
     const counts = new Map<SubDatabaseName, number>()
@@ -180,14 +180,17 @@ export class StoreReader {
   }
 }
 
-/** A crash may have interrupted the creation of the sub-databases, but only before the first batch. */
+/**
+ * Opens the sub-databases. Missing ones are created only if no batch was written yet, because a crash may
+ * have interrupted their creation.
+ */
 function openDatabases(
   root: RootDatabase,
   path: string,
   lastKeys: LastKeys | null,
 ): Record<SubDatabaseName, CheckedDatabase> {
   const state = new CheckedDatabase(root, 'state', true)
-  // Up to format 3, the state was plain JSON.
+  // Up to format 3, the metadata was plain JSON.
   const raw = state.getUnchecked(META_KEY)
   const older = raw && parseJsonWithSchema(formatSchema, raw.toString('utf8', 0, raw.length))
   if (older) throw new FormatError(`the store in ${path}`, older.format, FORMAT)
@@ -202,10 +205,10 @@ function metaIn(state: CheckedDatabase, path: string): StoredMeta | null {
   for (const { value } of state.from('')) {
     checkPayload('state', value)
     const json = copyPayload(value).toString()
-    const refuse = (problem: string) => new DamagedRowError(`the state of the store is corrupt: ${problem}`)
-    const { format } = parseJsonOrThrow(formatSchema, json, refuse)
+    const corrupt = (problem: string) => new DamagedRowError(`the state of the store is corrupt: ${problem}`)
+    const { format } = parseJsonOrThrow(formatSchema, json, corrupt)
     if (format !== FORMAT) throw new FormatError(`the store in ${path}`, format, FORMAT)
-    return parseJsonOrThrow(metaSchema, json, refuse)
+    return parseJsonOrThrow(metaSchema, json, corrupt)
   }
   return null
 }

@@ -45,7 +45,7 @@ export class LmdbItemTable {
     return this.#table.bytes
   }
 
-  /** Reads only version and expiry. */
+  /** Reads only the version and the expiry time. In a large row, the key checksum has covered them. */
   header(key: Key): { version: Seq; expiresAtWallMs: Millis } | null {
     const bytes = this.#table.get(key)
     if (bytes === undefined) return null
@@ -94,8 +94,8 @@ export class LmdbExpiryIndex {
   /**
    * Yields the keys that have expired at `wallMs`, in the order of their expiry, starting at `from`.
    *
-   * @param onDamaged - gets each key whose row fails only its second checksum. It is yielded all the same,
-   * because the first checksum covers all that such a row holds.
+   * @param onDamaged - gets each key whose row fails only its row checksum. The key is still yielded,
+   * because the key checksum covers everything that a row of this index holds.
    */
   *until(
     wallMs: Millis,

@@ -45,7 +45,7 @@ export type JobOutcome =
       readonly type: 'failed'
       readonly message: string
       readonly isFileDamaged: boolean
-      /** The file system right after the failure. Soon afterwards, the retained log may have made room. */
+      /** The file system right after the failure. A later look might miss that the disk was full. */
       readonly disk: StatsFs | null
     }
 

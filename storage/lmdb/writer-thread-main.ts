@@ -49,13 +49,13 @@ port.on('message', (job: Job) => {
   const outcome = attempt(job)
   Atomics.store(busy, 0, 0)
   Atomics.notify(busy, 0)
-  // Hand the chunks back to be freed. This thread allocates little, so its own collector runs too seldom.
+  // Hand the chunks back to be freed. This thread allocates little, so it seldom collects garbage.
   port.postMessage(outcome, transferredBuffers(job))
 })
 
 function attempt(job: Job): JobOutcome {
   const lastKeys = createKeyWriter(job.file.path)
-  // The thread's slots follow those of the main thread. Its keys begin with a constant byte.
+  // This thread's slots in `last-keys.ts` follow the main thread's. A slot omits the constant first key byte.
   const noteKey = (database: number, key: Buffer) =>
     lastKeys?.write(SUB_DATABASE_NAMES.length + database, key.subarray(1))
   try {
@@ -80,12 +80,12 @@ function run(job: Job, noteKey: (database: number, key: Buffer) => void): CopyPr
       files.delete(path)
       return null
     case 'begin-copy':
-      copies.set(path, beginFileCopy(storeFile(job.file), openFile(job.target), job.stepBytes))
+      copies.set(path, beginFileCopy(cachedStoreFile(job.file), openFile(job.target), job.stepBytes))
       return null
     case 'copy':
-      return copyOf(job.file).step(noteKey)
+      return runningCopy(job.file).step(noteKey)
     case 'adopt-copy': {
-      const { target } = copyOf(job.file)
+      const { target } = runningCopy(job.file)
       void files.get(path)?.root.close()
       files.set(path, target)
       copies.delete(path)
@@ -116,7 +116,7 @@ function writeBatch(
   noteKey: (database: number, key: Buffer) => void,
 ): void {
   const { path } = job.file
-  const file = storeFile(job.file)
+  const file = cachedStoreFile(job.file)
   const { root, databases } = file
   const openSnapshots = [...snapshots.values()].filter(({ source }) => source === path)
   const beforeChange = (database: number, key: Buffer) => {
@@ -130,7 +130,7 @@ function writeBatch(
     writeChunks(databases, job.chunks, beforeChange, changes)
     for (const snapshot of openSnapshots) snapshot.commit()
   })
-  if (changes !== undefined) copyOf(job.file).follow(changes, job.clears)
+  if (changes !== undefined) runningCopy(job.file).follow(changes, job.clears)
 }
 
 /**
@@ -157,7 +157,7 @@ function writeChunks(
       const valueBytes = chunk.readInt32LE(at + WRITE_HEADER_OFFSETS.valueBytes)
       const key = chunk.subarray(at + WRITE_HEADER_BYTES, valueAt)
       at = valueAt + Math.max(valueBytes, 0)
-      let value: Buffer | null = valueBytes < 0 ? null : chunk.subarray(valueAt, at)
+      let value: Buffer | null = valueBytes < 0 ? null : chunk.subarray(valueAt, at) // null removes the row
       if (value !== null && (databaseAndFlag & MARKER_FLAG) !== 0) {
         // The value of a marker update is its branch. The marker exists only while that branch has rows.
         const [next] = tails.getKeys({ start: value, limit: 1 })
@@ -187,13 +187,13 @@ function openFile(file: FileOptions): RawLmdbFile {
 }
 
 /** Returns the file of a store, which stays open from its first job on. */
-function storeFile(file: FileOptions): RawLmdbFile {
+function cachedStoreFile(file: FileOptions): RawLmdbFile {
   const found = files.get(file.path) ?? openFile(file)
   files.set(file.path, found)
   return found
 }
 
-function copyOf({ path }: FileOptions): IncrementalFileCopy {
+function runningCopy({ path }: FileOptions): IncrementalFileCopy {
   const found = copies.get(path)
   if (found === undefined) throw new Error('the writer thread has lost the copy')
   return found

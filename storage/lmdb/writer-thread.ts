@@ -40,7 +40,7 @@ export const isAnyStoreWritingToDisk = (): boolean => pendingJobCount > 0
 export const runInWriterThread = (prepare: () => Promise<Job>): Promise<CopyProgress | null> =>
   withExclusiveWriter(async (run) => run(await prepare()))
 
-/** Calls `work` after all earlier jobs have finished. Until it ends, the thread runs only its jobs. */
+/** Calls `work` after all earlier jobs have finished. No other caller's job runs until `work` ends. */
 export function withExclusiveWriter<Result>(
   work: (run: WriterJobRunner) => Promise<Result>,
 ): Promise<Result> {

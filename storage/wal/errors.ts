@@ -1,3 +1,4 @@
+import { asError } from '../../runtime/as-error.ts'
 import { DamagedFilesError } from '../files/damaged-files-error.ts'
 
 /** Records of the log that were synced, and so may have been acknowledged, cannot be read. */
@@ -35,10 +36,7 @@ export class WalForeignError extends Error {
  */
 export class WalFailedError extends Error {
   constructor(directory: string, cause: unknown) {
-    super(
-      `the log in ${directory} cannot be written: ${cause instanceof Error ? cause.message : String(cause)}`,
-      { cause },
-    )
+    super(`the log in ${directory} cannot be written: ${asError(cause).message}`, { cause })
     this.name = 'WalFailedError'
   }
 }

@@ -1,9 +1,9 @@
-// The extent file says what a log holds at least. It lies outside the segments, so it shows what they cannot:
-// that the first or the last segment is missing, or that a closed log has lost its end. It is written when
-// the log is opened or closed, after a segment was added, and before segments are deleted.
+// The extent file names the segments and records that a log must have. The segments alone cannot show that
+// the first or the last one is missing, or that a closed log has lost its end. The file is written when the
+// log is opened or closed, after a segment was added, and before segments are deleted.
 //
 // It names only what is synced already, so an older version of it is still true. A file that is missing or
-// torn says nothing.
+// torn is ignored.
 //
 // Its bytes: firstSegment(f64) lastSegment(f64) syncedPosition(f64) crc(u32), little-endian.
 import { overwriteFileStartAsync } from '../files/atomic-file.ts'
@@ -26,7 +26,7 @@ const FILE_BYTES = 28
 export class WalExtentFile {
   readonly #files: FileSystem
   readonly #path: string
-  /** Begins the checksum, so that the file of another log is ignored. */
+  /** The start value of the checksum. It depends on the owner, so that the file of another log is ignored. */
   readonly #seed: number
 
   constructor(files: FileSystem, { path, owner }: { readonly path: string; readonly owner: string }) {

@@ -6,7 +6,7 @@
 //
 // A *sync mark* is a record of the log itself, and has no position. Its payload is a position (f64) up to
 // which the log had been synced before the mark was written. The first write after each sync begins with one.
-// So a replay can tell lost records that were synced, which is damage, from a torn write (see replay.ts).
+// So a replay can tell damage (the loss of synced records) from a torn write (see replay.ts).
 //
 // Numbers are little-endian. The salt is random for each log and is part of every checksum, so a payload that
 // contains log bytes (a client may store anything) is never mistaken for a record. The length has a check of

@@ -21,7 +21,8 @@ export interface SegmentSource {
   readonly environment: StorageEnvironment
   readonly owner: string
   /**
-   * Returns the newest segment that begins at this position or before it. Its path may change at any time.
+   * Returns the newest segment that begins at this position or before it. The segment's path may change at
+   * any time, so call this again before each read.
    */
   segmentAt(position: number): Pick<Segment, 'file' | 'firstPosition'> | undefined
 }

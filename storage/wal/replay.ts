@@ -45,7 +45,7 @@ export interface ReplayEnd {
  * Yields every record in order, up to the first one that is invalid or missing, and returns where that is.
  *
  * A power cut may leave anything in the place of unsynced records, and valid records after a hole. So no
- * pattern of bytes proves damage. The log is damaged only if something says that the first missing record was
+ * pattern of bytes proves damage. The log is damaged only if there is proof that the first missing record was
  * synced: a later sync mark, a later segment, or the extent file. Otherwise the rest is a torn tail.
  *
  * @throws {WalForeignError} for another owner's segments. {@link FormatError} for another format.
@@ -86,7 +86,7 @@ export function* replaySegments(
         offset = next
       }
       end.lastBytes = offset
-      if (number < lastNumber) continue
+      if (number < lastNumber) continue // the next segment's header shows whether records are missing here
 
       const rest = bytes.subarray(offset)
       const restBytes = lengthWithoutTrailingZeros(rest)

@@ -8,9 +8,10 @@ import { listSegmentNumbers, segmentFile } from './segments.ts'
  * Keeps all segments of a damaged log in the folder `aside`, and leaves in the log only those that were read.
  * The caller then creates the next segment, whose header says where the readable records end.
  *
- * The kept files are hard links, so this needs no room on the disk, and no segment may be written again. The
- * extent file ensures that: from before the first deletion, it names the segment that is yet to be created.
- * So a start after a crash finds the log damaged again, and does not take the damage for a torn tail.
+ * The kept files are hard links, which need no room on the disk. So these segments must never be written
+ * again, even after a crash. To ensure that, the extent file names the next segment before anything is
+ * deleted. A start after a crash then finds the log damaged again, and does not cut the damage off as a torn
+ * tail.
  *
  * @returns the number of the next segment.
  */

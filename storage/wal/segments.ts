@@ -32,7 +32,7 @@ export interface NewSegmentOptions {
 
 /**
  * Returns a random number for a new log, which is mixed into the checksum of every record. A segment
- * gets the salt of the one before it. The salt is never 0, or a run of zeros would be a valid length.
+ * gets the salt of the one before it. The salt is never 0, because zeros would then pass the length check.
  */
 export const randomChecksumSalt = (environment: StorageEnvironment): number =>
   Number.parseInt(environment.randomId().slice(0, 8), 16) || 1
@@ -125,8 +125,8 @@ export function reopenSegment(
 }
 
 /**
- * Returns the zeros to add to a segment, or null while it has at least as many left. A small segment grows by a
- * quarter of its limit at a time.
+ * Returns the zeros to add to a segment, or null if enough preallocated space is left. A small segment grows
+ * by a quarter of its limit at a time.
  */
 export function zerosToPreallocate(segment: WritableSegment, segmentBytesMax: number): Uint8Array | null {
   const count = Math.min(ZEROS.length, Math.ceil(segmentBytesMax / 4))
@@ -148,7 +148,7 @@ export async function preallocate(segment: WritableSegment, zeros: Uint8Array): 
     segment.allocatedBytes = from + (await segment.handle.writeAsync(zeros, from))
   } catch {
     // Ignore a failure to preallocate. A disk without room for the zeros may still have room for records. If
-    // it has not, writing the next record will fail and report the error.
+    // it does not, writing the next record will fail and report the error.
   }
 }
 

@@ -49,8 +49,8 @@ export interface WalOptions {
   /** The owner of the log. Segments of another owner are refused. */
   readonly owner: string
   /**
-   * The path of the extent file (see extent.ts). Outside `directory`, it also shows that the whole directory
-   * was lost. Default: `extent` in the directory.
+   * The path of the extent file (see extent.ts). If it lies outside `directory`, the loss of the whole
+   * directory is detected too. Default: `extent` in the directory.
    */
   readonly extentFile?: string
   /** A new segment begins when the current one is this long. Default: 64 MiB. */
@@ -76,7 +76,7 @@ export interface WalOptions {
    * If absent, the replay throws the error.
    */
   readonly onDamage?: (error: WalCorruptError) => string
-  /** Called with segments that have left the log. Their files are deleted when the result has resolved. */
+  /** Called with segments that have left the log. Their files are deleted once the promise has resolved. */
   readonly onDropped?: (segments: readonly Segment[]) => Promise<void>
 }
 
@@ -149,7 +149,7 @@ export class Wal {
   #isSyncRequested = false
   /** The background fdatasync of the policies `interval` and `never`. No write waits for it. */
   #backgroundSync: Promise<void> | null = null
-  /** Whether another sync was requested while that one ran. */
+  /** Whether another sync was requested while `#backgroundSync` ran. */
   #needsAnotherSync = false
   /**
    * The background write that extends the log file with zeros (preallocation), or null if none is running.
@@ -157,7 +157,7 @@ export class Wal {
   #preallocating: Promise<void> | null = null
   /** The background writes of the extent file and deletions of segments, one after the other. */
   #housekeeping: Promise<void> = Promise.resolve()
-  #timer: TimerHandle | null = null
+  #syncTimer: TimerHandle | null = null
   #waiters: Waiter[] = []
   #failure: WalFailedError | null = null
   #closed = false
@@ -222,7 +222,7 @@ export class Wal {
     return this.#failure
   }
 
-  /** See {@link openWal}. */
+  /** Yields all records, and then opens the log for appending (see {@link openWal}). */
   *replay(): Generator<WalRecord, void> {
     const end: ReplayEnd = yield* replaySegments(this.#environment, this.#options, this.#extentFile.read())
     const segment = this.#openLastSegment(end)
@@ -233,7 +233,7 @@ export class Wal {
     this.#appended = this.#writeRequired = this.#written = end.lastPosition
     this.#synced = this.#marked = this.#durable = end.lastPosition
     this.#extentFile.write(this.#extent(segment))
-    this.#setTimer()
+    this.#restartSyncTimer()
   }
 
   /** Opens or creates the segment in which the log goes on after the replay. */
@@ -259,11 +259,11 @@ export class Wal {
     return { firstSegment, lastSegment: number, syncedPosition: this.#synced }
   }
 
-  #setTimer(): void {
-    this.#timer?.cancel()
+  #restartSyncTimer(): void {
+    this.#syncTimer?.cancel()
     const { intervalMs = SYNC_INTERVAL_MS } = this.#options
     const { timers } = this.#environment
-    this.#timer = this.#policy === 'interval' ? timers.every(intervalMs, () => this.syncSoon()) : null
+    this.#syncTimer = this.#policy === 'interval' ? timers.every(intervalMs, () => this.syncSoon()) : null
   }
 
   /**
@@ -272,7 +272,7 @@ export class Wal {
    *
    * @param type - 0 to 255, opaque.
    * @param payload - copied at once.
-   * @param prefix - written before the payload. A user with several streams names the stream here.
+   * @param prefix - written before the payload. A caller with several streams names the stream here.
    * @returns the record's position, to compare with what `onDurable` reports.
    */
   append(type: number, payload: Uint8Array, prefix: Uint8Array = NO_BYTES): number {
@@ -350,7 +350,7 @@ export class Wal {
     })
   }
 
-  /** All records up to this position are synced (`never`: written). */
+  /** All records up to this position are synced. With the policy `never`, they are only written. */
   get syncedPosition(): number {
     return this.#policy === 'never' ? this.#written : this.#synced
   }
@@ -417,7 +417,7 @@ export class Wal {
       await this.#writeLoop // the file must not be closed while an fdatasync is running
       await this.#backgroundSync
       await this.#preallocating
-      this.#timer?.cancel()
+      this.#syncTimer?.cancel()
       if (this.#segment !== null) {
         if (this.#failure === null) trimPreallocation(this.#segment)
         this.#segment.handle.close()
@@ -450,10 +450,10 @@ export class Wal {
           this.#segment = await this.#nextSegment(this.#segment)
         const isSyncRequested = this.#isSyncRequested || this.#waiters.length > 0
         this.#isSyncRequested = false
-        if (this.#preallocating !== null && !this.#fits(this.#segment)) await this.#preallocating
+        if (this.#preallocating !== null && !this.#fitsPreallocation(this.#segment)) await this.#preallocating
         this.#writeChunks(this.#segment)
         if (this.#syncRequired > this.#synced) {
-          await this.#backgroundSync // of two syncs at once, only one would report an error of the disk
+          await this.#backgroundSync // if two syncs ran at once, only one would report a disk error
           if (this.#failure === null) await this.#sync(this.#segment)
         } else if (this.#policy === 'sync') {
           const hasUnsyncedRecords = this.#writeRequired > this.#synced // hints alone need no sync
@@ -472,7 +472,7 @@ export class Wal {
   }
 
   /** Whether the pending records fit into the preallocated space. */
-  #fits(segment: WritableSegment): boolean {
+  #fitsPreallocation(segment: WritableSegment): boolean {
     let end = segment.bytes + SYNC_MARK_BYTES
     for (const chunk of this.#chunks) end += chunk.used
     return end <= segment.allocatedBytes
@@ -570,7 +570,7 @@ export class Wal {
     await this.#preallocating
     while (this.#chunks.length > 0) this.#writeChunks(segment)
     this.#policy = this.#nextPolicy
-    this.#setTimer()
+    this.#restartSyncTimer()
     await this.#sync(segment)
   }
 
@@ -593,7 +593,7 @@ export class Wal {
     try {
       this.#options.onDurable?.(position)
     } catch (error) {
-      this.#environment.onBug(error) // our callers would take it for a failure of the disk
+      this.#environment.onBug(error) // if it were rethrown, it would count as a failure of the disk
     }
   }
 

@@ -35,7 +35,7 @@ const APPLICATIONS = [
 const PASSWORD = 'secret'
 const POLL_OPTIONS = { timeout: 60_000, interval: 100 }
 
-let real: RealRedis
+let realRedis: RealRedis
 
 useNodes()
 
@@ -47,10 +47,10 @@ beforeAll(async () => {
     cwd: FOLDER,
     stdio: 'ignore',
   })
-  real = await startRealRedis({ cluster: false })
+  realRedis = await startRealRedis({ cluster: false })
 }, STORY_TIMEOUT_MS)
 
-afterAll(() => real?.stop())
+afterAll(() => realRedis?.stop())
 
 /** Runs the first half of an application. @returns a function that runs the rest, and returns the results. */
 async function runFirstHalf(program: string, file: string, port: number): Promise<() => Promise<unknown>> {
@@ -70,19 +70,19 @@ async function runFirstHalf(program: string, file: string, port: number): Promis
   }
 }
 
-/** Runs all applications. @returns their results by their files. */
+/** Runs all applications. @returns their results, keyed by file name. */
 async function runApplications(
   port: number,
-  hooks: { beforeEach?(): Promise<unknown>; atHalf?(): Promise<unknown> } = {},
+  hooks: { beforeEachStart?(): Promise<unknown>; atHalf?(): Promise<unknown> } = {},
 ) {
   const halfDone = []
   for (const [program, file] of APPLICATIONS) {
-    await hooks.beforeEach?.()
-    halfDone.push({ file, rest: await runFirstHalf(program, file, port) })
+    await hooks.beforeEachStart?.()
+    halfDone.push({ file, runSecondHalf: await runFirstHalf(program, file, port) })
   }
   await hooks.atHalf?.()
   const results: Record<string, unknown> = {}
-  for (const { file, rest } of halfDone) results[file] = await rest()
+  for (const { file, runSecondHalf } of halfDone) results[file] = await runSecondHalf()
   return results
 }
 
@@ -96,7 +96,7 @@ async function startBalancer(nodes: ThreeNodes): Promise<number> {
   return port
 }
 
-/** Opens a connection through the balancer, and checks that it can write. @returns it with its node. */
+/** Opens a connection through the balancer, and checks that it can write. @returns it and its node. */
 async function connectViaBalancer(nodes: ThreeNodes, port: number) {
   const wire = await RedisWire.open(port)
   onTestFinished(() => wire.close())
@@ -125,15 +125,16 @@ async function untilResubscribed(nodes: ThreeNodes, name: string): Promise<void>
   await expect.poll(subscribers, POLL_OPTIONS).toContain(':3\r\n')
 }
 
+/** Waits until one connection for each node can write. Then none of them has gone to the failed node. */
 async function untilBalancerSkipsFailedNode(nodes: ThreeNodes, port: number): Promise<void> {
   await vi.waitFor(() => Promise.all(NODE_NAMES.map(() => connectViaBalancer(nodes, port))), POLL_OPTIONS)
 }
 
 async function resultsWithRealRedis() {
-  const redis = await RedisWire.open(real.port)
+  const redis = await RedisWire.open(realRedis.port)
   await redis.ask('CONFIG', 'SET', 'requirepass', PASSWORD)
   redis.close()
-  return runApplications(real.port)
+  return runApplications(realRedis.port)
 }
 
 /** The balancer picks the nodes in the order `previous`, `victim`, `next`. */
@@ -158,7 +159,7 @@ test(
 
       let heal = async () => {}
       const results = await runApplications(port, {
-        beforeEach: () => connectUntilAt(nodes, port, previous),
+        beforeEachStart: () => connectUntilAt(nodes, port, previous),
         async atHalf() {
           heal = await nodes.hit(victim, fault)
           await victimConnection.untilClosed()

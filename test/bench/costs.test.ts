@@ -8,7 +8,7 @@ import type { Costs } from './costs.ts'
  * Node.js flags that turn off code optimization and avoid garbage collection. With them, the allocated bytes
  * of two runs differ by less than half a percent.
  */
-const STEADY = [
+const STEADY_FLAGS = [
   '--expose-gc',
   '--no-opt',
   '--no-sparkplug',
@@ -27,9 +27,9 @@ const MEASURED: Record<string, Costs> = {
   'one GET': { bytes: 7_640, socketWrites: 1, logWrites: 0, clockReads: 13, wakeUps: 1 },
 }
 
-test('reads, GETs and writes cost no more allocations, system calls and wake-ups than they did', () => {
+test('reads, GETs and writes make the recorded system calls and wake-ups, and allocate hardly more than recorded', () => {
   const program = join(builtEntry(), '../../test/bench/costs.js')
-  const out = execFileSync(process.execPath, [...STEADY, program], {
+  const out = execFileSync(process.execPath, [...STEADY_FLAGS, program], {
     encoding: 'utf8',
     env: { PATH: process.env['PATH'] },
   })

@@ -6,7 +6,7 @@ import { describe, expect, test } from 'vitest'
 import { collectionPartKeyPrefix, tombstoneKey } from '../../protocol/collections.ts'
 import { entryBytes } from '../../protocol/entry.ts'
 import { asChainId, asKey, asSeq, asSessionId, NO_SEQ } from '../../protocol/ids.ts'
-import { slotOfKey } from '../../protocol/slots.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const limits = { backgroundItemsMax: 200, backgroundBytesMax: 300_000 }
@@ -16,9 +16,9 @@ const EXPIRED_AT_MS = 500
 const COUNT = 3000
 const SLOT = slotOfKey(asKey('{t}'))
 const MOVED = { number: 1, with: asChainId('c1') }
-const OTHER_SLOTS = [[SLOT + 1, 16_383]] as const
+const OTHER_SLOTS = [[SLOT + 1, SLOT_COUNT - 1]] as const
 
-/** Stores what a deleted set leaves behind: one part for each member, and a tombstone. */
+/** Stores what a deleted (dead) set leaves behind: one part for each member, and a tombstone. */
 function seedDeadSet(head: LoneHead, key: string, members: number, value?: Uint8Array): void {
   // The key of a set's part has the letter `s`, four bytes of a hash, and the member.
   for (let i = 0; i < members; i++)
@@ -93,17 +93,17 @@ test('a key expires while the entries that delete a large collection wait', () =
 test('a dead collection is deleted even if it sorts after many that are being copied from another chain', () => {
   const head = new LoneHead({ chain: 'c1', limits })
   const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, SLOT]] } as const
-  head.configure({ moving, slots: [[SLOT + 1, 16_383]] })
+  head.configure({ moving, slots: [[SLOT + 1, SLOT_COUNT - 1]] })
   for (let i = 0; i < 1100; i++) seedDeadSet(head, `{t}${i}`, 1)
   // A longer key sorts later among the tombstones.
   const candidates = Array.from({ length: 1000 }, (_, i) => `own and longer ${i}`)
-  const own =
-    candidates.find((key) => slotOfKey(asKey(key)) > SLOT) ?? expect.fail('no key is in an own slot')
-  seedDeadSet(head, own, 1)
+  const ownKey =
+    candidates.find((key) => slotOfKey(asKey(key)) > SLOT) ?? expect.fail('the chain owns none of these keys')
+  seedDeadSet(head, ownKey, 1)
   head.tick()
   // Only the chain's own set is deleted: its one part and its tombstone.
   expect(head.entries.flatMap(({ writes }) => writes.map(({ key }) => key))).toHaveLength(2)
-  expect(head.has(tombstoneKey(asKey(own), asSeq(1)))).toBe(false)
+  expect(head.has(tombstoneKey(asKey(ownKey), asSeq(1)))).toBe(false)
 })
 
 test('idle client sessions are found and ended in small steps', () => {
@@ -111,7 +111,7 @@ test('idle client sessions are found and ended in small steps', () => {
   for (let i = 1; i <= COUNT; i++)
     head.store.putSnapshotSession({ session: asSessionId(i), owner: '', lastSeq: NO_SEQ, origins: [] })
   expect(head.store.sessionCount).toBe(COUNT)
-  // At the first time, the head notes which sessions are idle. The second time is more than an hour later.
+  // At the first tick, the head notes which sessions are idle. The second tick is more than an hour later.
   for (const ms of [100_000, 10_000_000]) {
     head.setClock(ms)
     head.tick()
@@ -120,7 +120,7 @@ test('idle client sessions are found and ended in small steps', () => {
   expect(head.mostRead.items).toBeLessThanOrEqual(limits.backgroundItemsMax)
 })
 
-test('the source of a move looks at a bounded part of its log for one page, also if other slots fill it', () => {
+test('the source of a move reads a bounded part of its log per page, even if no entry is for the moving slots', () => {
   const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: OTHER_SLOTS } as const
   const keyBytes = 4000
   const [source, target] = [new LoneHead({ limits }), new LoneHead({ chain: 'c1' })]
@@ -135,6 +135,6 @@ test('the source of a move looks at a bounded part of its log for one page, also
   source.commit()
   target.hear(source)
   source.hear(target)
-  // No entry is for the moving slots, but the page for the target ends where their keys use up the budget.
+  // The page ends at the entry where the keys of the skipped entries have used up the budget of bytes.
   expect(source.told).toMatchObject([{ upTo: { seq: limits.backgroundBytesMax / keyBytes } }])
 })

@@ -8,42 +8,45 @@ import { startSoloServer } from '../support/solo-server.ts'
 
 const NAMES = ['a', 'b', 'c', 'd'].map(asServerId)
 const incarnation = asIncarnation(1)
+/** The longest pause before a server sends a batch again. */
+const RETRY_MS_MAX = 2000
 
-interface Letter {
+interface Envelope {
   readonly from: string
   readonly to: string
   readonly message: RoutedBroadcastMessage
 }
 
-/** Four servers. Each notes the batches that it delivers, with a `!` for its own, and its gaps. */
+/** Four servers. Each records its gaps and the batches that it delivers. A `!` marks a server's own batch. */
 class BroadcastWorld {
-  readonly heard: Record<string, string[]> = {}
+  readonly delivered: Record<string, string[]> = {}
   readonly #servers = new Map<string, BroadcastChain>()
-  readonly #letters: Letter[] = []
+  readonly #inFlight: Envelope[] = []
   #route: BroadcastRoute = { chain: 0, epoch: 0, members: [] }
 
-  /** Lets the chain a, b, c deliver one batch everywhere, and then forgets what was heard. */
+  /** Lets the chain a, b, c deliver one batch everywhere, and then clears the records. */
   constructor() {
     for (const name of NAMES) this.#servers.set(name, this.#start(name))
     this.configure('abc')
     this.publish('a', 'first')
     this.run()
-    for (const name of NAMES) this.heard[name] = []
+    for (const name of NAMES) this.delivered[name] = []
   }
 
   #start(from: ServerId): BroadcastChain {
-    this.heard[from] = []
+    this.delivered[from] = []
     return new BroadcastChain(from, incarnation, {
-      send: (named, message) => {
+      send: (receivers, message) => {
         const outside = NAMES.filter((name) => message.route.members.every(({ server }) => server !== name))
-        for (const to of named === 'outside' ? outside : named) this.#letters.push({ from, to, message })
+        for (const to of receivers === 'outside' ? outside : receivers)
+          this.#inFlight.push({ from, to, message })
       },
-      deliver: ({ id }, isOwn) => void this.heard[from]?.push(isOwn ? `${id}!` : id),
-      gap: () => void this.heard[from]?.push('gap'),
+      deliver: ({ id }, isOwn) => void this.delivered[from]?.push(isOwn ? `${id}!` : id),
+      gap: () => void this.delivered[from]?.push('gap'),
     })
   }
 
-  /** Begins an epoch with these members, and tells some servers. */
+  /** Begins an epoch with these members, and announces it to the servers in `told`. */
   configure(members: string, told = 'abcd'): void {
     const list = [...members].map((name) => ({ server: asServerId(name), incarnation }))
     this.#route = { chain: 0, epoch: this.#route.epoch + 1, members: list }
@@ -55,12 +58,12 @@ class BroadcastWorld {
   }
 
   /**
-   * Delivers messages until none is left. Those whose sender and receiver match `lost`, such as `ab`, are
-   * lost.
+   * Passes messages between the servers until none is left. A message is dropped if the names of its sender
+   * and its receiver, such as `ab`, match `lost`.
    */
   run(lost = /^$/): void {
     for (let count = 0; count < 1000; count++) {
-      const { from, to, message } = this.#letters.shift() ?? {}
+      const { from, to, message } = this.#inFlight.shift() ?? {}
       if (from === undefined || to === undefined || message === undefined) return
       if (!lost.test(from + to)) this.#servers.get(to)?.onMessage(asServerId(from), message)
     }
@@ -68,7 +71,7 @@ class BroadcastWorld {
   }
 
   retry(lost?: RegExp): void {
-    for (const server of this.#servers.values()) server.onTick(2000)
+    for (const server of this.#servers.values()) server.onTick(RETRY_MS_MAX)
     this.run(lost)
   }
 }
@@ -82,17 +85,17 @@ export const BROADCAST_STORIES = {
     world.configure('bc', 'bcd')
     world.run(/a/)
     world.retry(/a/)
-    assert.deepEqual(world.heard, { a: [], b: ['x'], c: ['x!'], d: ['x'] })
+    assert.deepEqual(world.delivered, { a: [], b: ['x'], c: ['x!'], d: ['x'] })
   }),
 
   'a repeated batch whose commit was lost is delivered once': story((world) => {
     world.publish('b', 'x')
     world.run(/cb/)
     world.retry()
-    assert.deepEqual(world.heard, { a: ['x'], b: ['x!'], c: ['x'], d: ['x'] })
+    assert.deepEqual(world.delivered, { a: ['x'], b: ['x!'], c: ['x'], d: ['x'] })
   }),
 
-  'a server whose chain stays silent closes its subscribers': async () => {
+  'a server whose chain stays silent reports a gap to its subscribers': async () => {
     const solo = await startSoloServer({ head: { server: asServerId('silent'), redisPort: 1 } })
     const gaps: string[] = []
     const broadcast = attachBroadcast(solo.server)
@@ -107,15 +110,10 @@ export const BROADCAST_STORIES = {
     world.publish('b', 'new')
     world.publish('a', 'old')
     world.run(/.a/)
-    assert.deepEqual(world.heard, { a: [], b: ['new!'], c: ['new'], d: ['new'] })
+    assert.deepEqual(world.delivered, { a: [], b: ['new!'], c: ['new'], d: ['new'] })
     world.retry()
-    assert.deepEqual(
-      [world.heard['a'], world.heard['d']],
-      [
-        ['new', 'old!'],
-        ['new', 'old'],
-      ],
-    )
+    assert.deepEqual(world.delivered['a'], ['new', 'old!'])
+    assert.deepEqual(world.delivered['d'], ['new', 'old'])
   }),
 
   'a head that was replaced cannot pass its entries off as those of the new epoch': story((world) => {
@@ -123,7 +121,7 @@ export const BROADCAST_STORIES = {
     world.configure('cab', 'cb')
     world.run(/ca|.c/)
     world.retry(/c/)
-    assert.deepEqual(world.heard, { a: [], b: [], c: [], d: [] })
+    assert.deepEqual(world.delivered, { a: [], b: [], c: [], d: [] })
   }),
 
   'a new head that has missed messages makes every server report a gap': story((world) => {
@@ -133,12 +131,12 @@ export const BROADCAST_STORIES = {
     world.configure('abc', 'abc')
     world.configure('c', 'cd')
     world.run(/a|b/)
-    assert.deepEqual(world.heard['c'], ['gap'])
-    assert.deepEqual(world.heard['d'], ['gap'])
+    assert.deepEqual(world.delivered['c'], ['gap'])
+    assert.deepEqual(world.delivered['d'], ['gap'])
   }),
 
   'a server outside the chain gets what it has missed, unless the tail has forgotten it': story((world) => {
-    const publishUnheard = (count: number) => {
+    const publishWithoutD = (count: number) => {
       for (let i = 0; i < count; i++) {
         world.publish('a', `${count} ${i}`)
         world.run(/d/)
@@ -146,10 +144,10 @@ export const BROADCAST_STORIES = {
       world.publish('b', `after ${count}`)
       world.run()
     }
-    publishUnheard(2)
-    assert.deepEqual(world.heard['d']?.splice(0), ['2 0', '2 1', 'after 2'])
-    publishUnheard(5000)
-    assert.deepEqual(world.heard['d'], ['gap'])
+    publishWithoutD(2)
+    assert.deepEqual(world.delivered['d']?.splice(0), ['2 0', '2 1', 'after 2'])
+    publishWithoutD(5000) // the tail keeps only 4,096 entries (`KEPT_ENTRIES_MAX`)
+    assert.deepEqual(world.delivered['d'], ['gap'])
   }),
 
   'a head whose commits are lost learns them from the next batch': story((world) => {
@@ -157,6 +155,6 @@ export const BROADCAST_STORIES = {
       world.publish('b', id)
       world.run(/ca/)
     }
-    assert.deepEqual(world.heard['a'], ['x'])
+    assert.deepEqual(world.delivered['a'], ['x'])
   }),
 }

@@ -1,6 +1,7 @@
 /**
- * Short runs of a head beside clients that cache keys and never return them. stories.test.ts runs them, and
- * the mutants of workbench/sim/broken/client-cache-rules.ts must fail them.
+ * Stories of a head whose clients cache keys and never return their delegations. A delegation lasts 1,000 ms.
+ * test/mutants/stories.test.ts runs the stories, and the mutants of
+ * workbench/sim/broken/client-cache-rules.ts must fail them.
  */
 
 import assert from 'node:assert/strict'
@@ -11,8 +12,8 @@ import { asChainId, asKey, asMillis, asRequestId } from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
-/** Reads a key for a client that wants to cache it. @returns whether it may. */
-function delegates(head: LoneHead, key: string, client = 'dead'): boolean {
+/** Reads a key for a client that wants to cache it. @returns whether the client has got a delegation. */
+function readAndCache(head: LoneHead, key: string, client = 'dead'): boolean {
   const command = { type: 'get', keys: [asKey(key)] } as const
   const holder = { client, call: 1 }
   head.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS, holder })
@@ -44,24 +45,25 @@ export const CACHE_STORIES = {
         reply: new Uint8Array(0),
       }),
     })
-    delegates(head, 'k0')
+    readAndCache(head, 'k0')
     head.write({ type: 'call', keys: [asKey('declared')], payload: new Uint8Array(0) })
-    assert.deepEqual(head.entries, [], 'the write of an undeclared key does not wait')
+    assert.deepEqual(head.entries, [], 'the write of a cached, undeclared key must wait')
     for (let round = 0; round < 16; round++) {
       passTime(head, 250)
-      delegates(head, `k${runs}`, `reader-${round}`)
+      readAndCache(head, `k${runs}`, `reader-${round}`)
     }
     assert.equal(head.entries.length, 1, `the script has run ${runs} times without an effect`)
-    assert.ok(delegates(head, 'any'), 'the caches stay off')
+    assert.ok(readAndCache(head, 'any'), 'the head must grant delegations again')
   },
 
   async 'a held write that its client has given up does not undo the next one'() {
     const head = new LoneHead()
     head.write({ type: 'open-session' })
     head.commit()
-    delegates(head, 'k')
+    readAndCache(head, 'k')
     put(head, 1, { answeredBelow: 1, after: [] })
     put(head, 2, { answeredBelow: 1, after: [1] })
+    // With `answeredBelow: 3`, the client says that it no longer waits for the writes 1 and 2.
     put(head, 3, { answeredBelow: 3, after: [] })
     passTime(head, 1000)
     const values = head.entries.flatMap(({ writes }) => writes.map(({ value }) => value?.[0]))
@@ -72,7 +74,7 @@ export const CACHE_STORIES = {
     const [source, target] = [new LoneHead(), new LoneHead({ chain: 'c1' })]
     const slot = slotOfKey(asKey('moves'))
     const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[slot, slot]] } as const
-    assert.ok(delegates(source, 'moves'))
+    assert.ok(readAndCache(source, 'moves'))
     source.configure({ moving })
     target.configure({ slots: [], moving })
     for (let round = 0; round < 10; round++) {
@@ -81,14 +83,14 @@ export const CACHE_STORIES = {
       source.tick()
     }
     assert.notEqual(source.replica.slots.caughtUp, null)
-    assert.equal(source.replica.lastReport?.caughtUp, undefined, 'the head asks for the order too early')
-    assert.ok(!delegates(source, 'moves', 'alive'))
+    assert.equal(source.replica.lastReport?.caughtUp, undefined, 'the handover is requested too early')
+    assert.ok(!readAndCache(source, 'moves', 'alive'))
     passTime(source, 900)
-    assert.ok(delegates(source, 'stays'))
-    passTime(source, 100)
+    assert.ok(readAndCache(source, 'stays'))
+    passTime(source, 100) // the delegation of `moves` expires
     assert.equal(source.replica.lastReport?.caughtUp, 1)
     source.configure({ moving: { ...moving, handover: true } })
     source.commit()
-    assert.equal(source.replica.log.dirtyCount, 0, 'the handover waits for a key that stays')
+    assert.equal(source.replica.log.dirtyCount, 0, 'the handover must not wait for a key that stays')
   },
 }

@@ -20,6 +20,7 @@ import {
   asSeq,
   asServerId,
 } from '../../protocol/ids.ts'
+import { ALL_SLOTS } from '../../protocol/slots.ts'
 
 const incarnation = asIncarnation(1)
 const n1 = asServerId('n1')
@@ -55,21 +56,21 @@ function soleMember(
     epoch: asEpoch(1),
     members,
     joining: null,
-    slots: [[0, 16_383]] as const,
+    slots: ALL_SLOTS,
   }
   step(replica, { type: 'config', config }, out)
   step(replica, { type: 'flush' }, out)
   let requests = 0
-  const clock = (nowMs: number) =>
+  const setClock = (nowMs: number) =>
     step(replica, { type: 'clock', nowMs: asMillis(nowMs), wallMs: asMillis(1) }, out)
   return {
     replica,
     replies,
     unwanted,
-    clock,
+    setClock,
     tick: () => step(replica, { type: 'tick' }, out),
     loseSession: () => step(replica, { type: 'session-lost' }, out),
-    lease: (untilMs: number) => step(replica, { type: 'lease', untilMs: asMillis(untilMs) }, out),
+    grantLease: (untilMs: number) => step(replica, { type: 'lease', untilMs: asMillis(untilMs) }, out),
     put(key: string, text: string) {
       const expiry = { type: 'set', atWallMs: asMillis(0) } as const
       const command = {
@@ -100,7 +101,7 @@ function soleMember(
      * Starts a watch: it asks for the changes after the seq `after`, or from now on if that is null. Returns the
      * request's id. `epoch` is the epoch in which the client saw that entry, or 0 if it is unknown.
      */
-    changes(after: number | null, { prefix = '', limit = 100, waitMs = 1000, epoch = 0 } = {}): number {
+    watch(after: number | null, { prefix = '', limit = 100, waitMs = 1000, epoch = 0 } = {}): number {
       const position = after === null ? null : { epoch: asEpoch(epoch), seq: asSeq(after) }
       const command = {
         type: 'changes',
@@ -145,7 +146,7 @@ function memberWithUncommittedChange({ hasLease = true } = {}) {
   member.put('a', 'x')
   member.commit()
   member.put('b', 'y')
-  if (hasLease) member.lease(1000)
+  if (hasLease) member.grantLease(1000)
   return member
 }
 
@@ -154,7 +155,7 @@ describe('the changefeed', () => {
     const member = soleMember()
     member.put('a', 'x')
     member.put('b', 'y')
-    const early = member.changes(0)
+    const early = member.watch(0)
     expect(member.answerTo(early)).toBeNull()
     member.commit()
     expect(member.answerTo(early)).toEqual({ changes: [change(1, 'a', 'x'), change(2, 'b', 'y')], next: 2 })
@@ -162,53 +163,53 @@ describe('the changefeed', () => {
 
   test('shows only the changes after the given position', () => {
     const member = memberWithTwoChanges()
-    expect(member.answerTo(member.changes(1))).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
+    expect(member.answerTo(member.watch(1))).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
   })
 
   test('starts at the last committed change if no position is given', () => {
     const member = memberWithTwoChanges()
-    member.lease(1000) // the start of a watch is a strong read
-    expect(member.answerTo(member.changes(null))).toEqual({ changes: [], next: 2 })
+    member.grantLease(1000) // the start of a watch is a strong read
+    expect(member.answerTo(member.watch(null))).toEqual({ changes: [], next: 2 })
   })
 
   test('shows no more changes than the limit', () => {
     const member = memberWithTwoChanges()
-    const request = member.changes(0, { limit: 1 })
+    const request = member.watch(0, { limit: 1 })
     expect(member.answerTo(request)).toEqual({ changes: [change(1, 'a', 'x')], next: 1 })
   })
 
   test('shows only the keys with the given prefix', () => {
     const member = memberWithTwoChanges()
-    const request = member.changes(0, { prefix: 'b' })
+    const request = member.watch(0, { prefix: 'b' })
     expect(member.answerTo(request)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
   })
 
   test('does not wake a watch for changes of other keys', () => {
     const member = soleMember()
-    const waiting = member.changes(0, { prefix: 'z' })
+    const waiting = member.watch(0, { prefix: 'z' })
     member.put('a', 'x')
     member.commit()
     expect(member.answerTo(waiting)).toBeNull()
-    expect(member.replica.changefeed.waiting.active).toEqual([])
+    expect(member.replica.changefeed.requests.active).toEqual([])
     member.put('z', '!')
     member.commit()
     expect(member.answerTo(waiting)).toEqual({ changes: [change(2, 'z', '!')], next: 2 })
-    expect(member.replica.changefeed.waiting.count).toBe(0)
+    expect(member.replica.changefeed.requests.count).toBe(0)
   })
 
   test('shows changes page by page', () => {
     const member = soleMember({ changesPageBytes: 10 })
     for (const key of ['a', 'b', 'c']) member.put(key, '123456')
     member.commit()
-    expect(member.answerTo(member.changes(0))).toEqual({
+    expect(member.answerTo(member.watch(0))).toEqual({
       changes: [change(1, 'a', '123456'), change(2, 'b', '123456')],
       next: 2,
     })
-    expect(member.answerTo(member.changes(2))).toEqual({ changes: [change(3, 'c', '123456')], next: 3 })
+    expect(member.answerTo(member.watch(2))).toEqual({ changes: [change(3, 'c', '123456')], next: 3 })
   })
 })
 
-test('reads a bounded number of entries per iteration, and answers all watches that ask for old changes', () => {
+test('a replica reads a bounded number of entries per iteration, and answers all watches that ask for old changes', () => {
   const member = soleMember()
   const READS_PER_ITERATION_MAX = 20_000
   const COUNT = 10_000
@@ -216,8 +217,8 @@ test('reads a bounded number of entries per iteration, and answers all watches t
   member.commit()
 
   const entryAt = vi.spyOn(member.replica.log, 'entryAt')
-  const watchesFromStart = Array.from({ length: 100 }, () => member.changes(0, { prefix: 'z' }))
-  const recentWatch = member.changes(COUNT - 1)
+  const watchesFromStart = Array.from({ length: 100 }, () => member.watch(0, { prefix: 'z' }))
+  const recentWatch = member.watch(COUNT - 1)
   expect(entryAt.mock.calls.length).toBeLessThan(READS_PER_ITERATION_MAX)
 
   let iterations = 0
@@ -232,18 +233,18 @@ test('reads a bounded number of entries per iteration, and answers all watches t
   expect(iterations).toBeLessThan(100)
 
   member.commit()
-  member.clock(member.replica.limits.changesWaitMsMax)
+  member.setClock(member.replica.limits.changesWaitMsMax)
   member.tick()
   for (const request of watchesFromStart)
     expect(member.answerTo(request)).toEqual({ changes: [], next: expect.any(Number) })
 })
 
-test('sends 4 MiB of changes per iteration, however many watches are one large value behind', () => {
+test('a replica sends 4 MiB of changes per iteration, however many watches are one large value behind', () => {
   const member = soleMember()
   const MIB = 1024 * 1024
   member.put('a', 'x'.repeat(MIB))
   member.commit()
-  const watches = Array.from({ length: 8 }, () => member.changes(0))
+  const watches = Array.from({ length: 8 }, () => member.watch(0))
   const answered = () => watches.filter((request) => member.replies.has(request))
 
   member.commit()
@@ -259,10 +260,10 @@ test('thousands of watches that are behind share one pass over the log, and each
   const entryAt = vi.spyOn(member.replica.log, 'entryAt')
   // Only one watch, in the middle of the queue, has the prefix `p7:`.
   const watches = Array.from({ length: 2000 }, (_, i) =>
-    member.changes(i, { prefix: `p${(i + 1000) % 2000}:` }),
+    member.watch(i, { prefix: `p${(i + 1000) % 2000}:` }),
   )
   for (let i = 0; i < 10; i++) member.commit()
-  expect(member.replica.changefeed.waiting.active).toEqual([])
+  expect(member.replica.changefeed.requests.active).toEqual([])
   // One pass reads 20,000 entries. A pass for each watch would read about 2,000 times as many.
   expect(entryAt.mock.calls.length).toBeLessThan(50_000)
   const delivered = watches.flatMap((request) => member.answerTo(request)?.changes ?? [])
@@ -271,29 +272,29 @@ test('thousands of watches that are behind share one pass over the log, and each
 
 test('a watch gets a new position before its wait is over, if the log is trimmed past its old position', () => {
   const member = soleMember({ retainedBytesMax: 3000 })
-  const waiting = member.changes(0, { prefix: 'z', waitMs: 30_000 })
+  const waiting = member.watch(0, { prefix: 'z', waitMs: 30_000 })
   for (let i = 0; i < 50; i++) member.put('a', 'x'.repeat(50))
   member.commit()
-  member.clock(2000)
+  member.setClock(2000)
   member.tick()
   expect(member.answerTo(waiting)).toEqual({ changes: [], next: 50 })
 })
 
-test('tells a watch that times out its new position, and forgets a watch whose client has gone', () => {
+test('a watch that times out gets its new position, and a watch whose client has gone is forgotten', () => {
   const member = soleMember()
-  const [waiting, gone] = [member.changes(0, { prefix: 'z', waitMs: 500 }), member.changes(0)]
+  const [waiting, gone] = [member.watch(0, { prefix: 'z', waitMs: 500 }), member.watch(0)]
   member.unwanted.add(gone)
   member.put('a', 'x')
   member.commit()
-  expect(member.replica.changefeed.waiting.count).toBe(1)
-  member.clock(499)
+  expect(member.replica.changefeed.requests.count).toBe(1)
+  member.setClock(499)
   member.tick()
   expect(member.answerTo(waiting)).toBeNull()
-  member.clock(500)
+  member.setClock(500)
   member.tick()
   expect(member.answerTo(waiting)).toEqual({ changes: [], next: 1 })
   expect(member.replies.has(gone)).toBe(false)
-  expect(member.replica.changefeed.waiting.count).toBe(0)
+  expect(member.replica.changefeed.requests.count).toBe(0)
 })
 
 describe('a watch fails', () => {
@@ -301,24 +302,24 @@ describe('a watch fails', () => {
     const member = soleMember({ retainedBytesMax: 300 })
     for (let i = 0; i < 10; i++) member.put('k', 'x'.repeat(50))
     member.commit()
-    expect(member.answerTo(member.changes(0))).toEqual({ error: 'POSITION_LOST' })
-    expect(member.answerTo(member.changes(9))).toMatchObject({ changes: [{ seq: 10, key: 'k' }] })
+    expect(member.answerTo(member.watch(0))).toEqual({ error: 'POSITION_LOST' })
+    expect(member.answerTo(member.watch(9))).toMatchObject({ changes: [{ seq: 10, key: 'k' }] })
   })
 
   test('if too many watches wait', () => {
     const member = soleMember({ waitingReadsMax: 2 })
-    const watches = [member.changes(0), member.changes(99), member.changes(0)]
+    const watches = [member.watch(0), member.watch(99), member.watch(0)]
     expect(watches.map(member.answerTo)).toEqual([null, null, { error: 'OVERLOADED' }])
   })
 
   test('if its limit is 0', () => {
     const member = soleMember()
-    expect(member.answerTo(member.changes(0, { limit: 0 }))).toEqual({ error: 'BAD_ARGUMENT' })
+    expect(member.answerTo(member.watch(0, { limit: 0 }))).toEqual({ error: 'BAD_ARGUMENT' })
   })
 
   test('if the replica loses its session', () => {
     const member = soleMember()
-    const [atEndOfLog, beyondLog] = [member.changes(0), member.changes(99)]
+    const [atEndOfLog, beyondLog] = [member.watch(0), member.watch(99)]
     member.loseSession()
     expect(member.answerTo(atEndOfLog)).toEqual({ error: 'NOT_SERVING' })
     expect(member.answerTo(beyondLog)).toEqual({ error: 'NOT_SERVING' })
@@ -329,37 +330,37 @@ describe('a watch fails', () => {
 describe('LOG_SET_BACK', () => {
   test('is the answer to a position beyond the log', () => {
     const member = memberWithUncommittedChange()
-    expect(member.answerTo(member.changes(3))).toEqual({ error: 'LOG_SET_BACK' })
+    expect(member.answerTo(member.watch(3))).toEqual({ error: 'LOG_SET_BACK' })
   })
 
   test('is sent only once the replica has a lease', () => {
     const member = memberWithUncommittedChange({ hasLease: false })
-    const request = member.changes(3)
+    const request = member.watch(3)
     expect(member.answerTo(request)).toBeNull()
-    member.lease(1000)
+    member.grantLease(1000)
     member.commit()
     expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
   })
 
   test('is not the answer to a position in the log, even if its entry is uncommitted', () => {
     const member = memberWithUncommittedChange()
-    const [afterCommitted, afterUncommitted] = [member.changes(1), member.changes(2)]
+    const [afterCommitted, afterUncommitted] = [member.watch(1), member.watch(2)]
     member.commit()
     expect(member.answerTo(afterCommitted)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
     expect(member.answerTo(afterUncommitted)).toBeNull()
 
     // The watch times out while the lease is live.
-    member.lease(2000)
-    member.clock(1000)
+    member.grantLease(2000)
+    member.setClock(1000)
     member.tick()
     expect(member.answerTo(afterUncommitted)).toEqual({ changes: [], next: 2 })
   })
 
   test('is the answer if the log has an entry of another epoch at the position', () => {
     const member = memberWithTwoChanges()
-    member.lease(1000)
-    const sameEpoch = member.changes(1, { epoch: 1 })
-    const otherEpoch = member.changes(1, { epoch: 2 })
+    member.grantLease(1000)
+    const sameEpoch = member.watch(1, { epoch: 1 })
+    const otherEpoch = member.watch(1, { epoch: 2 })
     expect(member.answerTo(sameEpoch)).toEqual({ changes: [change(2, 'b', 'y')], next: 2 })
     expect(member.answerTo(otherEpoch)).toEqual({ error: 'LOG_SET_BACK' })
   })
@@ -367,45 +368,45 @@ describe('LOG_SET_BACK', () => {
 
 test('a watch beyond the log fails when the lease comes, even if new entries have passed its position', () => {
   const member = soleMember()
-  const request = member.changes(2)
+  const request = member.watch(2)
   for (const key of ['a', 'b', 'c']) {
     member.put(key, 'x')
     member.commit()
   }
   member.tick()
-  expect(member.answerTo(request)).toBe(null)
-  member.lease(1000)
+  expect(member.answerTo(request)).toBeNull()
+  member.grantLease(1000)
   member.tick()
   expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
 })
 
 test('a watch beyond the log fails at its timeout if new entries have passed its position and no lease came', () => {
   const member = soleMember()
-  const request = member.changes(2)
+  const request = member.watch(2)
   for (const key of ['a', 'b', 'c']) {
     member.put(key, 'x')
     member.commit()
   }
-  member.clock(10_000)
+  member.setClock(10_000)
   member.tick()
   expect(member.answerTo(request)).toEqual({ error: 'LOG_SET_BACK' })
 })
 
 test('a head without a lease sends a watch elsewhere if only uncommitted entries have passed its position', () => {
   const member = soleMember()
-  const request = member.changes(2, { epoch: 2 })
+  const request = member.watch(2, { epoch: 2 })
   for (const key of ['a', 'b', 'c']) member.put(key, 'x')
-  member.clock(member.replica.limits.changesWaitMsMax)
+  member.setClock(member.replica.limits.changesWaitMsMax)
   member.tick()
   expect(member.answerTo(request)).toEqual({ error: 'NOT_SERVING' })
 })
 
 test('a replica without a lease does not say that nothing has changed', () => {
   const member = soleMember()
-  member.lease(1500)
+  member.grantLease(1500)
   const answerAt = (nowMs: number) => {
-    const request = member.changes(0)
-    member.clock(nowMs)
+    const request = member.watch(0)
+    member.setClock(nowMs)
     member.tick()
     return member.answerTo(request)
   }

@@ -1,5 +1,5 @@
 /**
- * Tests what the scenarios do not show about damaged rows, such as the head's own work.
+ * Tests what the scenarios do not show about damaged rows, such as how the head deletes expired keys.
  *
  * The commands are those of the scenario files. `cluster n1 + n2` starts the member n1 and the spare n2,
  * `tell` delivers the newest configuration, and `settle` delivers all messages. `as NAME` names a request. In
@@ -82,9 +82,9 @@ test('a joiner whose store drops the rows of two snapshots reports damage, and a
     },
   })
   run(world, 'cluster n1 + n2 retainedBytesMax=1', 'write n1 put a 1', 'write n1 put b 2', 'settle')
-  const reports = run(world, 'config n1 joining n2', 'tell', 'settle', 'tick 100', 'settle')
-  expect(reports).toContain('n2 reports failed epoch=2 damaged')
-  expect(reports).not.toMatch(/synced|n1 reports .* damaged/)
+  const transcript = run(world, 'config n1 joining n2', 'tell', 'settle', 'tick 100', 'settle')
+  expect(transcript).toContain('n2 reports failed epoch=2 damaged')
+  expect(transcript).not.toMatch(/synced|n1 reports .* damaged/)
   expect(run(world, 'tick 100', 'settle', 'tick 100')).not.toContain('link-request')
 })
 
@@ -102,7 +102,7 @@ function chainWithRowRepair(cluster: string): ScenarioWorld {
   return world
 }
 
-test('a store with too many damaged rows is rebuilt whole', () => {
+test('a store with too many damaged rows is reported as damaged as a whole', () => {
   const world = chainWithRowRepair('cluster n1 n2 damagedRowsMax=2')
   // `meet-row` makes the store read the row, so that it notices the damage.
   const damageAndRead = (key: string) =>

@@ -9,12 +9,20 @@ import { recallDelegationsForEntry } from '../../chain/extensions/client-caches/
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { encodeSlotRecord, SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
-import { asChainId, asEpoch, asIncarnation, asKey, asMillis, asSeq, asServerId } from '../../protocol/ids.ts'
+import {
+  asChainId,
+  asEpoch,
+  asIncarnation,
+  asKey,
+  asMillis,
+  asSeq,
+  asServerId,
+  NEVER_EXPIRES,
+} from '../../protocol/ids.ts'
 import { slotOfKey } from '../../protocol/slots.ts'
 
 const NOW_MS = asMillis(0)
 const LEASE_END_MS = asMillis(1000)
-const NO_EXPIRY = asMillis(0)
 /** The value of `committableUpTo` if no entry waits. */
 const UNLIMITED = Number.MAX_SAFE_INTEGER
 const annsCall = (call: number) => ({ client: 'ann', call })
@@ -52,7 +60,7 @@ test('an entry that gives up slots waits for their delegations, because another 
     slots,
     at: { epoch: asEpoch(1), seq: asSeq(1) },
   })
-  const write = { key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NO_EXPIRY }
+  const write = { key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NEVER_EXPIRES }
   recallDelegationsForEntry(
     replica,
     { epoch: asEpoch(1), seq: asSeq(1), origin: null, writes: [write], sessions: null },

@@ -1,6 +1,9 @@
 /**
  * A scrub finds keys in which the members differ (docs/internals/scrub.md). scrub.test.ts runs these
  * stories, and the mutants of workbench/sim/broken/scrub-rules.ts must fail them.
+ *
+ * A key is *tied* if its copies differ, and neither a newer version nor a majority shows which is right. The
+ * *list* holds the differing keys that a scrub has found.
  */
 import assert from 'node:assert/strict'
 import type { ReplicaEvent } from '../../chain/events.ts'
@@ -20,11 +23,19 @@ import {
 } from '../../protocol/ids.ts'
 import { RELEASE_0_4_PROTOCOL_VERSION } from '../../protocol/release-0-4.ts'
 import { orderWithout } from '../../protocol/scrub.ts'
-import { keyAt, ScrubbedChain } from './scrubbed-chain.ts'
+import { KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
+/** Entry 1 opens the session, and entry 2 writes key 0. A stale row has the version before this one. */
+const versionOfKeyAt = (i: number) => asSeq(i + 2)
 const KEY = keyAt(5)
+const KEY_VERSION = versionOfKeyAt(5)
 const GET: ReadCommand = { type: 'get', keys: [KEY] }
-const ODD_ROW = { key: KEY, value: Uint8Array.of(1), version: asSeq(7), expiresAtWallMs: asMillis(0) }
+const DIFFERING_ROW = {
+  key: KEY,
+  value: Uint8Array.of(1),
+  version: KEY_VERSION,
+  expiresAtWallMs: asMillis(0),
+}
 const scanOf = (prefix: string, limit = 100): ReadCommand => ({
   type: 'scan',
   prefix: asKey(prefix),
@@ -32,7 +43,7 @@ const scanOf = (prefix: string, limit = 100): ReadCommand => ({
   limit,
 })
 
-class Story extends ScrubbedChain {
+class StoryChain extends ScrubbedChain {
   server(name: string) {
     return this.world.server(asServerId(name))
   }
@@ -63,7 +74,7 @@ class Story extends ScrubbedChain {
     return this.outcome(this.head.id, (request) => ({ request, ...write }))
   }
 
-  /** Publishes a chain of these serving members, and perhaps one that waits for its handoff. */
+  /** Publishes a chain of these serving members, followed by members that wait for their handoff. */
   configure(serving: readonly string[], ...appended: string[]): void {
     const { world } = this
     const members = [...serving, ...appended].map((name) => {
@@ -93,16 +104,16 @@ class Story extends ScrubbedChain {
 }
 
 /** Returns a scrubbed chain whose two members have different values with the same version. */
-function tiedChain(): Story {
-  const chain = new Story(2)
-  chain.store('n2').putSnapshotItem(ODD_ROW)
+function tiedChain(): StoryChain {
+  const chain = new StoryChain(2)
+  chain.store('n2').putSnapshotItem(DIFFERING_ROW)
   chain.scrub()
   return chain
 }
 
 /** Returns a scrubbed chain in which n1 is still stale in `KEY`, and n2 in another key. */
-function unrepairedChain(): Story {
-  const chain = new Story(2)
+function unrepairedChain(): StoryChain {
+  const chain = new StoryChain(2)
   chain.store('n1').tamperWithRow(KEY, 'stale')
   chain.store('n2').tamperWithRow(keyAt(6), 'stale')
   const { onEffect } = chain.world
@@ -116,47 +127,52 @@ function unrepairedChain(): Story {
   return chain
 }
 
-/** These keys are so long that the list has room for only 33 of them. */
+/** These keys are so long that the list has room for only `LISTED_LONG_KEYS` of them. */
 const LONG_KEYS = Array.from({ length: 50 }, (_, i) => asKey(`long${10 + i}`.padEnd(1000, '.')))
+const LISTED_LONG_KEYS = 33
+/** A scrub merges the refused ranges until at most this many are left. */
+const REFUSED_RANGES_MAX = 8
 
 /** Returns a scrubbed chain in which only n2 has the long keys. */
-function overflowingChain(members: number): Story {
-  const chain = new Story(members)
-  for (const key of LONG_KEYS) chain.store('n2').putSnapshotItem({ ...ODD_ROW, key })
+function overflowingChain(members: number): StoryChain {
+  const chain = new StoryChain(members)
+  for (const key of LONG_KEYS) chain.store('n2').putSnapshotItem({ ...DIFFERING_ROW, key })
   chain.scrub()
   return chain
 }
 
-const countRefusedLongKeys = (chain: Story, name: string): number =>
+const countRefusedLongKeys = (chain: StoryChain, name: string): number =>
   LONG_KEYS.filter((key) => chain.read(name, { type: 'get', keys: [key] }) === 'DAMAGED').length
 
-function deleteListedKeys(chain: Story): void {
+function deleteListedKeys(chain: StoryChain): void {
   for (const { row } of chain.progress?.differences ?? [])
     assert.equal(chain.tryWrite({ type: 'delete', key: row.key, condition: null }), 'written')
 }
 
 export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   async 'two members that each have the only good copy of many keys repair each other'() {
-    const chain = new Story(2)
+    const chain = new StoryChain(2)
+    // n2 gets 260 stale rows, which is more than the 256 that the list holds. n1 gets the other ten.
     for (let i = 0; i < 270; i++) chain.put(i)
     chain.tick()
     const rowsAt = (name: string) => chain.store(name).scan({ prefix: asKey('k'), after: null, limit: 1000 })
-    const right = rowsAt('n1')
-    for (const [i, { key }] of right.entries()) chain.store(i < 260 ? 'n2' : 'n1').tamperWithRow(key, 'stale')
+    const goodRows = rowsAt('n1')
+    for (const [i, { key }] of goodRows.entries())
+      chain.store(i < 260 ? 'n2' : 'n1').tamperWithRow(key, 'stale')
     chain.scrub()
-    assert.deepEqual(rowsAt('n1'), right)
-    assert.deepEqual(rowsAt('n2'), right)
+    assert.deepEqual(rowsAt('n1'), goodRows)
+    assert.deepEqual(rowsAt('n2'), goodRows)
     assert.equal(chain.damaged.size, 0)
     for (const name of ['n1', 'n2']) assert.equal(chain.read(name, scanOf('k')), 'page')
   },
 
-  async 'a member that lacks a row gives its newer rows away before its count marks it'() {
-    const chain = new Story(2)
+  async 'a member that lacks a row shares its newer rows before its row count marks it as damaged'() {
+    const chain = new StoryChain(2)
     chain.store('n1').tamperWithRow(keyAt(1), 'missing')
     chain.store('n2').tamperWithRow(KEY, 'stale')
     chain.scrub()
     assert.deepEqual([...chain.damaged.keys()], ['n1'])
-    assert.equal(chain.store('n2').get(KEY)?.version, 7)
+    assert.equal(chain.store('n2').get(KEY)?.version, KEY_VERSION)
   },
 
   async 'a member with a stale row is not rebuilt while it may be right in a tied key'() {
@@ -164,17 +180,18 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     chain.store('n2').tamperWithRow(keyAt(9), 'stale')
     chain.scrub()
     assert.equal(chain.damaged.size, 0)
-    assert.equal(chain.store('n2').get(keyAt(9))?.version, 11)
+    assert.equal(chain.store('n2').get(keyAt(9))?.version, versionOfKeyAt(9))
   },
 
-  async 'a tied key is refused by every member and to writes that read it, until it is overwritten'() {
+  async 'a tied key is refused by every member, also in writes that read it, until it is overwritten'() {
     const chain = tiedChain()
     for (const name of ['n1', 'n2']) {
       for (const command of [GET, scanOf('k')])
         for (const type of ['strong', 'eventual'] as const)
           assert.equal(chain.read(name, command, type), 'DAMAGED')
       assert.equal(readAtOnce(chain.server(name).replica ?? assert.fail(), KEY), undefined)
-      for (const beside of [scanOf('k1'), scanOf('k', 3)]) assert.equal(chain.read(name, beside), 'page')
+      for (const scanWithoutKey of [scanOf('k1'), scanOf('k', 3)])
+        assert.equal(chain.read(name, scanWithoutKey), 'page')
     }
     assert.equal(chain.tryWrite({ type: 'increment', key: KEY, by: 1 }), 'DAMAGED')
     assert.equal(chain.tryWrite({ type: 'delete', key: KEY, condition: { type: 'present' } }), 'DAMAGED')
@@ -194,7 +211,7 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
   },
 
   async 'a key that one member lacks is not shown as absent, by a scan or to a joiner'() {
-    const chain = new Story(2, { servers: 3 })
+    const chain = new StoryChain(2, { servers: 3 })
     chain.store('n2').deleteSnapshotItem(keyAt(39))
     chain.scrub()
     for (const prefix of ['k3', 'k39']) assert.equal(chain.read('n2', scanOf(prefix)), 'DAMAGED')
@@ -228,27 +245,25 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
 
   async 'a damaged server hands over the only good copy of a row before it is rebuilt'() {
     const chain = unrepairedChain()
-    chain.server('n2').reportDamage('a key fails its checksum')
-    chain.configure(['n1'])
-    chain.configure(['n1'], 'n2')
+    chain.rejoinDamaged()
     chain.tick()
     assert.equal(chain.read('n1'), 'values')
-    assert.equal(chain.store('n1').get(KEY)?.version, 7)
+    assert.equal(chain.store('n1').get(KEY)?.version, KEY_VERSION)
   },
 
   async 'more tied keys than the list holds are all refused, and are listed when it has room'() {
     const chain = overflowingChain(2)
     chain.scrub()
-    assert.ok((chain.progress?.refusedRanges?.length ?? 0) <= 8)
+    assert.ok((chain.progress?.refusedRanges?.length ?? 0) <= REFUSED_RANGES_MAX)
     for (const name of ['n1', 'n2']) {
-      assert.equal(countRefusedLongKeys(chain, name), 50)
+      assert.equal(countRefusedLongKeys(chain, name), LONG_KEYS.length)
       assert.equal(chain.read(name, scanOf('long58')), 'DAMAGED')
-      for (const beside of ['k', 'm']) assert.equal(chain.read(name, scanOf(beside)), 'page')
+      for (const otherPrefix of ['k', 'm']) assert.equal(chain.read(name, scanOf(otherPrefix)), 'page')
     }
     deleteListedKeys(chain)
     chain.runForSeconds(70)
     assert.deepEqual(chain.progress?.refusedRanges, [])
-    assert.equal(countRefusedLongKeys(chain, 'n2'), 17)
+    assert.equal(countRefusedLongKeys(chain, 'n2'), LONG_KEYS.length - LISTED_LONG_KEYS)
     deleteListedKeys(chain)
     assert.equal(countRefusedLongKeys(chain, 'n2'), 0)
   },
@@ -257,7 +272,7 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     const chain = overflowingChain(2)
     chain.dropHead()
     chain.scrub()
-    assert.equal(countRefusedLongKeys(chain, 'n2'), 50)
+    assert.equal(countRefusedLongKeys(chain, 'n2'), LONG_KEYS.length)
     chain.scrub(undefined, orderWithout('order', 'n1'))
     assert.equal(countRefusedLongKeys(chain, 'n2'), 0)
   },
@@ -275,16 +290,16 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     chain.rejoinDamaged()
     chain.runForSeconds(5)
     assert.equal(chain.read('n1'), 'DAMAGED')
-    assert.deepEqual(chain.store('n2').get(KEY)?.value, ODD_ROW.value)
+    assert.deepEqual(chain.store('n2').get(KEY)?.value, DIFFERING_ROW.value)
     chain.configure(['n1'])
     deleteListedKeys(chain)
     chain.configure(['n1'], 'n2')
     chain.runForSeconds(5)
     assert.equal(chain.store('n2').get(KEY), null)
-    assert.equal(chain.store('n2').keyCount, 39)
+    assert.equal(chain.store('n2').keyCount, KEYS - 1)
   },
 
-  async 'a replaced server keeps a tied row for the operator, in place if its disk has no room'() {
+  async 'a replaced server keeps a tied row in its store if it cannot set the store aside'() {
     const server = tiedChain().server('n2')
     const causes: string[] = []
     const setStoreAside = (cause: string) => {
@@ -293,7 +308,7 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     }
     discardDamagedData(server.replica ?? assert.fail(), Object.assign(server, { setStoreAside }))
     assert.deepEqual(causes, ['diverged'])
-    assert.deepEqual(server.store.get(KEY)?.value, ODD_ROW.value)
+    assert.deepEqual(server.store.get(KEY)?.value, DIFFERING_ROW.value)
   },
 
   async 'a rebuild waits until the newest version of a row has arrived at a member'() {
@@ -303,27 +318,27 @@ export const DIFFERING_KEY_STORIES: Readonly<Record<string, () => Promise<void>>
     world.onEffect = chain.loseRepairs
     chain.rejoinDamaged()
     chain.tick(100, chain.loseRepairs)
-    assert.equal(chain.store('n1').get(KEY)?.version, 6)
-    assert.equal(chain.store('n2').get(KEY)?.version, 7)
+    assert.equal(chain.store('n1').get(KEY)?.version, KEY_VERSION - 1)
+    assert.equal(chain.store('n2').get(KEY)?.version, KEY_VERSION)
     world.onEffect = onEffect
     chain.runForSeconds(5)
-    assert.equal(chain.store('n1').get(KEY)?.version, 7)
-    assert.equal(chain.store('n2').get(keyAt(6))?.version, 8)
+    assert.equal(chain.store('n1').get(KEY)?.version, KEY_VERSION)
+    assert.equal(chain.store('n2').get(keyAt(6))?.version, versionOfKeyAt(6))
   },
 
   async 'a server that was away refuses a tied key from its first read on'() {
-    const chain = new Story(3)
+    const chain = new StoryChain(3)
     chain.configure(['n1', 'n2'])
-    chain.store('n2').putSnapshotItem(ODD_ROW)
+    chain.store('n2').putSnapshotItem(DIFFERING_ROW)
     chain.scrub()
     chain.configure(['n1', 'n2'], 'n3')
-    // No time passes, so the head begins no step that could tell n3.
+    // No time passes, so the head begins no scrub step that could tell n3 about the key.
     chain.settle()
     assert.equal(chain.read('n3'), 'DAMAGED')
   },
 
   async 'a mirror reads its keys again after a scrub has repaired a row'() {
-    const chain = new Story(2)
+    const chain = new StoryChain(2)
     const commit = () => chain.head.replica?.log.commit ?? assert.fail()
     const follow = (after: LogPosition) => {
       const mirror = { id: 1, round: 0, returnsBelow: 0 }

@@ -11,7 +11,7 @@ import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import type { SlotMove } from '../../protocol/chain-config.ts'
 import { asChainId, asKey, asMillis } from '../../protocol/ids.ts'
-import { slotOfKey } from '../../protocol/slots.ts'
+import { SLOT_COUNT, slotOfKey } from '../../protocol/slots.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const MOVING_SLOT = slotOfKey(asKey('{go}'))
@@ -24,7 +24,7 @@ const MOVE: SlotMove = {
 const MOVED = { number: 1, with: asChainId('c1') }
 const OTHER_SLOTS = [
   [0, MOVING_SLOT - 1],
-  [MOVING_SLOT + 1, 16_383],
+  [MOVING_SLOT + 1, SLOT_COUNT - 1],
 ] as const
 const MANY = 10_000
 
@@ -205,7 +205,7 @@ describe('while very many keys have expired', () => {
     ])
   })
 
-  test('one tick deletes them all, and the key that follows them', () => {
+  test('one tick deletes them all, and also a key that expired after them', () => {
     const head = new LoneHead()
     seedMany(head, 'bulk/', 500)
     head.seed('ann/lock', 501)

@@ -1,6 +1,7 @@
 /**
  * Puts a replica into each state in which the fast path must not answer, and compares it with the usual path.
- * stories.test.ts runs them, and the mutants of workbench/sim/broken/fast-path-rules.ts must fail them.
+ * test/mutants/stories.test.ts runs these stories, and the mutants of workbench/sim/broken/fast-path-rules.ts
+ * must fail them.
  */
 import assert from 'node:assert/strict'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
@@ -9,6 +10,7 @@ import { readAtOnce, readManyAtOnce, runAtOnce } from '../../chain/extensions/fa
 import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
+import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { STRONG_READ_OPTIONS } from '../../protocol/commands.ts'
 import {
@@ -29,13 +31,14 @@ const [chain, incarnation, KEY] = [asChainId('c0'), asIncarnation(1), asKey('k')
 const SLOT_OF_KEY = [[slotOfKey(KEY), slotOfKey(KEY)]] as const
 const ABSENT_KEY = asKey('absent')
 const EXPIRES_AT_MS = 5000
+const LEASE_END_MS = asMillis(10_000)
 
-const member = (name: string, marks = {}) => ({
+const member = (name: string, overrides = {}) => ({
   server: asServerId(name),
   incarnation,
   serving: true,
   leaving: false,
-  ...marks,
+  ...overrides,
 })
 
 /** The head of a chain of two. Its store has `KEY`, and its lease lasts for 10 s. */
@@ -56,7 +59,7 @@ class Head {
     const expiresAtWallMs = asMillis(EXPIRES_AT_MS)
     store.putSnapshotItem({ key: KEY, value: Uint8Array.of(1), version: asSeq(0), expiresAtWallMs })
     this.replica = createReplica({ chain, self: asServerId('n1'), incarnation, store, ...options })
-    this.run({ type: 'lease', untilMs: asMillis(10_000) })
+    this.run({ type: 'lease', untilMs: LEASE_END_MS })
     this.configure(fields)
   }
 
@@ -79,9 +82,9 @@ class Head {
   expect(outcome: 'answers' | 'does not answer', key: Key = KEY): void {
     const usual = this.expectMany(outcome, [key])?.[0]
     this.expectMany(outcome, [ABSENT_KEY, key, ABSENT_KEY])
-    assert.deepEqual(readAtOnce(this.replica, key), usual, 'the fast path differs from the usual one')
+    assert.deepEqual(readAtOnce(this.replica, key), usual, '`readAtOnce` differs from the usual path')
     const hasRun = runAtOnce(this.replica, [key], (view) => view.newest(key) !== undefined)
-    assert.equal(hasRun, usual !== undefined, 'a short command differs from the usual path')
+    assert.equal(hasRun, usual !== undefined, '`runAtOnce` differs from the usual path')
   }
 
   /** Makes the same check for a list of keys, and returns their values. */
@@ -92,7 +95,11 @@ class Head {
     const [reply] = this.#replies
     const usual = reply?.type === 'values' ? reply.values : undefined
     assert.equal(usual === undefined ? 'does not answer' : 'answers', outcome, 'on the usual path')
-    assert.deepEqual(readManyAtOnce(this.replica, keys), usual, 'a list of keys differs from the usual path')
+    assert.deepEqual(
+      readManyAtOnce(this.replica, keys),
+      usual,
+      '`readManyAtOnce` differs from the usual path',
+    )
     return usual
   }
 }
@@ -101,7 +108,7 @@ export const FAST_PATH_STORIES = {
   async 'the fast path needs a lease'() {
     const head = new Head()
     head.expect('answers')
-    head.run({ type: 'clock', nowMs: asMillis(10_000), wallMs: asMillis(0) })
+    head.run({ type: 'clock', nowMs: LEASE_END_MS, wallMs: asMillis(0) })
     head.expect('does not answer')
   },
 
@@ -147,7 +154,7 @@ export const FAST_PATH_STORIES = {
     new Head({ members: [member('n2'), member('n1')] }, { tailReadsOnly: true }).expect('answers')
   },
 
-  async 'the fast path keeps the limits of a request and of its reply'() {
+  async 'the fast path obeys the size limits of a request and of its reply'() {
     const head = new Head()
     const { store, limits } = head.replica
     const keysMax = limits.commandKeyBytesMax / KEY_COST_BYTES_MIN
@@ -164,7 +171,13 @@ export const FAST_PATH_STORIES = {
   async 'the fast path shows no dirty key'() {
     const head = new Head()
     const command = { type: 'delete', key: KEY, condition: null } as const
-    head.run({ type: 'write', request: asRequestId(2), owner: '', identity: null, command })
+    head.run({
+      type: 'write',
+      request: asRequestId(2),
+      owner: NON_USER_SESSION_OWNER,
+      identity: null,
+      command,
+    })
     head.expect('does not answer')
     head.expect('answers', asKey('clean'))
   },

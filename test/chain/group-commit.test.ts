@@ -18,6 +18,7 @@ import {
   asServerId,
   type ServerId,
 } from '../../protocol/ids.ts'
+import { ALL_SLOTS } from '../../protocol/slots.ts'
 
 const { batchIntervalMsMax, busyReadsPerSecond } = CHAIN_LIMITS
 const [head, middle, tail] = [asServerId('head'), asServerId('middle'), asServerId('tail')]
@@ -52,7 +53,7 @@ class Chain {
     this.#tellAll({ type: 'lease', untilMs: asMillis(Number.MAX_SAFE_INTEGER) })
     this.#tellAll({
       type: 'config',
-      config: { chain: chainId, epoch: asEpoch(1), members, joining: null, slots: [[0, 16_383]] },
+      config: { chain: chainId, epoch: asEpoch(1), members, joining: null, slots: ALL_SLOTS },
     })
     this.#tellAll({ type: 'tick' })
     this.takeAppends()
@@ -98,7 +99,7 @@ class Chain {
     for (const server of this.#members.keys()) this.run(server, event)
   }
 
-  /** Lets time pass, with its reads. It flushes only the members that have asked for it. */
+  /** Lets time pass, and sends the reads of that period. A member is flushed only if its hold has ended. */
   advanceClock(ms: number): void {
     this.#nowMs += ms
     const nowMs = asMillis(this.#nowMs)
@@ -158,7 +159,7 @@ test('without reads, no write waits', () => {
   expect(chain.takeAppends()).toEqual([...batchOf(2), ...batchOf(1)])
 })
 
-test('beside many reads, writes that come one after the other do not wait', () => {
+test('during many reads, a write that comes after the previous one has committed does not wait', () => {
   const chain = new Chain()
   chain.setReadRate(head, busyReadsPerSecond)
   for (let i = 0; i < 3; i++) {
@@ -173,7 +174,7 @@ test.each([
   [busyReadsPerSecond, batchIntervalMsMax],
   [3 * busyReadsPerSecond, batchIntervalMsMax],
   [busyReadsPerSecond / 2, batchIntervalMsMax / 2],
-])('beside %i reads a second, the head collects writes for %i ms', (perSecond, ms) => {
+])('at %i reads a second, the head collects writes for %i ms', (perSecond, ms) => {
   const chain = afterBatch(perSecond)
   chain.write(1)
   chain.advanceClock(ms - 1)
@@ -187,7 +188,7 @@ test.each([
   expect(chain.at(head).replica.log.dirtyCount).toBe(0)
 })
 
-test('with an interval of 0, no write waits beside many reads', () => {
+test('with an interval of 0, no write waits during many reads', () => {
   const chain = afterBatch(busyReadsPerSecond, { batchIntervalMsMax: 0 })
   chain.write(2)
   expect(chain.holdsLog).toBe(false)

@@ -5,6 +5,8 @@ import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { asChainId, asKey, asMillis, asRequestId, asServerId } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
+const LARGE_BYTES = 1024 * 1024
+
 function put(head: LoneHead, request: number, key: string, bytes: number): void {
   const expiry = { type: 'set', atWallMs: asMillis(0) } as const
   head.run({
@@ -16,28 +18,32 @@ function put(head: LoneHead, request: number, key: string, bytes: number): void 
   })
 }
 
-const keysOf = ({ entries }: LoneHead) =>
+const loggedKeys = ({ entries }: LoneHead) =>
   entries.flatMap(({ writes }) => writes.map(({ key }) => key)).join('')
+
+/** Returns the type of each reply, or its code if it is a failure. */
+const outcomes = ({ replies }: LoneHead) =>
+  replies.map((reply) => (reply.type === 'failure' ? reply.code : reply.type))
 
 export const HEAD_STORIES = {
   'a small write waits for at most two large ones, which keep their order': async () => {
     const head = new LoneHead()
-    for (const [i, key] of [...'ABCD'].entries()) put(head, i, key, 1024 * 1024)
+    for (const [i, key] of [...'ABCD'].entries()) put(head, i, key, LARGE_BYTES)
     put(head, 4, 's', 100)
-    assert.equal(keysOf(head), 'ABs')
+    assert.equal(loggedKeys(head), 'ABs')
     head.commit()
-    put(head, 5, 'E', 1024 * 1024)
+    put(head, 5, 'E', LARGE_BYTES)
     head.tick(2)
-    assert.equal(keysOf(head), 'ABsCDE')
-    assert.deepEqual(new Set(head.replies.map(({ type }) => type)), new Set(['written']))
+    assert.equal(loggedKeys(head), 'ABsCDE')
+    assert.deepEqual(new Set(outcomes(head)), new Set(['written']))
   },
 
   'a head that steps down refuses the large writes that it holds': async () => {
     const head = new LoneHead()
-    for (const [i, key] of [...'ABC'].entries()) put(head, i, key, 1024 * 1024)
+    for (const [i, key] of [...'ABC'].entries()) put(head, i, key, LARGE_BYTES)
     head.configure({ members: [] })
-    const codes = head.replies.map((reply) => reply.type === 'failure' && reply.code)
-    assert.deepEqual(codes.sort(), ['CONNECTION_LOST', 'CONNECTION_LOST', 'NOT_HEAD'])
+    // A and B are in the log, so their outcome is indefinite. Only C was held.
+    assert.deepEqual(outcomes(head).sort(), ['CONNECTION_LOST', 'CONNECTION_LOST', 'NOT_HEAD'])
   },
 
   'a script that lists keys waits while any key is dirty': async () =>
@@ -51,8 +57,7 @@ export const HEAD_STORIES = {
     head.configure({ moved: { number: 2, with: asChainId('c1') } })
     for (const lastMove of [1, 2])
       head.read({ type: 'scan', prefix: asKey(''), after: null, limit: 1, lastMove })
-    const codes = head.replies.map((reply) => reply.type === 'failure' && reply.code)
-    assert.deepEqual(codes, ['WRONG_CHAIN', false])
+    assert.deepEqual(outcomes(head), ['WRONG_CHAIN', 'page'])
   },
 }
 
@@ -69,8 +74,8 @@ function assertScriptWaitsForDirtyKey(script: (view: ProgramStoreView) => void):
   head.configure({ members: [member, { ...member, server: asServerId('tail') }] })
   const run = () => head.read({ type: 'call', keys: [asKey('clean')], payload: new Uint8Array(0) })
   run()
-  assert.equal(head.replies.length, 1)
+  assert.equal(head.replies.length, 1, 'the first run must be answered at once')
   put(head, 2, 'dirty', 1)
   run()
-  assert.equal(head.replies.length, 1)
+  assert.equal(head.replies.length, 1, 'the second run must wait')
 }

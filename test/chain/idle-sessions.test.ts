@@ -1,4 +1,4 @@
-/** An idle client session expires after an hour, also if no head lasts that long. */
+/** An idle client session expires after an hour, even if no head lasts that long. */
 import { expect, test } from 'vitest'
 import { readTimeMarks } from '../../chain/extensions/sessions/time-marks.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
@@ -14,7 +14,7 @@ import {
 } from '../../protocol/ids.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
-const MINUTE = 60_000
+const MINUTE_MS = 60_000
 const START_MS = 1000
 /** Stops a test whose condition never holds. */
 const MINUTES_MAX = 300
@@ -52,7 +52,7 @@ class AgingHead extends LoneHead {
 
   passMinute(): void {
     this.minutes++
-    const nowMs = asMillis(START_MS + this.minutes * MINUTE)
+    const nowMs = asMillis(START_MS + this.minutes * MINUTE_MS)
     this.run({ type: 'clock', nowMs, wallMs: asMillis(nowMs + this.wallAheadMs) })
     this.tick()
   }
@@ -81,7 +81,7 @@ test.each([
       () => head.hasEnded(idle),
       () => head.writeInSession(busy, head.minutes + 1),
     )
-    // The session lasts its hour. The failovers may delay its end by two of their periods of two minutes.
+    // The session lasts its hour. A failover comes every two minutes, and two of them may delay its end.
     expect(head.minutes).toBeGreaterThan(60)
     expect(head.minutes).toBeLessThanOrEqual(64)
     expect(head.hasEnded(busy)).toBe(false)
@@ -114,12 +114,12 @@ test('a clock that jumps ahead does not end the session of a client that retries
   head.failOverUntil(() => head.minutes === 4)
 
   // The next head's wall clock is a day ahead, so both sessions seem to have been idle for that long.
-  head.wallAheadMs = 24 * 60 * MINUTE
+  head.wallAheadMs = 24 * 60 * MINUTE_MS
   head.failOver()
   // One client repeats its request 1 in the middle of each minute.
   for (let minute = 0; minute < 3; minute++) {
     head.passMinute()
-    head.setClock(START_MS + head.minutes * MINUTE + MINUTE / 2)
+    head.setClock(START_MS + head.minutes * MINUTE_MS + MINUTE_MS / 2)
     head.writeInSession(retrying, 1)
   }
   expect(head.hasEnded(retrying)).toBe(false)

@@ -1,6 +1,6 @@
 /**
- * Tests the committed entries that a replica keeps in case a successor lacks them. They must read back the
- * same, in whichever buffers they lie.
+ * Tests the committed entries that a replica keeps in case a successor lacks them. Each entry must read
+ * back unchanged, whichever buffer holds it.
  */
 
 import { setImmediate } from 'node:timers/promises'
@@ -130,7 +130,7 @@ class LogWithModel {
     const firstSeq = this.#list.length + 1
     const entries = valueSizes.map((bytes, i) => ({
       ...entryOf(firstSeq + i, bytes),
-      epoch: asEpoch(atMs + 1),
+      epoch: asEpoch(atMs + 1), // each push has an epoch of its own
     }))
     if (oneByOne) for (const entry of entries) this.#log.push(entry, asMillis(atMs))
     else this.#log.pushBatch(EntryBatch.of(entries), asMillis(atMs))
@@ -192,19 +192,19 @@ test('the log agrees with a plain list of entries after random operations', () =
   const anySteps = fc.array(anyStep, { size: 'medium', maxLength: 25 })
   fc.assert(
     fc.property(anySteps, fc.infiniteStream(fc.boolean()), (steps, lookupChoices) => {
-      const both = new LogWithModel()
+      const pair = new LogWithModel()
       steps.forEach((step, atMs) => {
-        if ('valueSizes' in step) both.push(step, atMs)
-        else if ('commit' in step) both.commit(step.commit)
-        else if ('truncate' in step) both.truncate(step.truncate)
-        else both.trim(step.trim)
+        if ('valueSizes' in step) pair.push(step, atMs)
+        else if ('commit' in step) pair.commit(step.commit)
+        else if ('truncate' in step) pair.truncate(step.truncate)
+        else pair.trim(step.trim)
 
-        both.expectSameSizes()
-        // The lookups are lazy, so some steps pass without one.
+        pair.expectSameSizes()
+        // The log does some of its work only at a lookup, so the test also needs steps without one.
         const looksUp = lookupChoices.next().value
-        if (looksUp) both.expectSameLookups()
+        if (looksUp) pair.expectSameLookups()
       })
-      both.expectSameLookups()
+      pair.expectSameLookups()
     }),
     { numRuns: 60 },
   )

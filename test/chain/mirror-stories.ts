@@ -1,6 +1,9 @@
 /**
- * Short runs of a head and the core of a client with a mirror. stories.test.ts runs them, and the mutants of
- * workbench/sim/broken/mirror-rules.ts must fail them.
+ * Stories of a head and the core of a client with a mirror. test/mutants/stories.test.ts runs them, and the
+ * mutants of workbench/sim/broken/mirror-rules.ts must fail them.
+ *
+ * A delegation lasts 1,000 ms, and the head renews it after 250 ms. A *listing* is a strong read of all keys
+ * of a mirror.
  */
 import assert from 'node:assert/strict'
 import type { ChainLimits } from '../../chain/limits.ts'
@@ -15,10 +18,14 @@ import { fakeChain, fakeMap } from '../support/fake-server.ts'
 import { LoneHead } from '../support/lone-head.ts'
 
 const PREFIX = asKey('f:')
+/** A call's number plus this offset is its request id. The requests of `LoneHead` itself have lower ids. */
+const REQUEST_ID_OFFSET = 100
+const JUST_PAST_RENEWAL_MS = 260
+const CLIENT_TICK_MS = 20
 const MOVE = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, 99]] } as const
 
 /** A client that mirrors `f:`. Its messages and the head's answers move only when the story says so. */
-class Mirroring {
+class MirrorWorld {
   head: LoneHead
   readonly client = Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   readonly mirror: ClientMirror
@@ -47,9 +54,8 @@ class Mirroring {
   /** Lets this head get the client's messages from now on. */
   connectTo(head: LoneHead): void {
     this.head = head
-    // The requests of `LoneHead` itself have the ids 1 and 2.
     head.onReply = (request, result) => {
-      const call = request - 100
+      const call = request - REQUEST_ID_OFFSET
       if (call < 0) return
       if (result.type === 'failure') this.answers.push({ type: 'failed', call, failure: result, map: null })
       else if (result.type === 'changes') this.answers.push({ type: 'changes-reply', call, result })
@@ -59,22 +65,22 @@ class Mirroring {
   }
 
   /** Starts with the key `f:k`, whose value is 1, and a mirror that answers from memory. */
-  static start(options: { limits?: Partial<ChainLimits>; expiresAt?: number } = {}): Mirroring {
+  static start(options: { limits?: Partial<ChainLimits>; expiresAt?: number } = {}): MirrorWorld {
     const head = new LoneHead({ limits: options.limits ?? {} })
     put(head, 'f:k', 1, options.expiresAt)
     head.commit()
-    const run = new Mirroring(head)
-    run.exchange()
-    assert.equal(run.local('k'), 1)
-    return run
+    const world = new MirrorWorld(head)
+    world.exchange()
+    assert.equal(world.local('k'), 1)
+    return world
   }
 
-  /** Passes the client's messages to the head. Those that fail the test stay on their way. */
-  send(test: (message: ClientToServerMessage) => boolean = () => true): void {
+  /** Passes the client's messages to the head. Those that `arrives` rejects stay in flight. */
+  send(arrives: (message: ClientToServerMessage) => boolean = () => true): void {
     const all = this.client.take()
-    this.client.sent = all.filter(({ message }) => !test(message))
-    for (const { message } of all.filter(({ message }) => test(message))) {
-      const request = asRequestId(100 + message.call)
+    this.client.sent = all.filter(({ message }) => !arrives(message))
+    for (const { message } of all.filter(({ message }) => arrives(message))) {
+      const request = asRequestId(REQUEST_ID_OFFSET + message.call)
       const sender = { client: 'app', mayDelegate: true }
       if (message.type === 'changes')
         this.head.run({ type: 'changes', request, command: message.command, sender })
@@ -100,12 +106,12 @@ class Mirroring {
   settle(): void {
     for (let round = 0; round < 3; round++) {
       this.exchange()
-      this.client.after(20)
+      this.client.after(CLIENT_TICK_MS)
     }
   }
 
-  /** Lets time pass at both. The client handles nothing, as if it were frozen. */
-  pass(ms: number): void {
+  /** Lets time pass at the head and at the client. The client handles nothing, as if it were frozen. */
+  passTime(ms: number): void {
     this.client.nowMs += ms
     this.head.setClock(this.head.replica.nowMs + ms)
     this.head.run({ type: 'tick' })
@@ -120,7 +126,7 @@ class Mirroring {
   /** Begins a read through the mirror. @returns a function that gives its values, or null while it waits. */
   read(command: ReadCommand): () => (number | undefined)[] | null {
     const id = asRequestId(++this.#reads)
-    const how = {
+    const options = {
       consistency: STRONG_READ_OPTIONS.consistency,
       policy: 'spread',
       timeoutMs: 5000,
@@ -129,7 +135,7 @@ class Mirroring {
     const destination = { type: 'slot', slot: 0 } as const
     this.client.step({
       type: 'submit',
-      operation: { type: 'read', id, destination, command, mirror: this.mirror.handle, ...how },
+      operation: { type: 'read', id, destination, command, mirror: this.mirror.handle, ...options },
     })
     return () => {
       const result = this.client.results.get(id)
@@ -149,8 +155,9 @@ function put(head: LoneHead, key: string, value: number, expiresAt = 0): void {
   head.write({ type: 'put', key: asKey(key), value: Uint8Array.of(value), expiry, condition: null })
 }
 
-const committed = ({ store }: LoneHead, key: string) => store.get(asKey(key))?.value[0] ?? null
-const isSideRequest = (message: ClientToServerMessage) =>
+const committedValue = ({ store }: LoneHead, key: string) => store.get(asKey(key))?.value[0] ?? null
+/** Whether the message is anything but a request for changes that asks for a delegation. */
+const asksForNoDelegation = (message: ClientToServerMessage) =>
   message.type !== 'changes' || !message.command.mirror?.round
 
 const historiesWith = (id: number) => [
@@ -169,64 +176,64 @@ function headAfterOutage(historyId: number, keys: readonly string[]): LoneHead {
 }
 
 /** Returns a mirror that nobody has read, and that has just returned its delegations. */
-function unreadMirror(): Mirroring {
-  const run = Mirroring.start()
-  for (let ms = 0; ms <= run.client.state.limits.mirrorUnreadMs; ms += 260) {
-    assert.equal(run.head.replica.delegations.count, 1)
-    run.pass(260)
-    run.exchange()
+function unreadMirror(): MirrorWorld {
+  const world = MirrorWorld.start()
+  for (let ms = 0; ms <= world.client.state.limits.mirrorUnreadMs; ms += JUST_PAST_RENEWAL_MS) {
+    assert.equal(world.head.replica.delegations.count, 1)
+    world.passTime(JUST_PAST_RENEWAL_MS)
+    world.exchange()
   }
-  assert.equal(run.head.replica.delegations.count, 0)
-  return run
+  assert.equal(world.head.replica.delegations.count, 0)
+  return world
 }
 
-/** Returns a mirror that has read `f:later`. Its lease has ended, and its next request is on its way. */
-function mirrorBeforeOutage(): Mirroring {
-  const run = new Mirroring(headAfterOutage(2000, ['f:later']))
-  run.exchange()
-  assert.equal(run.local('later'), 2)
-  run.pass(300)
-  run.pass(1000)
-  run.receive()
-  return run
+/** Returns a mirror that has read `f:later`. Its delegation has ended, and its next request is on its way. */
+function mirrorBeforeOutage(): MirrorWorld {
+  const world = new MirrorWorld(headAfterOutage(2000, ['f:later']))
+  world.exchange()
+  assert.equal(world.local('later'), 2)
+  world.passTime(300)
+  world.passTime(1000)
+  world.receive()
+  return world
 }
 
 export const MIRROR_STORIES = {
   async 'a mirror from another history reads its keys again, although epoch and seq repeat'() {
-    const run = mirrorBeforeOutage()
-    run.connectTo(headAfterOutage(3000, ['f:k', 'other']))
-    run.settle()
-    assert.equal(run.local('k'), 2)
-    assert.equal(run.local('later'), null)
+    const world = mirrorBeforeOutage()
+    world.connectTo(headAfterOutage(3000, ['f:k', 'other']))
+    world.settle()
+    assert.equal(world.local('k'), 2)
+    assert.equal(world.local('later'), null)
   },
 
   async 'a snapshot from another history is read again'() {
-    const run = new Mirroring(headAfterOutage(2000, ['f:later']))
-    run.send()
-    run.connectTo(headAfterOutage(3000, ['f:k', 'other']))
-    run.settle()
-    assert.equal(run.local('k'), 2)
-    assert.equal(run.local('later'), null)
+    const world = new MirrorWorld(headAfterOutage(2000, ['f:later']))
+    world.send()
+    world.connectTo(headAfterOutage(3000, ['f:k', 'other']))
+    world.settle()
+    assert.equal(world.local('k'), 2)
+    assert.equal(world.local('later'), null)
   },
 
   async 'a listing shows no copy from another history'() {
-    const run = mirrorBeforeOutage()
-    run.connectTo(headAfterOutage(3000, []))
-    const listed = run.list()
-    run.send(isSideRequest)
-    run.settle()
+    const world = mirrorBeforeOutage()
+    world.connectTo(headAfterOutage(3000, []))
+    const listed = world.list()
+    world.send(asksForNoDelegation)
+    world.settle()
     assert.deepEqual(listed(), [1])
   },
 
   async 'an outage that loses nothing costs a mirror no snapshot'() {
-    const run = mirrorBeforeOutage()
+    const world = mirrorBeforeOutage()
     const head = headAfterOutage(2000, ['f:later'])
     head.configure({ histories: [...historiesWith(2000), { since: asEpoch(3), id: 3000 }] })
     put(head, 'f:k', 3)
     head.commit()
-    run.connectTo(head)
-    run.settle()
-    assert.equal(run.local('k'), 3)
+    world.connectTo(head)
+    world.settle()
+    assert.equal(world.local('k'), 3)
     assert.equal(
       head.replies.some(({ type }) => type === 'page'),
       false,
@@ -250,63 +257,63 @@ export const MIRROR_STORIES = {
   },
 
   async 'a mirrored key is dirty from its notice to its commit, and all others stay local'() {
-    const run = Mirroring.start()
-    const { head } = run
+    const world = MirrorWorld.start()
+    const { head } = world
     put(head, 'f:k', 2)
-    assert.equal(head.entries.length, 1, 'the write is not held')
-    run.exchange()
+    assert.equal(head.entries.length, 1, 'the write must be held')
+    world.exchange()
     assert.equal(head.entries.length, 2)
-    assert.equal(run.local('k'), 'asks')
-    assert.equal(run.local('absent'), null)
-    assert.equal(run.mirror.items.byName.get('k')?.value[0], 1, 'the mirror has an uncommitted value')
-    const read = run.read({ type: 'get', keys: [asKey('f:k')] })
-    run.client.take() // the chain's answer does not come
+    assert.equal(world.local('k'), 'asks')
+    assert.equal(world.local('absent'), null)
+    assert.equal(world.mirror.items.byName.get('k')?.value[0], 1, 'the mirror must keep the old value')
+    const read = world.read({ type: 'get', keys: [asKey('f:k')] })
+    world.client.take() // the chain's answer does not come
     head.commit()
-    assert.equal(run.local('k'), 'asks')
-    run.receive()
-    assert.equal(run.local('k'), 2)
+    assert.equal(world.local('k'), 'asks')
+    world.receive()
+    assert.equal(world.local('k'), 2)
     assert.deepEqual(read(), [2])
   },
 
   async 'a page for a mirror has no uncommitted change'() {
-    const run = Mirroring.start()
-    put(run.head, 'f:k', 2)
-    run.exchange()
-    run.pass(300)
-    run.head.run({ type: 'flush' })
-    put(run.head, 'f:other', 1)
-    run.exchange()
-    assert.equal(run.mirror.items.byName.get('k')?.value[0], 1)
+    const world = MirrorWorld.start()
+    put(world.head, 'f:k', 2)
+    world.exchange()
+    world.passTime(300)
+    world.head.run({ type: 'flush' })
+    put(world.head, 'f:other', 1)
+    world.exchange()
+    assert.equal(world.mirror.items.byName.get('k')?.value[0], 1)
   },
 
   async 'a frozen mirror delays only the writes of its prefix, once, and catches up by itself'() {
-    const run = Mirroring.start()
-    const { head } = run
+    const world = MirrorWorld.start()
+    const { head } = world
     put(head, 'f:k', 2)
     put(head, 'other', 1)
     head.commit()
-    assert.equal(committed(head, 'f:k'), 1)
-    assert.equal(committed(head, 'other'), 1)
-    run.pass(1000)
+    assert.equal(committedValue(head, 'f:k'), 1)
+    assert.equal(committedValue(head, 'other'), 1)
+    world.passTime(1000)
     put(head, 'f:new', 3)
     head.commit()
-    assert.equal(committed(head, 'f:k'), 2)
-    assert.equal(committed(head, 'f:new'), 3)
-    run.receive() // this delegation has waited in the socket
-    assert.equal(run.local('k'), 'asks')
-    assert.equal(run.local('new'), 'asks')
-    run.exchange()
-    assert.equal(run.local('k'), 2)
-    assert.equal(run.local('new'), 3)
+    assert.equal(committedValue(head, 'f:k'), 2)
+    assert.equal(committedValue(head, 'f:new'), 3)
+    world.receive() // this delegation has waited in the socket
+    assert.equal(world.local('k'), 'asks')
+    assert.equal(world.local('new'), 'asks')
+    world.exchange()
+    assert.equal(world.local('k'), 2)
+    assert.equal(world.local('new'), 3)
   },
 
   async 'a new mirror is told of the writes that are under way'() {
     const head = new LoneHead()
     put(head, 'f:k', 1)
-    const run = new Mirroring(head)
-    run.exchange()
+    const world = new MirrorWorld(head)
+    world.exchange()
     head.commit()
-    assert.equal(run.local('k'), 'asks')
+    assert.equal(world.local('k'), 'asks')
   },
 
   async 'a mirror opens at an idle chain that has no lease, as while the coordinators are down'() {
@@ -314,261 +321,266 @@ export const MIRROR_STORIES = {
     put(head, 'f:k', 1)
     head.commit()
     head.run({ type: 'lease', untilMs: asMillis(0) })
-    const run = new Mirroring(head)
-    const listed = run.list()
-    run.exchange()
+    const world = new MirrorWorld(head)
+    const listed = world.list()
+    world.exchange()
     assert.deepEqual(listed(), [1])
-    assert.equal(run.local('k'), 'asks')
+    assert.equal(world.local('k'), 'asks')
   },
 
   async 'a mirror that only gets pages grows old and is cut off, until its chain confirms it'() {
-    const run = Mirroring.start()
-    const currentAtMs = run.mirror.currentAtMs
-    put(run.head, 'f:k', 2) // the key stays dirty, and the tail may have acknowledged the write
-    run.exchange()
-    const follow = (test?: (message: ClientToServerMessage) => boolean) => {
+    const world = MirrorWorld.start()
+    const currentAtMs = world.mirror.currentAtMs
+    put(world.head, 'f:k', 2) // the key stays dirty, and the tail may have acknowledged the write
+    world.exchange()
+    const follow = (arrives?: (message: ClientToServerMessage) => boolean) => {
       for (let round = 0; round < 25; round++) {
-        run.pass(100)
-        run.client.after(0)
-        run.send(test)
-        run.receive()
+        world.passTime(100)
+        world.client.after(0)
+        world.send(arrives)
+        world.receive()
       }
     }
+    // A request without a position would let the chain confirm the copy, so it does not arrive.
     follow((message) => message.type !== 'changes' || message.command.after !== null)
-    assert.deepEqual([run.mirror.condition.type, run.mirror.currentAtMs], ['cut-off', currentAtMs])
-    run.head.commit()
+    assert.equal(world.mirror.condition.type, 'cut-off')
+    assert.equal(world.mirror.currentAtMs, currentAtMs)
+    world.head.commit()
     follow()
-    assert.equal(run.mirror.condition.type, 'current')
-    assert.ok(run.mirror.currentAtMs > currentAtMs)
+    assert.equal(world.mirror.condition.type, 'current')
+    assert.ok(world.mirror.currentAtMs > currentAtMs)
   },
 
   async 'a mirror over its limit holds no delegation, tries less and less often, and recovers'() {
     const head = new LoneHead()
     for (const key of ['f:k', 'f:other']) put(head, key, 1)
     head.commit()
-    const run = new Mirroring(head, 600)
+    const world = new MirrorWorld(head, 600)
     const countSnapshotsIn = (seconds: number) => {
       const { length } = head.replies
       for (let round = 0; round < 4 * seconds; round++) {
-        run.client.after(250)
-        run.exchange()
+        world.client.after(250)
+        world.exchange()
       }
       return head.replies.slice(length).filter(({ type }) => type === 'page').length
     }
+    // The pause between two attempts doubles from half a second up to 30 seconds.
     assert.ok(countSnapshotsIn(32) >= 6)
     assert.ok(countSnapshotsIn(30) <= 2)
-    assert.equal(run.mirror.condition.error?.code, 'TOO_LARGE')
-    assert.equal(run.local('absent'), 'asks')
+    assert.equal(world.mirror.condition.error?.code, 'TOO_LARGE')
+    assert.equal(world.local('absent'), 'asks')
     assert.equal(head.replica.delegations.count, 0)
     head.write({ type: 'delete', key: asKey('f:other'), condition: null })
     head.commit()
     assert.equal(countSnapshotsIn(31), 1)
-    assert.deepEqual([run.mirror.hasCopy, run.mirror.items.names], [true, ['k']])
+    assert.ok(world.mirror.hasCopy)
+    assert.deepEqual(world.mirror.items.names, ['k'])
   },
 
   async 'a mirror that is behind gets no delegation'() {
-    const run = Mirroring.start({ limits: { changesPageBytes: 1 } })
-    run.pass(1000)
-    run.receive()
-    run.pass(1000)
-    for (const key of ['f:other', 'f:k']) put(run.head, key, 2)
-    run.head.commit()
-    run.client.take()
-    run.client.after(1000) // the lost request is repeated
-    assert.equal(run.local('k'), 'asks')
-    run.client.after(1000)
+    const world = MirrorWorld.start({ limits: { changesPageBytes: 1 } })
+    world.passTime(1000)
+    world.receive()
+    world.passTime(1000)
+    for (const key of ['f:other', 'f:k']) put(world.head, key, 2)
+    world.head.commit()
+    world.client.take()
+    world.client.after(1000) // the lost request is repeated
+    assert.equal(world.local('k'), 'asks')
+    world.client.after(1000)
     let pagesBehind = 0
     for (let round = 0; round < 8; round++) {
       // Only the requests that ask for a delegation arrive, so that no other one lets the mirror catch up.
-      run.send((message) => message.type === 'changes' && (message.command.mirror?.round ?? 0) > 0)
-      for (const answer of run.answers) {
-        if (answer.type !== 'changes-reply' || answer.result.next.seq === run.head.replica.log.commit.seq)
+      world.send((message) => message.type === 'changes' && (message.command.mirror?.round ?? 0) > 0)
+      for (const answer of world.answers) {
+        if (answer.type !== 'changes-reply' || answer.result.next.seq === world.head.replica.log.commit.seq)
           continue
         pagesBehind++
         assert.equal(answer.result.mirror?.delegation, undefined)
       }
-      run.receive()
+      world.receive()
     }
     assert.ok(pagesBehind > 0)
-    assert.equal(run.local('k'), 2)
+    assert.equal(world.local('k'), 2)
   },
 
   async 'a mirror stops answering before the lease of its head ends'() {
     const head = new LoneHead()
     head.run({ type: 'lease', untilMs: asMillis(head.replica.nowMs + 300) })
-    const run = new Mirroring(head)
-    run.exchange()
-    assert.equal(run.local('k'), null)
-    run.client.nowMs += 300
-    assert.equal(run.local('k'), 'asks')
+    const world = new MirrorWorld(head)
+    world.exchange()
+    assert.equal(world.local('k'), null)
+    world.client.nowMs += 300
+    assert.equal(world.local('k'), 'asks')
   },
 
   async 'a mirror does not answer after its machine was suspended'() {
-    const run = Mirroring.start()
-    const { client } = run
+    const world = MirrorWorld.start()
+    const { client } = world
     let sleptMs = 0
     const clock = new SuspendDetector({
       monotonicMs: () => client.nowMs,
       wallMs: () => client.nowMs + sleptMs,
     })
     readClockAndDetectSuspend(client.state, clock, client)
-    assert.equal(run.local('k'), 1)
+    assert.equal(world.local('k'), 1)
     sleptMs = 5000
     readClockAndDetectSuspend(client.state, clock, client)
-    assert.equal(run.local('k'), 'asks')
+    assert.equal(world.local('k'), 'asks')
   },
 
   async 'the deletion of an expired key does not wait for a dead mirror, which no longer shows it'() {
-    const run = Mirroring.start({ expiresAt: 1500 })
-    run.pass(400)
-    assert.equal(run.local('k'), 1)
-    run.pass(100)
-    run.head.tick()
-    assert.equal(committed(run.head, 'f:k'), null)
-    assert.equal(run.local('k'), 'asks')
+    const world = MirrorWorld.start({ expiresAt: 1500 })
+    world.passTime(400)
+    assert.equal(world.local('k'), 1)
+    world.passTime(100)
+    world.head.tick()
+    assert.equal(committedValue(world.head, 'f:k'), null)
+    assert.equal(world.local('k'), 'asks')
   },
 
-  async 'after a jump of the wall clock, that deletion commits only when the mirror has heard of it'() {
-    const run = Mirroring.start({ expiresAt: 60_000 })
-    const { head } = run
+  async 'after a jump of the wall clock, an expired key is deleted only once the mirror has its notice'() {
+    const world = MirrorWorld.start({ expiresAt: 60_000 })
+    const { head } = world
     head.run({ type: 'clock', nowMs: head.replica.nowMs, wallMs: asMillis(70_000) })
     head.tick()
     assert.equal(head.entries.length, 2)
-    assert.equal(committed(head, 'f:k'), 1)
-    assert.equal(run.local('k'), 1)
-    run.exchange()
-    assert.equal(committed(head, 'f:k'), null)
-    assert.equal(run.local('k'), null)
+    assert.equal(committedValue(head, 'f:k'), 1)
+    assert.equal(world.local('k'), 1)
+    world.exchange()
+    assert.equal(committedValue(head, 'f:k'), null)
+    assert.equal(world.local('k'), null)
   },
 
   async 'a listing waits for the commit point, and not for a write that is held'() {
-    const run = Mirroring.start()
-    const { head } = run
+    const world = MirrorWorld.start()
+    const { head } = world
     put(head, 'f:k', 2)
-    run.exchange()
+    world.exchange()
     head.commit()
-    run.answers.length = 0 // the page with the change is lost
+    world.answers.length = 0 // the page with the change is lost
     const holder = { client: 'dead', call: 1 }
     const command = { type: 'get', keys: [asKey('f:held')] } as const
     head.run({ type: 'read', request: asRequestId(1), command, options: STRONG_READ_OPTIONS, holder })
     put(head, 'f:held', 3)
-    const listed = run.list()
+    const listed = world.list()
     assert.equal(listed(), null)
-    run.exchange()
+    world.exchange()
     assert.deepEqual(listed(), [2])
   },
 
-  async 'many waiting syncs share a few reads, but none that began before them'() {
-    const run = Mirroring.start()
-    put(run.head, 'f:k', 2)
-    run.exchange()
-    const early = Array.from({ length: 100 }, () => run.list())
-    assert.ok(run.client.sent.length <= 10, `${run.client.sent.length} reads were sent`)
-    run.send()
-    const answersBeforeCommit = run.answers.length
-    run.head.commit()
-    run.answers.length = answersBeforeCommit // the page with the change is lost
-    const late = run.list()
-    run.exchange()
+  async 'many waiting listings share a few reads, and none uses a read that began before it'() {
+    const world = MirrorWorld.start()
+    put(world.head, 'f:k', 2)
+    world.exchange()
+    const early = Array.from({ length: 100 }, () => world.list())
+    assert.ok(world.client.sent.length <= 10, `${world.client.sent.length} reads were sent`)
+    world.send()
+    const answersBeforeCommit = world.answers.length
+    world.head.commit()
+    world.answers.length = answersBeforeCommit // the page with the change is lost
+    const late = world.list()
+    world.exchange()
     assert.deepEqual(early[0]?.(), [1])
     assert.ok(early.every((listed) => listed() !== null))
     assert.deepEqual(late(), [2])
   },
 
   async 'a key that a listing has brought up to date is not local under an older delegation'() {
-    const run = Mirroring.start({ expiresAt: 1100 })
-    const { head } = run
-    run.pass(100) // the deletion enters the log, and the mirror misses its notice
+    const world = MirrorWorld.start({ expiresAt: 1100 })
+    const { head } = world
+    world.passTime(100) // the deletion enters the log, and the mirror misses its notice
     const deletion = head.replica.log.lastPosition
     put(head, 'f:k', 2)
     head.run({ type: 'durable', position: deletion, rewrites: 0 })
-    run.answers.length = 0
-    const listed = run.list()
+    world.answers.length = 0
+    const listed = world.list()
     for (let round = 0; round < 4; round++) {
-      run.send(isSideRequest)
-      run.receive()
+      world.send(asksForNoDelegation)
+      world.receive()
     }
     assert.deepEqual(listed(), [])
     head.commit()
-    assert.equal(committed(head, 'f:k'), 2)
-    assert.equal(run.local('k'), 'asks')
+    assert.equal(committedValue(head, 'f:k'), 2)
+    assert.equal(world.local('k'), 'asks')
   },
 
   async 'a mirror returns its delegation before slots are handed over, and gets none for its old slots'() {
-    const run = Mirroring.start()
-    run.head.configure({ moving: { ...MOVE, handover: true } })
-    run.pass(300)
-    run.exchange()
-    assert.equal(run.local('k'), 'asks')
-    assert.equal(run.head.replica.delegations.count, 0)
-    run.head.configure({ slots: [[100, 16_383]], moved: { number: 1, with: MOVE.to } })
-    run.pass(100)
-    run.exchange()
-    assert.equal(run.local('k'), 'asks')
+    const world = MirrorWorld.start()
+    world.head.configure({ moving: { ...MOVE, handover: true } })
+    world.passTime(300)
+    world.exchange()
+    assert.equal(world.local('k'), 'asks')
+    assert.equal(world.head.replica.delegations.count, 0)
+    world.head.configure({ slots: [[100, 16_383]], moved: { number: 1, with: MOVE.to } })
+    world.passTime(100)
+    world.exchange()
+    assert.equal(world.local('k'), 'asks')
   },
 
   async 'during an import, a mirror reads at the chain and delays no write'() {
-    const run = Mirroring.start()
+    const world = MirrorWorld.start()
     const expiry = { type: 'keep' } as const
     const writes = Array.from(
       { length: 5000 },
       (_, n) => ({ type: 'put', key: asKey(`f:${n}`), value: Uint8Array.of(2), expiry }) as const,
     )
-    run.head.write({ type: 'transaction', compares: [], reads: [], writes })
-    run.exchange()
-    assert.equal(run.head.replica.delegations.count, 0)
-    assert.equal(run.local('k'), 'asks')
-    run.head.commit()
-    run.exchange()
-    assert.equal(run.local('4999'), 2)
+    world.head.write({ type: 'transaction', compares: [], reads: [], writes })
+    world.exchange()
+    assert.equal(world.head.replica.delegations.count, 0)
+    assert.equal(world.local('k'), 'asks')
+    world.head.commit()
+    world.exchange()
+    assert.equal(world.local('4999'), 2)
   },
 
   async 'an unread mirror delays no write, and gets each change at once'() {
-    const run = unreadMirror()
+    const world = unreadMirror()
     for (const value of [2, 3]) {
-      put(run.head, 'f:k', value)
-      run.head.commit()
-      assert.equal(committed(run.head, 'f:k'), value)
-      run.exchange()
-      assert.equal(run.mirror.items.byName.get('k')?.value[0], value)
+      put(world.head, 'f:k', value)
+      world.head.commit()
+      assert.equal(committedValue(world.head, 'f:k'), value)
+      world.exchange()
+      assert.equal(world.mirror.items.byName.get('k')?.value[0], value)
     }
   },
 
   async 'the first read of an unread mirror asks the chain, and the next tick brings a delegation'() {
-    const run = unreadMirror()
-    assert.equal(run.local('k'), 'asks')
-    run.client.after(20)
-    run.exchange()
-    assert.equal(run.local('k'), 1)
+    const world = unreadMirror()
+    assert.equal(world.local('k'), 'asks')
+    world.client.after(CLIENT_TICK_MS)
+    world.exchange()
+    assert.equal(world.local('k'), 1)
   },
 
   async 'a listing of an unread mirror has the change that the mirror has missed, and brings a delegation'() {
-    const run = unreadMirror()
-    put(run.head, 'f:k', 2)
-    run.head.commit()
-    run.answers.length = 0
-    const listed = run.list()
-    run.exchange()
+    const world = unreadMirror()
+    put(world.head, 'f:k', 2)
+    world.head.commit()
+    world.answers.length = 0
+    const listed = world.list()
+    world.exchange()
     assert.deepEqual(listed(), [2])
-    assert.equal(run.local('k'), 2)
+    assert.equal(world.local('k'), 2)
   },
 
   async 'reads from memory keep the delegation of a mirror'() {
-    const run = Mirroring.start()
+    const world = MirrorWorld.start()
     for (let round = 0; round < 20; round++) {
-      run.pass(260)
-      run.exchange()
-      assert.ok(round < 10 ? run.local('k') === 1 : run.mirror.trySync(run.client.nowMs))
+      world.passTime(JUST_PAST_RENEWAL_MS)
+      world.exchange()
+      // The first ten rounds read one key, and the others call `sync`. Either must count as a read.
+      assert.ok(round < 10 ? world.local('k') === 1 : world.mirror.trySync(world.client.nowMs))
     }
   },
 
   async 'a closed mirror keeps no write waiting'() {
-    const run = Mirroring.start()
-    run.client.step({ type: 'mirror', mirror: run.mirror.handle, isOpen: false })
-    run.send()
-    run.pass(300)
-    put(run.head, 'f:k', 2)
-    assert.equal(run.head.entries.length, 2)
+    const world = MirrorWorld.start()
+    world.client.step({ type: 'mirror', mirror: world.mirror.handle, isOpen: false })
+    world.send()
+    world.passTime(300)
+    put(world.head, 'f:k', 2)
+    assert.equal(world.head.entries.length, 2)
   },
 
   async 'a script that writes another mirrored key in each run is not starved'() {
@@ -580,26 +592,26 @@ export const MIRROR_STORIES = {
         reply: new Uint8Array(0),
       }),
     })
-    const run = new Mirroring(head)
-    run.exchange()
+    const world = new MirrorWorld(head)
+    world.exchange()
     head.write({ type: 'call', keys: [asKey('declared')], payload: new Uint8Array(0) })
-    run.exchange()
+    world.exchange()
     head.commit()
-    run.pass(100)
-    run.exchange()
+    world.passTime(100)
+    world.exchange()
     assert.equal(head.entries.length, 1)
-    assert.equal(run.local(`${runs - 1}`), 1)
+    assert.equal(world.local(`${runs - 1}`), 1)
   },
 
   async 'a mirror whose position is lost reads its keys again'() {
-    const run = Mirroring.start({ limits: { retainedBytesMax: 300 } })
-    run.pass(300)
-    run.pass(1000)
-    run.head.write({ type: 'delete', key: asKey('f:k'), condition: null })
-    for (let value = 1; value <= 50; value++) put(run.head, 'f:new', value)
-    run.head.commit()
-    run.settle()
-    assert.equal(run.local('k'), null)
-    assert.equal(run.local('new'), 50)
+    const world = MirrorWorld.start({ limits: { retainedBytesMax: 300 } })
+    world.passTime(300)
+    world.passTime(1000)
+    world.head.write({ type: 'delete', key: asKey('f:k'), condition: null })
+    for (let value = 1; value <= 50; value++) put(world.head, 'f:new', value)
+    world.head.commit()
+    world.settle()
+    assert.equal(world.local('k'), null)
+    assert.equal(world.local('new'), 50)
   },
 }

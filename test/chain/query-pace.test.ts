@@ -5,20 +5,20 @@ import { asMillis, type Millis } from '../../protocol/ids.ts'
 
 const DURATION_MS = 10_000
 
-/** Tries to send a query every 0.25 ms for ten seconds. Returns the most queries in flight, and the longest gap. */
+/** Tries a query every 0.25 ms for ten seconds. Returns the most queries in flight, and the longest gap. */
 function underSteadyLoad(roundTripMs: number) {
   let inFlight: { askedAt: Millis }[] = []
-  let [inFlightMax, gapMsMax, lastMs] = [0, 0, 0]
+  let [inFlightMax, gapMsMax, lastQueryMs] = [0, 0, 0]
   for (let nowMs = asMillis(0); nowMs < DURATION_MS; nowMs = asMillis(nowMs + 0.25)) {
     inFlight = inFlight.filter(({ askedAt }) => nowMs < askedAt + roundTripMs)
     if (!mayBeginQuery(inFlight, { nowMs, limits: CHAIN_LIMITS }, {})) continue
     inFlight.push({ askedAt: nowMs })
     inFlightMax = Math.max(inFlightMax, inFlight.length)
-    gapMsMax = Math.max(gapMsMax, nowMs - lastMs)
-    lastMs = nowMs
+    gapMsMax = Math.max(gapMsMax, nowMs - lastQueryMs)
+    lastQueryMs = nowMs
   }
   // The time after the last query is a gap, too.
-  return { inFlightMax, gapMsMax: Math.max(gapMsMax, DURATION_MS - lastMs) }
+  return { inFlightMax, gapMsMax: Math.max(gapMsMax, DURATION_MS - lastQueryMs) }
 }
 
 test('with a round trip of 1 ms, only one query is in flight at a time', () => {

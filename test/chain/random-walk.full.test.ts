@@ -22,7 +22,7 @@ function walkMany(options: { firstSeed: number; count: number; steps: number }):
       totals.acknowledged += clients.stats.acknowledged
       totals.snapshots += snapshots
     } catch (cause) {
-      walk({ ...settings, trace: true })
+      walk({ ...settings, trace: true }) // this should throw the same error, now with the trace
       throw new Error(`seed ${settings.seed} fails only without a trace`, { cause })
     }
   }

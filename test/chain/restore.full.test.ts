@@ -7,6 +7,7 @@ import type { ReplicaOutbox, WriteAheadLogRecord } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { describeDecodeFailure } from '../../chain/recovery/decode-failures.ts'
 import { restoreReplica } from '../../chain/recovery/restore.ts'
+import { NEEDS_SNAPSHOT } from '../../chain/recovery/snapshot-state.ts'
 import type { Replica } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
@@ -21,6 +22,8 @@ import { dumpStoreContent } from '../../workbench/sim/server/crashable-store.ts'
 import type { Clients } from '../support/chain-clients.ts'
 import { walk } from '../support/chain-walk.ts'
 import { CHAIN, type ChainServer } from '../support/chain-world.ts'
+
+const MEMBER_RECORD: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
 
 /** Restarts a replica. Also returns the records, messages and damage reports that it produces. */
 function restored(records: readonly WriteAheadLogRecord[], store: MemoryStore) {
@@ -87,7 +90,7 @@ describe('recovery', () => {
           if (replica.log.last === 0) emptyCount++
           else nonEmptyCount++
           expectCommittedState(replica, clients)
-          // Add the records that the recovery wrote to the log. A second recovery must give the same result.
+          // Append the records that the recovery has written. A second recovery must give the same result.
           const second = restored([...records, ...added], replica.store.unguarded as MemoryStore).replica
           expect(second.log.lastPosition).toEqual(replica.log.lastPosition)
           expect(second.log.commit).toEqual(replica.log.commit)
@@ -100,10 +103,10 @@ describe('recovery', () => {
   })
 
   test('a trimmed log is restored if it begins right after the last entry that the store has applied', () => {
-    const entries = [3, 4, 5].map(entryRecord)
+    const records = [3, 4, 5].map(entryRecord)
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) } })
-    const { replica } = restored(entries, store)
+    const { replica } = restored(records, store)
     expect(replica.log.base.seq).toBe(2)
     expect(replica.log.commit.seq).toBe(2)
     expect(replica.log.last).toBe(5)
@@ -133,14 +136,13 @@ describe('an entry that cannot be read', () => {
     const entry = emptyEntry(asEpoch(1), asSeq(seq))
     return { type: 'entries', entries: EntryBatch.of([entry]), unreadable: 'expected a time' }
   }
-  const member: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
   const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(5) } }
 
   test('is reported, and later entries stay in the log but are not applied', () => {
     const store = new MemoryStore()
     // Entry 2 is corrupt. Entry 3 is missing too, because it followed entry 2 in the same log record, and so
     // the reader cannot find where it begins.
-    const records = [member, entryRecord(1), unreadable(2), entryRecord(4), entryRecord(5), commit]
+    const records = [MEMBER_RECORD, entryRecord(1), unreadable(2), entryRecord(4), entryRecord(5), commit]
     const { replica, added } = restored(records, store)
     expect(replica.log.commit.seq).toBe(1)
     expect(replica.log.last).toBe(5)
@@ -156,14 +158,17 @@ describe('an entry that cannot be read', () => {
     const config = { chain: CHAIN, epoch: asEpoch(2), members: [other], joining: self, slots: [] }
 
     function joinerWithUnreadableEntry() {
-      const joiner = restored([member, entryRecord(1), unreadable(2), entryRecord(3)], new MemoryStore())
+      const joiner = restored(
+        [MEMBER_RECORD, entryRecord(1), unreadable(2), entryRecord(3)],
+        new MemoryStore(),
+      )
       step(joiner.replica, { type: 'config', config }, joiner.out)
       return joiner
     }
 
     test('makes n1 ask for a snapshot when it joins', () => {
-      // `transfer: -1` asks for a snapshot.
-      expect(joinerWithUnreadableEntry().sent).toMatchObject([{ type: 'link-request', transfer: -1 }])
+      const { sent } = joinerWithUnreadableEntry()
+      expect(sent).toMatchObject([{ type: 'link-request', transfer: NEEDS_SNAPSHOT }])
     })
 
     test('is skipped if an operator makes n1 the only member', () => {
@@ -202,7 +207,6 @@ describe('an entry that cannot be read', () => {
 
 describe('a store that ends before its log begins', () => {
   const reset: WriteAheadLogRecord = { type: 'reset', to: { epoch: asEpoch(1), seq: asSeq(6) } }
-  const member: WriteAheadLogRecord = { type: 'member', epoch: asEpoch(1) }
   const damageAfter = (...records: WriteAheadLogRecord[]) => {
     const store = new MemoryStore()
     store.setMeta({ applied: { epoch: asEpoch(1), seq: asSeq(2) }, memberEpoch: asEpoch(1) })
@@ -212,11 +216,11 @@ describe('a store that ends before its log begins', () => {
   test('is kept aside, and counts as damaged', () => {
     const found = ['unopenable, with 2 entries', expect.stringMatching(/ends at seq 2, .* begins after 6/)]
     expect(damageAfter()).toEqual(found)
-    expect(damageAfter(reset, member)).toEqual(found)
+    expect(damageAfter(reset, MEMBER_RECORD)).toEqual(found)
   })
 
   test('does not count as damaged if a snapshot had just begun', () => {
-    expect(damageAfter(member, reset)).toEqual([])
+    expect(damageAfter(MEMBER_RECORD, reset)).toEqual([])
   })
 })
 

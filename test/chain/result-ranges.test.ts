@@ -6,7 +6,7 @@ import { bytesOfWriteResult, type EntryOriginRequest } from '../../protocol/entr
 import { asMillis, asSeq, asSessionId, asSessionRequestNumber, type Seq } from '../../protocol/ids.ts'
 
 const REQUESTS = 40
-/** Nearly always 0, so that long ranges form, and each field sometimes ends one. */
+/** Generates mostly 0, so that long ranges form. Another value in any field ends a range. */
 const mostlyZero = fc.oneof({ weight: 9, arbitrary: fc.constant(0) }, fc.integer({ min: 1, max: 3 }))
 const anyRequest = fc.nat(REQUESTS)
 
@@ -14,9 +14,9 @@ interface ResultShape {
   /** The distance of the written version from the seq. */
   readonly versionOffset: number
   readonly answeredBelow: number
-  /** The counter that the write returns, if it is above 0. */
+  /** The counter that the write returns, or 0 if it returns none. */
   readonly number: number
-  /** Above 0, the write's condition has failed, and the result holds a value of this size. */
+  /** The size of the value that a write returns if its condition has failed. 0 means a successful write. */
   readonly valueBytes: number
 }
 

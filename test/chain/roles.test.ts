@@ -1,6 +1,7 @@
 import { inspect } from 'node:util'
 import { describe, expect, test } from 'vitest'
 import type { ReplicaEvent } from '../../chain/events.ts'
+import { NO_SNAPSHOT } from '../../chain/recovery/snapshot-state.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { predecessorOf, successorOf } from '../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../protocol/chain-messages.ts'
@@ -57,8 +58,8 @@ const SERVER_INDEX: Record<Role, number> = {
  * form the chain, entry 1 is committed, and entry 2 is dirty at every member.
  */
 function serverInRole(role: Role): ServerInWorld {
-  const only = role === 'only'
-  const world = new ChainWorld({ seed: 1, servers: 4, members: only ? 1 : 3 })
+  const isOnly = role === 'only'
+  const world = new ChainWorld({ seed: 1, servers: 4, members: isOnly ? 1 : 3 })
   const server = (index: number) => world.servers[index] as ChainServer
   const put = (value: number) => {
     const command = {
@@ -148,7 +149,7 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
     from,
     message: content,
   })
-  const next = { ...config, epoch: asEpoch(epoch + 1) }
+  const nextConfig = { ...config, epoch: asEpoch(epoch + 1) }
   const request = world.nextRequest()
   switch (type) {
     case 'clock':
@@ -189,9 +190,9 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
     case 'durable':
       return { type, position: log.lastPosition, rewrites: replica.rewrites }
     case 'config':
-      return { type, config: next }
+      return { type, config: nextConfig }
     case 'config-message':
-      return message(predecessor, { type: 'config', epoch: next.epoch, config: next })
+      return message(predecessor, { type: 'config', epoch: nextConfig.epoch, config: nextConfig })
     case 'lease':
       return { type, untilMs: asMillis(0) }
     case 'incarnation':
@@ -215,11 +216,11 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
         attempt: downstreamAttempt + 1,
         last,
         commit: last,
-        transfer: 0,
+        transfer: NO_SNAPSHOT,
       })
     }
     case 'link-accept': {
-      const link = { attempt: upstreamAttempt, from: log.lastPosition, transfer: 0, last: log.last }
+      const link = { attempt: upstreamAttempt, from: log.lastPosition, transfer: NO_SNAPSHOT, last: log.last }
       return message(predecessor, { type, epoch, incarnation: asIncarnation(1), ...link })
     }
     case 'append': {
@@ -228,14 +229,14 @@ function eventOf(type: EventType, { world, server }: ServerInWorld): ReplicaEven
       const entry = { epoch, seq: asSeq(log.last + 1), origin: null, writes: [], sessions: null }
       const entries =
         headLog.last > log.last ? headLog.batchAfter(log.last, entry.seq) : new EntryPacker().encode(entry)
-      const news = { upstreamDurable: log.last, commit: log.commit.seq, sentAt: asMillis(0), aboveMs: 0 }
+      const progress = { upstreamDurable: log.last, commit: log.commit.seq, sentAt: asMillis(0), aboveMs: 0 }
       return message(predecessor, {
         type,
         epoch,
         attempt: upstreamAttempt,
         previous: log.lastPosition,
         entries,
-        ...news,
+        ...progress,
       })
     }
     case 'ack':
@@ -362,7 +363,7 @@ function effectsOf(event: ReplicaEvent, { world, server }: ServerInWorld): Expec
   return effects.length === 0 ? '-' : effects.join(' ')
 }
 
-/** A replica that has left its chain answers like one that never was a member. */
+/** The effects at an outsider. A retired member has left its chain, and answers in the same way. */
 const OUTSIDE: Record<EventType, Expected> = {
   clock: '-',
   tick: '-',

@@ -1,8 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import type { ReplicaOptions } from '../../chain/extensions/create-replica.ts'
 import { PLAIN_CRAQ_HOOKS } from '../../chain/extensions/plain-hooks.ts'
-import type { ChainLimits } from '../../chain/limits.ts'
-import { CORE_LIMITS } from '../../chain/limits.ts'
+import { type ChainLimits, CORE_LIMITS } from '../../chain/limits.ts'
 import { newReplicaState, type ReplicaExtensionState } from '../../chain/state.ts'
 import { step } from '../../chain/step.ts'
 import { InvariantViolation } from '../../protocol/invariants.ts'
@@ -43,7 +42,7 @@ describe('without extensions, the core is CRAQ', () => {
     })
   }
 
-  test('every other scenario needs an extension, or it belongs in core/', () => {
+  test('no scenario in extensions/ passes, because such a scenario would belong in core/', () => {
     const passing = EXTENSIONS.filter((file) => {
       try {
         return replayScenario(file, new ScenarioWorld({ core: plainCore })) === file.text

@@ -17,10 +17,10 @@ import { primaryBackup } from '../workbench/protocols/primary-backup/stories.ts'
 import { DIFFERING_KEY_STORIES } from './differing-key-stories.ts'
 import { FAR_WALL_MS, KEYS, keyAt, ScrubbedChain } from './scrubbed-chain.ts'
 
+/** The duration of a large scrub is estimated from a sample of this length. */
 const SAMPLE_MS = 8_000
 const HOUR_MS = 3_600_000
 const JUST_BEFORE_FIRST_SCRUB_MS = 299_000
-const WITH_LOCAL_READS = true
 const ROWS_PER_STEP = 8
 /** The rows are the keys, their entries in the expiry index, and the session. */
 const ROW_COUNT = KEYS + KEYS / 4 + 1
@@ -33,7 +33,7 @@ const differenceTexts = ({ progress }: ScrubbedChain) => progress?.differences.m
 
 describe.each([
   ['a chain', {}],
-  ['primary/backup', primaryBackup(WITH_LOCAL_READS)],
+  ['primary/backup', primaryBackup({ localReads: true })],
 ])('in %s', (_, protocol) => {
   test.each([1, 2, 3])('ScrubSparesHealthy: %i members pass a scrub while keys come and go', (members) => {
     const chain = new ScrubbedChain(members, protocol)
@@ -120,8 +120,8 @@ test('a member with many more rows is found in a bounded number of steps', () =>
   for (let i = 0; i < 400; i++) chain.store('n2').putSnapshotItem({ ...item, key: asKey(`k10 ${i}`) })
   chain.scrub()
   expect([...chain.damaged.keys()]).toEqual(['n2'])
-  // Each of the 256 listed rows takes two steps, and the other rows take one: 2 * 256 + 144 = 656, and a few
-  // steps for the healthy rows.
+  // The scrub lists 256 of the 400 extra rows. A listed row takes two steps, and an unlisted row takes one:
+  // 2 * 256 + 144 = 656. The healthy rows add a few steps.
   expect(chain.requestCount / REQUESTS_PER_STEP).toBeLessThan(700)
 })
 
@@ -158,23 +158,23 @@ test('a scrub begins by itself, is continued by a new head, and is repeated afte
 /**
  * Runs the daily scrub, which takes one step per second. n3 does not serve from second `from` to second `to`.
  *
- * @returns the number of all steps.
+ * @returns the total number of steps.
  */
 function runDailyScrub(chain: ScrubbedChain, absence?: { from: number; to: number }): number {
   const { world } = chain
   const { members } = world.config
-  const publish = ({ isBack }: { isBack: boolean }) => {
-    const next = members.map((member) => ({ ...member, serving: isBack || member.server !== 'n3' }))
+  const publish = ({ isN3Serving }: { isN3Serving: boolean }) => {
+    const next = members.map((member) => ({ ...member, serving: isN3Serving || member.server !== 'n3' }))
     world.publish({ ...world.config, epoch: asEpoch(world.config.epoch + 1), members: next })
     for (const server of world.servers) world.tellConfig(server)
   }
   chain.tick(JUST_BEFORE_FIRST_SCRUB_MS)
   for (let i = 0; i < 60; i++) {
-    if (i === absence?.from) publish({ isBack: false })
-    if (i === absence?.to) publish({ isBack: true })
+    if (i === absence?.from) publish({ isN3Serving: false })
+    if (i === absence?.to) publish({ isN3Serving: true })
     chain.tick(1000)
   }
-  return chain.head.replica?.scrub.requests ?? 0
+  return chain.head.replica?.scrub.requestCount ?? 0
 }
 
 const STEPS_WITHOUT_ABSENCE = runDailyScrub(new ScrubbedChain(3))
@@ -205,8 +205,8 @@ describe.each([
   ['small values', 100],
 ])('the scrub of 100 GB of %s', (_, valueBytes) => {
   /**
-   * Returns how long a busy member would take, estimated from its first steps. Its store only claims that
-   * size.
+   * Returns how many hours the scrub of a busy member would take, estimated from its first steps. The store
+   * only pretends to hold 100 GB.
    */
   function hoursFor({ tickMs, stepsPerTick }: { tickMs: number; stepsPerTick: number }): number {
     const item = { value: new Uint8Array(valueBytes), version: asSeq(1), expiresAtWallMs: asMillis(0) }

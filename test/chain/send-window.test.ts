@@ -1,9 +1,10 @@
-/** Tests that a member never sends a joining server more unacknowledged data than their link can queue. */
+/** Tests that a member never sends a joiner more unacknowledged data than the transport can queue. */
 import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { CHAIN_LIMITS } from '../../chain/extensions/limits.ts'
 import { mergeSnapshotSession } from '../../chain/recovery/snapshot-sessions.ts'
+import { NEEDS_SNAPSHOT, NO_SNAPSHOT } from '../../chain/recovery/snapshot-state.ts'
 import { step } from '../../chain/step.ts'
 import type { CleanStore } from '../../chain/store/clean-store.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
@@ -28,6 +29,7 @@ import {
 } from '../../protocol/ids.ts'
 import { peerMessageBytes } from '../../protocol/message-bytes.ts'
 import { isChainMessage } from '../../protocol/peer-messages.ts'
+import { ALL_SLOTS } from '../../protocol/slots.ts'
 import { TRANSPORT_LIMITS } from '../../protocol/transport.ts'
 import type { MessageSender } from '../../server/data/environment.ts'
 import { OutgoingMessageBatcher } from '../../server/data/network/outgoing.ts'
@@ -38,9 +40,6 @@ const incarnation = asIncarnation(1)
 const VALUE_BYTES = CHAIN_LIMITS.valueBytesMax
 
 const NOT_IN_LOG: LogPosition = { epoch: asEpoch(1), seq: asSeq(99) }
-/** Values of the field `transfer` in a link request. */
-const NO_TRANSFER = 0
-const NEEDS_SNAPSHOT = -1
 const NO_ECHO = asMillis(-1)
 
 const fromJoiner = (message: ChainMessage): ReplicaEvent => ({ type: 'message', from: n2, message })
@@ -66,10 +65,7 @@ function bytesOf(messages: readonly ChainMessage[]): number {
   return bytes
 }
 
-/**
- * Creates the only member of a chain. In these tests, a joining server requests all data from that member,
- * but does not acknowledge what it receives.
- */
+/** Creates the only member of a chain with a joiner. The test itself sends the joiner's messages. */
 function soleMember() {
   // The tests need many large entries that have not committed, so the head must not hold any back.
   const limits = { largeWriteBytes: Number.MAX_SAFE_INTEGER }
@@ -94,7 +90,7 @@ function soleMember() {
     epoch: asEpoch(1),
     members: [{ server: n1, incarnation, serving: true, leaving: false }],
     joining: { server: n2, incarnation },
-    slots: [[0, 16_383]],
+    slots: ALL_SLOTS,
   }
   step(replica, { type: 'config', config }, out)
   let requests = 0
@@ -136,10 +132,10 @@ function soleMember() {
   return { replica, sent, out, put, commitAll, link }
 }
 
-test('unacknowledged bytes stay far below the limit of a link when large entries follow many small ones', () => {
+test('unacknowledged bytes stay below half the queue limit when large entries follow many small ones', () => {
   const { replica, sent, out, put, link } = soleMember()
   for (let i = 0; i < 5000; i++) put(`small/${i}`, 1)
-  link(EMPTY, NO_TRANSFER)
+  link(EMPTY, NO_SNAPSHOT)
   step(replica, entriesAck(5000), out)
 
   sent.length = 0
@@ -149,11 +145,11 @@ test('unacknowledged bytes stay far below the limit of a link when large entries
   expect(bytesOf(sent)).toBeLessThan(TRANSPORT_LIMITS.queueBytesMax / 2)
 })
 
-test('entries and snapshot pages together stay below the limit of a link, and acks release the rest', () => {
+test('entries and snapshot pages together stay below half the queue limit, and acks release the rest', () => {
   const { replica, sent, out, put, commitAll, link } = soleMember()
   for (let i = 0; i < 20; i++) put(`clean/${i}`, VALUE_BYTES)
   commitAll()
-  // The joining server reports a position that is not in this member's log, so it is sent a whole snapshot.
+  // The joiner reports a position that is not in this member's log, so it is sent a whole snapshot.
   link(NOT_IN_LOG, NEEDS_SNAPSHOT)
   for (let i = 0; i < 20; i++) put(`dirty/${i}`, VALUE_BYTES)
   step(replica, { type: 'flush' }, out)
@@ -181,15 +177,15 @@ test.each([
   // At most 50,000 entries are replayed to an empty joiner (`REPLAYED_ENTRIES_MAX`).
   [50_000, 'entries'],
   [50_001, 'a snapshot'],
-])('an empty joiner of a chain that keeps all of its %i entries gets %s', (count, wanted) => {
+])('an empty joiner of a chain that keeps all of its %i entries gets %s', (count, expected) => {
   const { replica, put, commitAll, link } = soleMember()
   for (let i = 0; i < count; i++) {
     put('key', 1)
     commitAll()
   }
   expect(replica.log.has(EMPTY)).toBe(true)
-  link(EMPTY, NO_TRANSFER)
-  expect(replica.downstream?.snapshot === null ? 'entries' : 'a snapshot').toBe(wanted)
+  link(EMPTY, NO_SNAPSHOT)
+  expect(replica.downstream?.snapshot === null ? 'entries' : 'a snapshot').toBe(expected)
 })
 
 /** Adds client sessions to the store, each with the given stored results. */
@@ -250,7 +246,7 @@ test.each([
   ['700 reads of 1,024 absent keys', new Array(700).fill(readBack(new Array(1024).fill(null)))],
   ['20,000 small results', new Array(20_000).fill({ type: 'written', version: asSeq(1), number: 7 })],
 ])(
-  'a snapshot stays below the limit of a link with four client sessions that keep %s each',
+  'a snapshot stays below half the queue limit with four client sessions that keep %s each',
   (_, results: WriteResult[]) => {
     const { replica, sent, out, put, commitAll, link } = soleMember()
     put('key', 1)

@@ -15,6 +15,7 @@ import { createReplica } from '../../chain/extensions/create-replica.ts'
 import { countOwnedKeys } from '../../chain/extensions/slots/slot-owner.ts'
 import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import type { ChainLimits } from '../../chain/limits.ts'
+import { NO_SNAPSHOT } from '../../chain/recovery/snapshot-state.ts'
 import { step } from '../../chain/step.ts'
 import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import type { ChainConfig, SlotMove } from '../../protocol/chain-config.ts'
@@ -31,14 +32,14 @@ import {
   type Key,
   NO_SEQ,
 } from '../../protocol/ids.ts'
-import { slotOfKey } from '../../protocol/slots.ts'
+import { ALL_SLOTS, slotOfKey } from '../../protocol/slots.ts'
 import { DamageableStore } from '../../workbench/sim/server/damageable-store.ts'
 import { progressWithTie } from './scrubbed-chain.ts'
 
 const [self, incarnation, key, other] = [asServerId('n1'), asIncarnation(1), asKey('k'), asKey('other')]
 const MOVE: SlotMove = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, slotOfKey(key)]] }
 
-/** A page of the copy has this many keys, and so has one step of their deletion. */
+/** One page of the copy holds this many keys, and one background step deletes this many. */
 const KEYS_PER_STEP = 512
 
 const clockAt = (ms: number): ReplicaEvent => ({ type: 'clock', nowMs: asMillis(ms), wallMs: asMillis(0) })
@@ -70,7 +71,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
   }
   const configure = (epoch: number, more: Partial<ChainConfig>) => {
     const members = [{ server: self, incarnation, serving: true, leaving: false }]
-    const slots = chain === MOVE.from ? ([[0, 16_383]] as const) : []
+    const slots = chain === MOVE.from ? ALL_SLOTS : []
     iterate({
       type: 'config',
       config: { chain, epoch: asEpoch(epoch), members, joining: null, slots, ...more },
@@ -91,7 +92,7 @@ function createHead(chain: ChainId, limits: Partial<ChainLimits> = {}) {
       step(replica, event, out)
       step(replica, { type: 'flush' }, out)
     },
-    /** Receives the other head's messages. Then a manager orders the handover, if it is time for that. */
+    /** Receives the other head's messages. If the copy has caught up, a manager then orders the handover. */
     receiveFrom(peer: { toOtherChain: ChainMessage[] }, { hasManager = true } = {}) {
       for (const message of peer.toOtherChain.splice(0)) iterate({ type: 'message', from: self, message })
       if (!hasManager || replica.lastReport?.caughtUp === undefined) return
@@ -156,7 +157,7 @@ test('the entries that a head keeps for a silent target chain are bounded, and f
   const source = createHead(MOVE.from, { retainedBytesMax: 1, uncopiedBytesMax: 1000 })
   source.receiveFrom(createHead(MOVE.to))
   source.increment(300)
-  // The log uses most of the sum of both limits, and no more.
+  // The log may keep the sum of both limits, and uses more than half of it.
   expect(source.replica.log.retainedBytes).toBeGreaterThan(500)
   expect(source.replica.log.retainedBytes).toBeLessThanOrEqual(1 + 1000)
   source.configure(2, { moved: { number: 1, with: MOVE.to } })
@@ -164,7 +165,7 @@ test('the entries that a head keeps for a silent target chain are bounded, and f
   expect(source.replica.log.retainedBytes).toBe(0)
 })
 
-test('the copying ends although every answer comes after its request was repeated', () => {
+test('a copy completes although every answer comes after its request was repeated', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   source.increment(1)
   for (let second = 1; second < 6; second++) {
@@ -201,7 +202,7 @@ test('HandoverOnOrder: without a manager, the copy follows the writes at the pac
 test('the target reports the bytes that it has copied, but not after each page', () => {
   const [source, target] = [createHead(MOVE.from), createHead(MOVE.to)]
   for (let i = 1000; i < 3000; i++) source.increment(1, asKey(`{k}${i}`))
-  const reportedAt = (ms: number) => {
+  const bytesReportedAt = (ms: number) => {
     source.receiveFrom(target)
     target.receiveFrom(source)
     target.iterate(clockAt(ms))
@@ -210,10 +211,10 @@ test('the target reports the bytes that it has copied, but not after each page',
   }
   const pageBytes = KEYS_PER_STEP * 8 // each key has 7 bytes, and its value has one
   // One page arrives each second, but the target reports only every two seconds (`moveReportMs`).
-  expect(reportedAt(1000)).toBeUndefined()
-  expect(reportedAt(2000)).toBe(2 * pageBytes)
-  expect(reportedAt(3000)).toBe(2 * pageBytes)
-  expect(reportedAt(4000)).toBe(2000 * 8)
+  expect(bytesReportedAt(1000)).toBeUndefined()
+  expect(bytesReportedAt(2000)).toBe(2 * pageBytes)
+  expect(bytesReportedAt(3000)).toBe(2 * pageBytes)
+  expect(bytesReportedAt(4000)).toBe(2000 * 8)
 })
 
 test('a late page of a move that was taken back does not count for the next move', () => {
@@ -247,20 +248,20 @@ function headsAfterHandover(limits: Partial<ChainLimits> = {}) {
 
 test('the source deletes 512 keys at a time, and waits for ticks only while clients write', () => {
   const { replica, iterate, configure, increment } = createHead(MOVE.from)
-  const own = asKey('{other}') // this key sorts after the other keys
+  const ownKey = asKey('{other}') // this key sorts after the other keys
   for (let i = 0; i < 2000; i++) increment(1, asKey(`{k}${i}`))
-  configure(2, { slots: [[slotOfKey(own), slotOfKey(own)]], moved: { number: 1, with: MOVE.to } })
-  const leftAfter = (event: () => void) => {
-    event()
+  configure(2, { slots: [[slotOfKey(ownKey), slotOfKey(ownKey)]], moved: { number: 1, with: MOVE.to } })
+  const keyCountAfter = (action: () => void) => {
+    action()
     return replica.store.keyCount
   }
   // The keys are deleted in batches. Each iteration of the event loop ends with an entry that deletes one
   // batch, and that entry commits in the next iteration.
-  expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(2000 - KEYS_PER_STEP)
-  expect(leftAfter(() => iterate({ type: 'flush' }))).toBe(2000 - 2 * KEYS_PER_STEP)
+  expect(keyCountAfter(() => iterate({ type: 'tick' }))).toBe(2000 - KEYS_PER_STEP)
+  expect(keyCountAfter(() => iterate({ type: 'flush' }))).toBe(2000 - 2 * KEYS_PER_STEP)
   // A client now writes a key of its own, so only one more batch is deleted before the next tick.
-  expect(leftAfter(() => increment(5, own))).toBe(2000 + 1 - 3 * KEYS_PER_STEP)
-  expect(leftAfter(() => iterate({ type: 'tick' }))).toBe(1)
+  expect(keyCountAfter(() => increment(5, ownKey))).toBe(2000 + 1 - 3 * KEYS_PER_STEP)
+  expect(keyCountAfter(() => iterate({ type: 'tick' }))).toBe(1)
 })
 
 test('a head that yields deletes no moved keys, because it must have no dirty entry', () => {
@@ -394,7 +395,7 @@ test('entries that a successor dropped before it heard of a move are resent with
     attempt: 1,
     last,
     commit: last,
-    transfer: 0,
+    transfer: NO_SNAPSHOT,
   } as const
   iterate({ type: 'message', from, message: link })
   iterate({ type: 'lease', untilMs: asMillis(1000) })
@@ -487,7 +488,7 @@ test('a copy begins again if an earlier head of the source has skipped a row', (
   target.receiveFrom(source)
   // The first page lacks the skipped row.
   expect(target.store.keyCount).toBe(KEYS_PER_STEP - 1)
-  // The next head has a whole store, and has counted nothing yet.
+  // The next head has an undamaged store, and has counted nothing yet.
   source.store.mend()
   source.replica.recounts.clear()
   exchange(source, target, 30)

@@ -8,6 +8,7 @@ import { expect, test } from 'vitest'
 import { writesForChangefeed } from '../../chain/extensions/changefeed/visible-writes.ts'
 import { RESERVED_KEYS_START, TRIM_RECORD_KEY_PREFIX } from '../../protocol/collections.ts'
 import { asChainId, asKey } from '../../protocol/ids.ts'
+import { ALL_SLOTS } from '../../protocol/slots.ts'
 import { checkNoLeakedCollectionParts } from '../../workbench/sim/rules/collection-parts.ts'
 import { RedisHead } from '../support/redis-head.ts'
 
@@ -83,7 +84,7 @@ test('a trimmed list that expires leaves nothing behind', () => {
 
 test('the trim moves with its slot, and only the owner works on it', () => {
   const [source, target] = [afterTrim(), new RedisHead(limits, 'c1')]
-  const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: [[0, 16_383]] } as const
+  const moving = { number: 1, from: asChainId('c0'), to: asChainId('c1'), slots: ALL_SLOTS } as const
   source.configure({ moving })
   target.configure({ moving, slots: [] })
   for (let i = 0; i < 4; i++) {
@@ -104,11 +105,11 @@ test('the changefeed deletes every trimmed item, even if a transaction pushes an
   const head = afterTrim()
   head.send(['RPUSH', 'k', ...numbers(200)], ['RPOP', 'k', '200'])
   expectFinished(head, 'k', ['0'])
-  const mirror = new Set<string>()
+  const clientKeys = new Set<string>()
   for (const { key, value } of head.entries.flatMap(({ writes }) => writesForChangefeed(writes))) {
-    if (value === null) mirror.delete(key)
-    else mirror.add(key)
+    if (value === null) clientKeys.delete(key)
+    else clientKeys.add(key)
   }
   // A client that has applied all changes holds only the one remaining item.
-  expect(mirror.size).toBe(1)
+  expect(clientKeys.size).toBe(1)
 })

@@ -6,7 +6,7 @@ import { expect, test } from 'vitest'
 import type { ReplicaEvent, ReplicaOutbox } from '../../chain/events.ts'
 import { createReplica } from '../../chain/extensions/create-replica.ts'
 import type { ProgramRunner } from '../../chain/extensions/programs/programs.ts'
-import { SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
+import { encodeSlotRecord, SLOT_HANDOVER_KEY } from '../../chain/extensions/slots/slot-records.ts'
 import { step } from '../../chain/step.ts'
 import { MemoryStore } from '../../chain/store/memory-store.ts'
 import { appendAtHead } from '../../chain/write-path.ts'
@@ -22,13 +22,13 @@ import {
   asMillis,
   asRequestId,
   asServerId,
+  type ServerId,
 } from '../../protocol/ids.ts'
 import { programAnswerBytesFromResult } from '../../protocol/programs.ts'
-import { slotOfKey, subtractRanges } from '../../protocol/slots.ts'
+import { ALL_SLOTS, slotOfKey, subtractRanges } from '../../protocol/slots.ts'
 
 const [chain, incarnation, epoch] = [asChainId('c0'), asIncarnation(1), asEpoch(1)]
 const [n1, n2, declared, other] = [asServerId('n1'), asServerId('n2'), asKey('declared'), asKey('other')]
-const ALL_SLOTS = [[0, 16_383]] as const
 const MOVE: SlotMove = {
   number: 1,
   from: chain,
@@ -58,7 +58,7 @@ const getCall = (key: string) => programCall(key)
 const setCall = (key: string) => programCall(`+${key}`)
 
 /** Creates the head of a chain. Its disk writes finish at once. */
-function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}) {
+function createHead(servers: readonly ServerId[], more: Partial<ChainConfig> = {}) {
   const replica = createReplica({ chain, self: n1, incarnation, store: new MemoryStore(), programRunner })
   const sent: ChainMessage[] = []
   const replies: string[] = []
@@ -97,7 +97,7 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
       handle({ type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command }),
     giveUpSlots: () => {
       const at = replica.log.lastPosition
-      const value = Buffer.from(JSON.stringify({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at }))
+      const value = encodeSlotRecord({ move: MOVE.number, to: MOVE.to, slots: MOVE.slots, at })
       const writes = [{ key: SLOT_HANDOVER_KEY, value, expiresAtWallMs: NO_EXPIRY.atWallMs }]
       appendAtHead(replica, { origin: null, writes, sessions: null }, out)
       handle({ type: 'flush' })
@@ -106,7 +106,7 @@ function headOf(servers: readonly (typeof n1)[], more: Partial<ChainConfig> = {}
 }
 
 test('a read of an undeclared key that is dirty is discarded, and repeated when the tail has answered', () => {
-  const head = headOf([n1, n2])
+  const head = createHead([n1, n2])
   expect(head.read(getCall(other))).toEqual(['none'])
   head.write({ type: 'put', key: other, value: Buffer.from('new'), expiry: NO_EXPIRY, condition: null })
 
@@ -121,7 +121,7 @@ test('a read of an undeclared key that is dirty is discarded, and repeated when 
 })
 
 test('a program that has used a key of another chain, or a reserved key, is refused and leaves no entry', () => {
-  const head = headOf([n1], { slots: subtractRanges(ALL_SLOTS, MOVE.slots) })
+  const head = createHead([n1], { slots: subtractRanges(ALL_SLOTS, MOVE.slots) })
   const { last } = head.replica.log
   expect(head.read(getCall(other))).toEqual(['CROSS_CHAIN'])
   expect(head.write(setCall(other))).toEqual(['CROSS_CHAIN'])
@@ -135,7 +135,7 @@ test('a program that has used a key of another chain, or a reserved key, is refu
 })
 
 test('a program that has used a slot that was given up waits for the end of the move, and leaves no entry', () => {
-  const head = headOf([n1], { moving: MOVE })
+  const head = createHead([n1], { moving: MOVE })
   expect(head.write(setCall(other))).toEqual(['none'])
 
   head.giveUpSlots()

@@ -44,16 +44,16 @@ function endAllWaits(head: LoneHead): void {
   head.tick()
 }
 
-// `closeGate` makes later writes wait. `countMax` is how many may wait for that reason: a fixed share of
-// `dirtyEntriesMax`, which is 32 here.
+// `countMax` is how many writes may wait for the reason. It is a fixed share of `dirtyEntriesMax`, which is
+// 32 here.
 describe.each([
-  { reason: 'yielding-head', closeGate: beginYielding, countMax: 32 },
-  { reason: 'disk-space', closeGate: fillSpaceWindow, countMax: 8 },
-  { reason: 'large-write', closeGate: fillLargeWriteWindow, countMax: 4 },
-])('writes that wait for $reason', ({ reason, closeGate, countMax }) => {
+  { reason: 'yielding-head', makeWritesWait: beginYielding, countMax: 32 },
+  { reason: 'disk-space', makeWritesWait: fillSpaceWindow, countMax: 8 },
+  { reason: 'large-write', makeWritesWait: fillLargeWriteWindow, countMax: 4 },
+])('writes that wait for $reason', ({ reason, makeWritesWait, countMax }) => {
   function headWithWaitingWrites(count: number): LoneHead {
     const head = newHead()
-    closeGate(head)
+    makeWritesWait(head)
     head.entries.length = 0
     for (let request = 1; request <= count; request++) put(head, request)
     expect(waitReasons(head)).toEqual(Array(count).fill(reason))
@@ -90,7 +90,7 @@ describe.each([
   })
 })
 
-test('large writes at their bound neither delay a small write, nor keep one from waiting for another reason', () => {
+test('a full queue of large writes does not delay a small write, and leaves room for writes that wait for other reasons', () => {
   const head = newHead()
   fillLargeWriteWindow(head)
   for (let request = 1; request <= 4; request++) put(head, request)

@@ -23,7 +23,7 @@ const cutLastByte = (day: number) => truncateSync(pathOn(day), statSync(pathOn(d
 const keepTwoAfter = (day: number, onVerified = async () => {}) =>
   deleteOldBackups(pathOn(day), 2, { report: () => {}, onVerified })
 
-/** Writes a backup on each of these days. By default they are whole. */
+/** Writes a backup on each of these days. By default they are whole: they hold all current data. */
 async function backUpOn(days: readonly number[], fields: Partial<BackupHeader> = { znodes: 0 }) {
   for (const day of days) {
     const writer = new BackupWriter(pathOn(day))
@@ -92,7 +92,7 @@ describe('the retention', () => {
     expect(filesLeft()).toEqual([2, 3].map(nameOn))
   })
 
-  test('records and deletes nothing if the new backup cannot be read back', async () => {
+  test('neither records the new backup nor deletes a file if that backup cannot be read back', async () => {
     await backUpOn([1, 2, 3])
     cutLastByte(3)
     const record = vi.fn(async () => {})

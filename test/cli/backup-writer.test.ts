@@ -1,4 +1,4 @@
-/** Writes backups onto file systems that fill up, or have no hard links, and backups with wrong counts. */
+/** Tests backups on file systems that fill up or have no hard links, and backups whose counts are wrong. */
 import fs, { mkdtempSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:http'
 import { syncBuiltinESMExports } from 'node:module'
@@ -10,10 +10,14 @@ import { openBackup, readAndVerifyBackup } from '../../cli/backup/backup-file.ts
 import { BackupWriter } from '../../cli/backup/backup-writer.ts'
 import { takeBackup } from '../../cli/backup/take-backup.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
-import { type BackupChainTrailer, encodeJsonBlock } from '../../server/data/backup/format.ts'
+import {
+  BACKUP_FORMAT_VERSION,
+  type BackupChainTrailer,
+  encodeJsonBlock,
+} from '../../server/data/backup/format.ts'
 
-/** The simulated file system. A write beyond `bytes` fails. */
-const disk = { bytes: 0, hasLinks: true, mayRename: true }
+/** The simulated file system. A write beyond `capacityBytes` fails. */
+const disk = { capacityBytes: 0, hasLinks: true, mayRename: true }
 
 function useFaultyDisk(): void {
   const { writeSync, linkSync, renameSync } = fs
@@ -21,7 +25,9 @@ function useFaultyDisk(): void {
     throw Object.assign(new Error(code), { code })
   }
   const write = (fd: number, bytes: Uint8Array, from: number, count: number, at: number) =>
-    at < disk.bytes ? writeSync(fd, bytes, from, Math.min(count, disk.bytes - at), at) : fail('ENOSPC')
+    at < disk.capacityBytes
+      ? writeSync(fd, bytes, from, Math.min(count, disk.capacityBytes - at), at)
+      : fail('ENOSPC')
   vi.spyOn(fs, 'writeSync').mockImplementation(write as typeof writeSync)
   vi.spyOn(fs, 'linkSync').mockImplementation((from, to) =>
     disk.hasLinks ? linkSync(from, to) : fail('EIO'),
@@ -37,7 +43,7 @@ let file = ''
 beforeEach(() => {
   directory = mkdtempSync(join(tmpdir(), 'catenary-writer-'))
   file = join(directory, 'b')
-  Object.assign(disk, { bytes: Number.POSITIVE_INFINITY, hasLinks: true, mayRename: true })
+  Object.assign(disk, { capacityBytes: Number.POSITIVE_INFINITY, hasLinks: true, mayRename: true })
   useFaultyDisk()
 })
 afterEach(() => {
@@ -50,7 +56,12 @@ afterEach(() => {
 async function backUp(meanwhile = () => {}): Promise<number> {
   const writer = new BackupWriter(file)
   try {
-    writer.begin({ format: 3, clusterId: 'one', begunAt: '2030-01-31T12:00:00Z', chains: [] })
+    writer.begin({
+      format: BACKUP_FORMAT_VERSION,
+      clusterId: 'one',
+      begunAt: '2030-01-31T12:00:00Z',
+      chains: [],
+    })
     meanwhile()
     await writer.finish()
     return writer.bytes
@@ -62,17 +73,19 @@ async function backUp(meanwhile = () => {}): Promise<number> {
 /** Rejects unless the file is a complete backup. */
 const verify = async (path: string) => readAndVerifyBackup(await openBackup(path))
 
-test('wherever the disk fills, the backup fails and leaves no file', async () => {
+test('at whichever byte the disk becomes full, the backup fails and leaves no file', async () => {
   const bytes = await backUp()
   expect(bytes).toBe(statSync(file).size)
   rmSync(file)
   for (let room = 0; room < bytes; room++) {
-    disk.bytes = room
-    await expect(backUp(), `room for ${disk.bytes} bytes`).rejects.toThrow(/cannot be written.*ENOSPC/)
+    disk.capacityBytes = room
+    await expect(backUp(), `room for ${disk.capacityBytes} bytes`).rejects.toThrow(
+      /cannot be written.*ENOSPC/,
+    )
     expect(readdirSync(directory)).toEqual([])
   }
 
-  disk.bytes = bytes
+  disk.capacityBytes = bytes
   await backUp()
   await verify(file)
 })
@@ -110,14 +123,19 @@ test.each([
   { keys: 0, chain: 'c1', items: 0, message: 'the end of c1 has no matching beginning' },
 ])('the check of a file names the wrong field: $message', async ({ keys, chain, items, message }) => {
   const writer = new BackupWriter(file)
-  writer.begin({ format: 3, clusterId: 'one', begunAt: '2030-01-31T12:00:00Z', chains: ['c0'] })
+  writer.begin({
+    format: BACKUP_FORMAT_VERSION,
+    clusterId: 'one',
+    begunAt: '2030-01-31T12:00:00Z',
+    chains: ['c0'],
+  })
   writer.write(encodeEmptyChain(keys, { chain, items }))
   await writer.finish()
   writer.close()
   await expect(verify(file)).rejects.toThrow(message)
 })
 
-test('a backup says so if a server sends the wrong number of keys', async () => {
+test('a backup fails if a server sends the wrong number of keys', async () => {
   const http = createServer((_, response) => response.end(encodeEmptyChain(2, { chain: 'c0', items: 0 })))
   onTestFinished(() => void http.close())
   await new Promise<void>((resolve) => http.listen(0, '127.0.0.1', resolve))

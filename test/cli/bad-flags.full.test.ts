@@ -1,7 +1,4 @@
-/**
- * A wrong option or address must cause one message that names it and shows a valid value, and a matching exit
- * status.
- */
+/** A wrong option or address must cause an error message that names it, and the right exit status. */
 import { existsSync, mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -10,7 +7,7 @@ import { catenary } from './run-catenary.ts'
 
 const FAILURE = 1
 const USAGE_ERROR = 2
-const COORDINATOR = 'coordinator-1=127.0.0.1:1:2'
+const MEMBER = 'coordinator-1=127.0.0.1:1:2'
 
 const root = mkdtempSync(join(tmpdir(), 'catenary-flags-'))
 afterAll(() => rmSync(root, { recursive: true, force: true }))
@@ -20,16 +17,16 @@ const DIRECTORY = 'DIRECTORY'
 const bareServer = ['server', '--id', 'n1', '--data', DIRECTORY]
 const server = [...bareServer, '--coordinator', '127.0.0.1:1']
 const bareCoordinator = ['coordinator', '--id', 'coordinator-1', '--data', DIRECTORY]
-const coordinator = [...bareCoordinator, '--members', COORDINATOR]
+const coordinator = [...bareCoordinator, '--members', MEMBER]
 
 async function run(args: readonly string[]) {
   const directory = join(mkdtempSync(join(root, 'case-')), 'data')
-  const ended = await catenary(args.map((word) => (word === DIRECTORY ? directory : word)))
-  return { ...ended, hasCreatedDirectory: existsSync(directory) }
+  const result = await catenary(args.map((word) => (word === DIRECTORY ? directory : word)))
+  return { ...result, hasCreatedDirectory: existsSync(directory) }
 }
 
 const BAD_COMMANDS: readonly { args: readonly string[]; error: RegExp; status?: number }[] = [
-  { args: ['serve'], error: /Did you mean server|Unknown/ },
+  { args: ['serve'], error: /Did you mean server/ },
   { args: ['server', '--id', 'n1'], error: /data/ },
   { args: [...server, '--speed', '9'], error: /speed/ },
   { args: [...server, '--port', 'abc'], error: /--port: .*0 to 65535/ },
@@ -67,20 +64,20 @@ const BAD_COMMANDS: readonly { args: readonly string[]; error: RegExp; status?: 
 
 for (const { args, error, status = USAGE_ERROR } of BAD_COMMANDS) {
   test(`\`${args.join(' ')}\` is refused without a stack trace, and creates nothing`, async () => {
-    const ended = await run(args)
-    expect(ended.stderr).toMatch(error)
-    expect(ended.stderr).not.toMatch(/^ +at /m)
-    expect(ended).toMatchObject({ status, hasCreatedDirectory: false })
+    const result = await run(args)
+    expect(result.stderr).toMatch(error)
+    expect(result.stderr).not.toMatch(/^ +at /m)
+    expect(result).toMatchObject({ status, hasCreatedDirectory: false })
   })
 }
 
 test.each([
-  { id: 'coordinator-2', members: COORDINATOR, error: /"coordinator-2" itself is not among them/ },
+  { id: 'coordinator-2', members: MEMBER, error: /"coordinator-2" itself is not among them/ },
   { id: 'coordinator-1', members: '', error: /"coordinator-1" itself is not among them/ },
   { id: 'one', members: 'one=127.0.0.1:1:2', error: /"one": its id must end in a number/ },
-  { id: 'coordinator-1', members: `${COORDINATOR},x-1=127.0.0.1:3:4`, error: /same number/ },
+  { id: 'coordinator-1', members: `${MEMBER},x-1=127.0.0.1:3:4`, error: /same number/ },
 ])('the coordinator $id refuses the inconsistent --members $members', async ({ id, members, error }) => {
-  const ended = await run(['coordinator', '--id', id, '--data', DIRECTORY, '--members', members])
-  expect(ended.stderr).toMatch(error)
-  expect(ended.status).toBe(FAILURE)
+  const result = await run(['coordinator', '--id', id, '--data', DIRECTORY, '--members', members])
+  expect(result.stderr).toMatch(error)
+  expect(result.status).toBe(FAILURE)
 })

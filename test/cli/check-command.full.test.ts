@@ -22,7 +22,7 @@ test('a linearizable history exits with status 0', async () => {
   expect(status).toBe(0)
 })
 
-test('a history that is not linearizable exits with status 1, an explanation and a page', async () => {
+test('a history that is not linearizable exits with status 1, an explanation and an HTML page', async () => {
   const page = join(folder, 'wrong.html')
   const { status, stdout } = await catenary(['check', NOT_LINEARIZABLE, '--html', page])
   expect(stdout).toContain('NOT linearizable')
@@ -60,7 +60,7 @@ test.each([
     'cannot be checked as znodes',
   ],
   [
-    'one page for two histories',
+    'one HTML page for two histories',
     ['check', LINEARIZABLE, NOT_LINEARIZABLE, '--html', 'x.html'],
     '--html shows one history',
   ],
@@ -81,7 +81,7 @@ test('a check that reaches a limit exits with status 3, and names the limit', as
   const header = '{"format":"catenary-history","version":1,"model":"register"}\n'
   // No write explains the read, so the checker must try all orders of the concurrent writes. There are so many
   // that no machine could do that before the timeout.
-  const events = Array.from({ length: 24 }, (_, op) => [
+  const writes = Array.from({ length: 24 }, (_, op) => [
     { type: 'invoke', op, process: `p${op}`, time: 0, input: { f: 'write', value: op } },
     { type: 'ok', op, time: 10, output: {} },
   ]).flat()
@@ -89,7 +89,7 @@ test('a check that reaches a limit exits with status 3, and names the limit', as
     { type: 'invoke', op: 99, process: 'r', time: 11, input: { f: 'read' } },
     { type: 'ok', op: 99, time: 12, output: { value: 'none of these' } },
   ]
-  const input = header + [...events, ...read].map((event) => `${JSON.stringify(event)}\n`).join('')
+  const input = header + [...writes, ...read].map((event) => `${JSON.stringify(event)}\n`).join('')
   const { status, stdout } = await catenary(['check', '--timeout', '1ms', '-'], { input })
   expect(stdout).toContain('unknown')
   expect(stdout).toContain('the time was over')

@@ -21,8 +21,10 @@ import type { Member } from '../../protocol/chain-config.ts'
 import type { ClusterOptions, ServerRegistration } from '../../protocol/cluster.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../protocol/ids.ts'
 import type { Stat } from '../../protocol/zookeeper/records.ts'
-import type { ClusterMetadata } from '../../server/node/cluster/cluster-metadata.ts'
-import { describeChainsLeftToDrain } from '../../server/node/cluster/cluster-metadata.ts'
+import {
+  type ClusterMetadata,
+  describeChainsLeftToDrain,
+} from '../../server/node/cluster/cluster-metadata.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { type ReplicaFields, replicaFields, statusOfServer } from '../support/statuses.ts'
 
@@ -79,7 +81,7 @@ describe('status', () => {
     }
     const line = (...statuses: ServerStatus[]) =>
       collectReportedChains(statuses).map(formatChainStatusLine)[0]
-    // The options with the highest revision count.
+    // If the servers report different options, those with the highest revision are used.
     const wantsFive = statusWith({ replicationFactor: 5, revision: 2 })
     const older = statusWith({ replicationFactor: 3, revision: 1 })
     const newer = statusWith({ replicationFactor: 1, revision: 3 })
@@ -107,7 +109,7 @@ describe('status', () => {
     ])
   })
 
-  test('says which operations wait if the coordinators are down', () => {
+  test('warns that a chain takes no writes while the coordinators and two of its members are down', () => {
     const running = (leaseMs: number): ServerStatus => ({
       server: 'n2',
       status: statusOfServer('n2', { leaseMs, hearsCoordinators: leaseMs > 0, replicas: [replica({})] }),
@@ -254,15 +256,15 @@ describe('scale', () => {
 
   test('changes all chains, or one', () => {
     expect(withReplicationFactor(options, 5, undefined)).toEqual({ replicationFactor: 5, chainReplicas: {} })
-    const one = withReplicationFactor(options, 5, 'c2')
-    expect(one).toEqual({ chainReplicas: { c2: 5 } })
-    expect(withReplicationFactor({ ...options, ...one }, 4, 'c1')).toEqual({
+    const onlyC2 = withReplicationFactor(options, 5, 'c2')
+    expect(onlyC2).toEqual({ chainReplicas: { c2: 5 } })
+    expect(withReplicationFactor({ ...options, ...onlyC2 }, 4, 'c1')).toEqual({
       chainReplicas: { c1: 4, c2: 5 },
     })
-    expect(withReplicationFactor({ ...options, ...one }, 3, 'c2')).toEqual({ chainReplicas: {} })
+    expect(withReplicationFactor({ ...options, ...onlyC2 }, 3, 'c2')).toEqual({ chainReplicas: {} })
   })
 
-  test('waits until each chain has exactly its members', () => {
+  test('waits until each chain has exactly the wanted number of members', () => {
     const servers = ['n1', 'n2', 'n3'].map((server) => registration(server))
     expect(
       describePendingReplicaScaling(metadataOf([member('n1'), member('n2')], servers), undefined),
@@ -279,7 +281,7 @@ describe('scale', () => {
 })
 
 describe('settings', () => {
-  test('shows where a change does not apply yet', () => {
+  test('names the servers at which a change does not apply yet', () => {
     const servers = [
       { ...registration('n1'), durability: 'sync' as const, sessionTimeoutMs: 2000 },
       { ...registration('n2'), durability: 'memory' as const, sessionTimeoutMs: 5000 },
@@ -350,7 +352,7 @@ describe('rebalance', () => {
     expect(planOf({ isOver: true })).toMatch(/^1. n3 joins c0/)
   })
 
-  test('moves a head without a spare', () => {
+  test('shows a change of the head, which needs no spare', () => {
     const planOf = (...chains: string[][]) => {
       const { options, ...rest } = metadataOf([], servers)
       return formatRebalancePlan({

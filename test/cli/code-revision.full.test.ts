@@ -12,10 +12,7 @@ test('the revision is a commit only if the package is the root of the repository
   onTestFinished(() => rmSync(root, { recursive: true }))
   const installed = join(root, 'node_modules', 'catenary')
   mkdirSync(installed, { recursive: true })
-  const settings = ['user.name=a', 'user.email=a@example.com', 'commit.gpgsign=false'].flatMap((one) => [
-    '-c',
-    one,
-  ])
+  const settings = ['-c', 'user.name=a', '-c', 'user.email=a@example.com', '-c', 'commit.gpgsign=false']
   const git = (...words: string[]) =>
     execFileSync('git', ['-C', root, ...settings, ...words], { encoding: 'utf8', stdio: 'pipe' }).trim()
   git('init')

@@ -36,7 +36,7 @@ async function storeKeysOfEveryType(): Promise<void> {
   ])
   await client.hash('x:bytes').set([[Buffer.from([0xff]), 'x']])
   await client.script("redis.call('ZADD', KEYS[1], 1.5, 'a', '-inf', 'b')", { keys: ['x:sorted'] })
-  await client.script("redis.call('SADD', KEYS[1], 'a', 'b')", { keys: ['x:some'] })
+  await client.script("redis.call('SADD', KEYS[1], 'a', 'b')", { keys: ['x:set'] })
   await client.script("redis.call('RPUSH', KEYS[1], unpack(ARGV))", { keys: ['x:list'], args: LIST_ITEMS })
   const names = Array.from({ length: LARGE_FIELD_COUNT }, (_, i) => `f${i}`)
   await client.hash('x:large').set(names.map((name) => [name, name]))
@@ -60,8 +60,8 @@ test('export writes collections, and import restores them', async () => {
     'x:large',
     'x:list',
     'x:plain',
+    'x:set',
     'x:small',
-    'x:some',
     'x:sorted',
   ])
   expect(recordOf('x:list')).toEqual({ key: 'x:list', type: 'list', values: LIST_ITEMS })
@@ -74,7 +74,7 @@ test('export writes collections, and import restores them', async () => {
       ['__proto__', 'no'],
     ]),
   })
-  expect(recordOf('x:some').members.toSorted()).toEqual(['a', 'b'])
+  expect(recordOf('x:set').members.toSorted()).toEqual(['a', 'b'])
   expect(recordOf('x:sorted').scores).toEqual({ a: '1.5', b: '-inf' })
 
   // The import must restore a deleted key, and replace keys that now have other types.
@@ -87,15 +87,15 @@ test('export writes collections, and import restores them', async () => {
 })
 
 test('watch shows the changes of a hash, as text and as JSON', async () => {
-  const watched = run(['watch', 'y:', '--from-seq', '1', '--limit', '5'])
-  const json = run(['watch', 'y:', '--from-seq', '1', '--limit', '5', '--json'])
+  const asText = run(['watch', 'y:', '--from-seq', '1', '--limit', '5'])
+  const asJson = run(['watch', 'y:', '--from-seq', '1', '--limit', '5', '--json'])
   await client.hash('y:h').set({ a: '1' })
   await client.expire('y:h', { inMs: 1_000_000 })
   await client.hash('y:h').delete('a') // this was the last field, so the key is deleted, too
   await client.hash('y:h').set({ b: '2' })
 
   // The first two columns, the chain and the seq, are left out.
-  const columns = (await watched).stdout.split('\n').map((line) => line.split('\t').slice(2).join(' '))
+  const columns = (await asText).stdout.split('\n').map((line) => line.split('\t').slice(2).join(' '))
   expect(columns).toEqual([
     'put-field y:h a 1',
     'expire y:h',
@@ -105,7 +105,7 @@ test('watch shows the changes of a hash, as text and as JSON', async () => {
     '',
   ])
 
-  const objects = (await json).stdout
+  const objects = (await asJson).stdout
     .trim()
     .split('\n')
     .map((line) => JSON.parse(line))
@@ -136,9 +136,9 @@ test('import refuses the JSON of a scan, because it names a hash without its fie
 })
 
 test('watch shows a member of a sorted set with its score', async () => {
-  const added = run(['watch', 'z:', '--from-seq', '1', '--limit', '1', '--json'])
+  const watched = run(['watch', 'z:', '--from-seq', '1', '--limit', '1', '--json'])
   await client.script("redis.call('ZADD', KEYS[1], 2, 'a')", { keys: ['z:s'] })
-  expect(JSON.parse((await added).stdout)).toMatchObject({ type: 'zset', field: 'a', value: '2' })
+  expect(JSON.parse((await watched).stdout)).toMatchObject({ type: 'zset', field: 'a', value: '2' })
 })
 
 test('import restores a sorted set with a long key, which the store repeats for each member', async () => {

@@ -79,7 +79,7 @@ test.each<Options>([
   { servers: 'b:1' },
   { coordinator: 'b:2' },
   { transport: 'nats://b' },
-])('no login of the profile or of CATENARY_URL goes to %o', (flags) => {
+])('the logins of the profile and of CATENARY_URL are not used with the flags %o', (flags) => {
   logIn()
   for (const variables of [{}, { url: 'catenary://bob:pw@a' }])
     expect(JSON.stringify(settings({ flags, variables }))).not.toMatch(/ann|bob|pw|saved|a\.key|other/)
@@ -113,7 +113,7 @@ test.each<{ flags?: Options; variables?: Options; error: RegExp }>([
   expect(() => settings({ flags, variables })).toThrow(error)
 })
 
-test('a corrupt profile is an error, and not a reason to use another store', () => {
+test('a corrupt profile is an error, unless a flag names the cluster', () => {
   logIn()
   writeFileSync(profilePath(), '{"url":')
   expect(() => settings()).toThrow(/is not a profile/)

@@ -1,12 +1,12 @@
 import { describe, expect, test } from 'vitest'
 import { collectReportedChains } from '../../cli/cluster/cluster-status.ts'
 import { ScrubFollower } from '../../cli/cluster/scrub-follower.ts'
+import { DAY_MS } from '../../cli/health/cluster-state.ts'
 import { describeDamageProblems, describeRepairsAndScrubs } from '../../cli/health/damage.ts'
 import type { ServerStatus } from '../../client/index.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 import { replicaFields, statusOfServer } from '../support/statuses.ts'
 
-const DAY_MS = 86_400_000
 const NOW_MS = Date.parse('2030-01-10T00:00:00Z')
 const NO_DAMAGE = { marks: [], found: 0, repairs: 0, lastRepair: null, aside: [] }
 const MARKED = { marks: [{ chain: 'c0', reason: 'a bad row' }] }
@@ -21,7 +21,7 @@ const ENDED = {
   differences: [],
 }
 
-/** Three members with the same scrub. `damage` has the changes to `NO_DAMAGE`, by server. */
+/** Builds the statuses of three members. `scrub` overrides `ENDED`, and `damage` overrides `NO_DAMAGE`. */
 const serversWith = (scrub: object, damage: Record<string, object> = {}): ServerStatus[] =>
   ['n1', 'n2', 'n3'].map((server) => ({
     server,
@@ -46,8 +46,8 @@ describe('health', () => {
     ])
   })
 
-  const aside = [{ path: '/data/aside/x', cause: 'diverged', chain: 'c0', bytes: 1 }]
-  const log = { path: '/data/aside/y', cause: 'log', chain: null, bytes: 1 }
+  const divergedStore = { path: '/data/aside/x', cause: 'diverged', chain: 'c0', bytes: 1 }
+  const damagedLog = { path: '/data/aside/y', cause: 'log', chain: null, bytes: 1 }
   test.each([
     [
       'one damaged member',
@@ -61,12 +61,12 @@ describe('health', () => {
     ],
     [
       'a store that was set aside',
-      serversWith({}, { n3: { aside } }),
+      serversWith({}, { n3: { aside: [divergedStore] } }),
       /^n3 keeps .* in \/data\/aside\/x .* remove that folder/,
     ],
     [
       'a log that was set aside',
-      serversWith({}, { n3: { aside: [log] } }),
+      serversWith({}, { n3: { aside: [damagedLog] } }),
       /^n3 keeps a damaged log .* it deletes that folder once other/,
     ],
     [
@@ -96,7 +96,7 @@ describe('health', () => {
   })
 })
 
-// The second argument of `onStatuses` is the time of the poll, in ms. `order` names the scrub that was ordered.
+// The second argument of `onStatuses` is the time of the poll, in ms. `order` is the id of a requested scrub.
 describe('catenary scrub', () => {
   const follow = (before = serversWith({})) =>
     new ScrubFollower({ order: 'mine', chains: ['c0'], before, stallTimeoutMs: 1000 })
@@ -116,7 +116,7 @@ describe('catenary scrub', () => {
   })
 
   test('names a server that does not answer, and waits for one that is out of its chain', () => {
-    /** n1 to n3 have finished the scrub. n4 has data of the chain but is no member, and n5 is down. */
+    /** n1 to n3 have finished the scrub. n4 has data of the chain but is not a member, and n5 is down. */
     const withOthers = (scrub: object): ServerStatus[] => {
       const replicas = [replicaFields({ epoch: 4, holdsData: true, scrub: { ...ENDED, ...scrub } })]
       return [

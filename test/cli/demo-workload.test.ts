@@ -17,7 +17,8 @@ async function startWorkload() {
   await client.put(CITY.key, CITY.value)
   const workload = new DemoWorkload([client], [CITY])
   onTestFinished(() => workload.stop())
-  await workload.start(4)
+  const pairsPerClient = 4 // each pair is a reader and a writer
+  await workload.start(pairsPerClient)
   return { client, workload }
 }
 

@@ -38,7 +38,7 @@ const clusterState = (
   chains: collectReportedChains(servers),
   servers,
   coordinators: [coordinator()],
-  // The number is the days until the certificate expires.
+  // Each value is the number of days until the certificate expires.
   certificates: new Map([['n1', 80]]),
   ...more,
 })
@@ -54,12 +54,12 @@ test('a healthy cluster has no problems', () => {
 })
 
 test('the client that has most often returned cached keys late is named', () => {
-  const late = (name: string, lateCount: number) => ({
+  const lateHolder = (name: string, lateCount: number) => ({
     lateHolder: { name, user: 'app', address: '10.0.0.9:4000', lateCount, longestWaitMs: 480 },
   })
   const servers = [
-    serverStatus('n1', late('shop-1', 3)),
-    serverStatus('n2', late('shop-2', 7)),
+    serverStatus('n1', lateHolder('shop-1', 3)),
+    serverStatus('n2', lateHolder('shop-2', 7)),
     serverStatus('n3'),
   ]
   expect(describeHealthProblems(clusterState(servers))).toEqual([
@@ -85,8 +85,8 @@ const dead: ServerStatus = { server: 'n3', status: null, error: new Error('no re
 
 test.each<[string, CollectedClusterState, RegExp]>([
   ['a dead server', clusterState([serverStatus('n1'), dead]), /^n3 does not answer: start it/],
-  ['no server to ask', clusterState([]), /^no data server was asked/],
-  ['no server at all', clusterState([dead]), /^no data server answers/],
+  ['an empty list of servers', clusterState([]), /^no data server was asked/],
+  ['a cluster in which no server answers', clusterState([dead]), /^no data server answers/],
   [
     'a dead coordinator',
     clusterState(healthyServers, {
@@ -116,7 +116,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
     /needs 3 voting members, not 1/,
   ],
   [
-    'no leader',
+    'an ensemble without a leader',
     clusterState(healthyServers, { coordinators: [coordinator({ serves: false })] }),
     /no leader: start a majority of them/,
   ],
@@ -157,7 +157,7 @@ test.each<[string, CollectedClusterState, RegExp]>([
     /n2 expires in 3 days: replace/,
   ],
   [
-    'too few members',
+    'a chain with too few members',
     clusterState([serverStatus('n1', {}, { epoch: 5, members: servingMembers('n1', 'n2') })]),
     /^c0 has fewer than 3 serving/,
   ],
@@ -203,7 +203,7 @@ test('a node that is down is reported as one problem, in lines of at most 100 co
     expect(line.length).toBeLessThanOrEqual(100)
 })
 
-test('a short chain is one problem, with the reason of the manager', () => {
+test('a chain that lacks members is one problem, with the reason of the manager', () => {
   const oneMember = { epoch: 5, members: servingMembers('n1') }
   const notes = [{ chain: 'c0', reason: 'c0 is 2 short of 3 members; there is no spare server' }]
   expect(
@@ -220,7 +220,7 @@ const metadataWithN3 = (registration: object, drains: string[] = []) => ({
 })
 const N3 = { name: 'n3', number: 3, host: 'old', coordinator: 'a:2181', isRemoved: false }
 
-test('a drained node is named as the cause of a short chain, and is otherwise no problem', () => {
+test('a drained node is a problem only if a chain lacks members', () => {
   const more = { metadata: metadataWithN3({}, ['n3']), nodes: [N3] }
   const twoMembers = { epoch: 5, members: servingMembers('n1', 'n2') }
   expect(
@@ -250,16 +250,17 @@ test('the remedy for the silent coordinator of a running node is a restart of th
 })
 
 test('a timeout of the command does not report any process as down', () => {
-  const late: ServerStatus = { server: 'n3', status: null, error: new Error('no answer') }
+  const timedOut: ServerStatus = { server: 'n3', status: null, error: new Error('no answer') }
   const silent = coordinator({ answers: false, serves: false, state: 'does not answer', isLate: true })
   const more = { metadata: metadataWithN3({}, []), nodes: [N3], coordinators: [silent] }
-  expect(describeHealthProblems(clusterState([serverStatus('n1'), serverStatus('n2'), late], more))).toEqual([
+  const servers = [serverStatus('n1'), serverStatus('n2'), timedOut]
+  expect(describeHealthProblems(clusterState(servers, more))).toEqual([
     expect.stringMatching(/^the coordinators do not answer this command.* longer --timeout/),
     expect.stringMatching(/^n3 does not answer this command, but still has its session.* longer --timeout/),
   ])
 })
 
-test('a machine that is cut off is told so before any advice to recover', () => {
+test('the report says first that a server is cut off, and says it only once', () => {
   const cutOff = 'n1 is cut off: it hears nobody'
   const problems = describeHealthProblems(
     clusterState([serverStatus('n1', { cutOff })], { coordinators: [coordinator({ serves: false })] }),
@@ -299,7 +300,7 @@ test('a clock that disagrees with the others is named', () => {
   ])
 })
 
-test('an unfinished upgrade is a reminder that names the older processes, and no problem', () => {
+test('an unfinished upgrade is a reminder that names the older processes, and not a problem', () => {
   const report = (versions: { server: number; coordinator: number; cluster: number }) => {
     const servers = new Map(
       healthyServers.map(({ server }) => [

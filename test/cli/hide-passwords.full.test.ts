@@ -31,7 +31,7 @@ function expectFailureWithoutPassword({ status, stdout, stderr }: Ended, what: s
   expect.soft(stdout + stderr, what).not.toContain(PASSWORD_PART)
 }
 
-test.for(URLS)('no command prints the password of a URL in a wrong place: %s', async (url) => {
+test.for(URLS)('commands do not print the password of a misplaced URL: %s', async (url) => {
   await eachOf(MISPLACED, async (line) => {
     const args = line.split(' ').map((word) => (word === 'URL' ? url : word))
     expectFailureWithoutPassword(await catenary(args), line)
@@ -44,7 +44,7 @@ test.for(URLS)('no command prints the password of a URL in a wrong place: %s', a
   )
 })
 
-test.for(URLS)('no error of the client has the password of a URL in a wrong place: %s', async (url) => {
+test.for(URLS)('errors of the client do not contain the password of a misplaced URL: %s', async (url) => {
   const servers = ['127.0.0.1:1']
   const mistakes = [
     () => connect({ servers: [url] }),

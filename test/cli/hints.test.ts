@@ -1,4 +1,4 @@
-/** Tests the hints for the words of other tools, and for typing errors. */
+/** Tests the hints for typing errors, and for foreign words: the commands and options of other tools. */
 import { existsSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import yargs from 'yargs'
@@ -31,7 +31,7 @@ async function whyRefused(line: string): Promise<string | null> {
   }
 }
 
-/** Completes an entry of the table, so that nothing but its foreign word is wrong. */
+/** Completes an entry of `FOREIGN_WORDS`, so that nothing but its foreign word is wrong. */
 const withArguments = (entry: string): string =>
   entry
     .replace(/^-/, 'get -')
@@ -42,10 +42,10 @@ const withArguments = (entry: string): string =>
 test('every command, option and page that a hint names exists', async () => {
   expect(await whyRefused('get KEY --no-such-option')).toMatch(/Unknown argument/)
   for (const { hint } of FOREIGN_WORDS) {
-    const ours = [...hint.matchAll(/(?:`|xargs -0 )catenary ([^`|]+?) ?(?=[`|])/g)]
-    expect(ours, hint).not.toEqual([])
+    const commandLines = [...hint.matchAll(/(?:`|xargs -0 )catenary ([^`|]+?) ?(?=[`|])/g)]
+    expect(commandLines, hint).not.toEqual([])
     // xargs adds the keys after `--`.
-    for (const [, line = ''] of ours)
+    for (const [, line = ''] of commandLines)
       expect.soft(await whyRefused(line.replace(/--$/, '-- KEY')), line).toBeNull()
     for (const [, name = ''] of hint.matchAll(/`redis-cli (\w+)/g))
       expect(REDIS_COMMANDS_BY_NAME.has(name), name).toBe(true)
@@ -54,7 +54,7 @@ test('every command, option and page that a hint names exists', async () => {
   }
 })
 
-test('every word of the table is refused, and gets its hint', async () => {
+test('every foreign word is refused, and gets its hint', async () => {
   for (const { typed, hint } of FOREIGN_WORDS) {
     for (const line of typed.map(withArguments)) {
       expect(await whyRefused(line), line).not.toBeNull()
@@ -88,7 +88,7 @@ test.each<[line: string, expected: RegExp]>([
 })
 
 test.each(['put ex', 'get k --nope', 'server --id n1 -p 7001', 'put k v -- --ttl', 'node --data d --nope'])(
-  '`catenary %s` gets no hint, which would mislead',
+  '`catenary %s` gets no hint, because a hint would mislead',
   async (line) => {
     expect(await explain(line)).toBeNull()
   },

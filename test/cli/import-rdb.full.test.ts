@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { afterAll, beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
-import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
+import { KEY_BYTES_MAX, VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { Crc64 } from '../../server/redis/rdb/crc64.ts'
 import { splitInlineCommand } from '../../server/redis/resp/inline-command.ts'
 import { encodeRequest, type RealRedis, RedisWire, startRealRedis } from '../support/redis-wire.ts'
@@ -15,8 +15,7 @@ import { type Ended, MAIN, startCatenary } from './run-catenary.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-rdb-'))
 const file = join(directory, 'dump.rdb')
-const KEY_BYTES_MAX = 4096
-/** Collections allow less than a plain key, because the stored key of a member has a prefix. */
+/** The limit for the names of a collection and its members. It is lower because stored keys get a prefix. */
 const COLLECTION_NAME_BYTES_MAX = 4068
 const MEMBERS = Array.from({ length: 2100 }, (_, i) => `member ${i}`)
 /**
@@ -145,7 +144,7 @@ describe('import', () => {
     ['redis-8.6', [VECTORS]],
     ['redis-8.8', [VECTORS, ...ARRAYS]],
     ['valkey-9.1', []],
-  ])('stores a file of %s, and names all that cannot be stored here', async (name, more) => {
+  ])('stores a file of %s, and names each item that cannot be stored', async (name, more) => {
     // The real Redis gets the keys of the file that can be stored, and serves as the expected state.
     await fill(real.port, [
       'HSET small-persisted a 1',
@@ -163,7 +162,7 @@ describe('import', () => {
   })
 
   test.each(['redis-8.8', 'valkey-9.1'])(
-    'reads a member of a cluster of %s from standard input',
+    'reads the file of a cluster node of %s from standard input',
     async (name) => {
       expect(await importFromStdin(readFileSync(fixture(`${name}-cluster.rdb`)))).toMatchObject({ status: 0 })
       expect(await ours.get('a')).toBe('1')
@@ -230,12 +229,12 @@ describe('import', () => {
     expect(await stateAt(solo.listener.port)).toEqual({})
   })
 
-  test('refuses an empty dump.rdb, as a failed transfer leaves it', async () => {
+  test('refuses an empty dump.rdb, which a failed transfer can leave behind', async () => {
     writeFileSync(file, '')
     expect(await runImport(file)).toMatchObject({ status: 1, stderr: expect.stringContaining('cut off') })
   })
 
-  test('goes on where it was interrupted, also within a list', async () => {
+  test('resumes an interrupted import of lists, and neither loses nor repeats an item', async () => {
     const lists = Array.from({ length: 25 }, (_, i) => `list ${i}`)
     for (const list of lists) await redis.rpush(list, ...MEMBERS)
     writeFileSync(file, await saveRdbFile())
@@ -264,7 +263,7 @@ describe('export --format resp', () => {
     expect(ended.status).toBe(1)
   })
 
-  test('writes a file, for a part of the keys', async () => {
+  test('writes the keys of a prefix to a file', async () => {
     await ours.set('a', '1')
     await ours.set('redis-db-2/\r\n', Buffer.from([0xff]))
     const ended = await shell('catenary export part.resp --format resp --prefix redis-db-2/')

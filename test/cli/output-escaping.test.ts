@@ -43,7 +43,7 @@ test('tables, keys and access lists show untrusted text escaped', () => {
   expect(formatAcl([{ perms: 1, id: { scheme: 'digest', id: HOSTILE } }])).toBe(`digest:${ESCAPED}:r`)
 })
 
-test('JSON of a command or a log has no raw controls, and keeps its meaning', () => {
+test('JSON of a command or a log has no raw control characters, and keeps its meaning', () => {
   const written: string[] = []
   const write = (text: string | Uint8Array) => {
     written.push(String(text))

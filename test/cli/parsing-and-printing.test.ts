@@ -46,6 +46,7 @@ describe('parsing of arguments', () => {
 
   test('a lone dash and the arguments after -- are not taken for options', () => {
     const words = escapeDashArguments(['put', '--if-absent', '-', '--', '-k', 'v', '--'])
+    // The escape is a leading NUL character, which no real argument can contain.
     expect(words).toEqual(['put', '--if-absent', '\0-', '\0-k', 'v', '\0--'])
     const argv = { _: ['put'], $0: 'catenary', key: words[3], rest: [words[2], 'v', 3] }
     unescapeDashArguments(argv)
@@ -62,7 +63,7 @@ describe('printing of bytes', () => {
     expect(escapeForTerminal(Buffer.from('\x1b[2J\x9b'))).toBe('\\x1b[2J\\x9b')
   })
 
-  test('other bytes are escaped, and base64 in JSON', () => {
+  test('bytes that are not text are escaped for a terminal, and encoded as base64 in JSON', () => {
     expect(escapeForTerminal(bytes)).toBe('a\\x00\\xff\\\\\\n')
     expect(bytesToJsonField('value', bytes)).toEqual({ valueBase64: bytes.toString('base64') })
     expect(bytesToJsonField('value', Buffer.from('a'))).toEqual({ value: 'a' })

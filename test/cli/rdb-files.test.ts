@@ -22,7 +22,7 @@ class FileInMemory extends BufferByteSource {
   }
 }
 
-/** Reads a whole file. @returns the type of each item, or the reason why the item is rejected. */
+/** Reads a whole file. Returns the type of each item, or the reason why the item cannot be stored. */
 const read = (bytes: Buffer): string[] =>
   Array.from(readRdbItems(new FileInMemory(bytes)), (item) => {
     if (item.type === 'other') return item.what
@@ -41,19 +41,19 @@ const STRING_ITEM = [0, ...text('a'), ...text('b')]
 
 describe.each(['redis-8.8', 'valkey-9.1'])('a file of %s', (name) => {
   const bytes = fixture(name)
-  // Every 29th byte is a sample that keeps the tests fast.
+  // The tests try only every 29th position, so that they stay fast.
   const positions = Array.from({ length: bytes.length }, (_, i) => i).filter((i) => i % 29 === 0)
 
   test('is read if it is intact', () => {
     expect(read(bytes)).toContain('string')
   })
 
-  test('is refused wherever it is cut off', () => {
+  test('is refused if it is cut off at any of the sampled positions', () => {
     for (const at of [...positions, bytes.length - 8, bytes.length - 1])
       expect(() => read(bytes.subarray(0, at)), `${at}`).toThrow(RdbError)
   })
 
-  test('is refused wherever a bit is changed', () => {
+  test('is refused if a bit is changed at any of the sampled positions', () => {
     for (const at of positions) {
       const changed = Buffer.from(bytes)
       changed[at] = (changed[at] ?? 0) ^ (1 << (at % 8))
@@ -82,7 +82,8 @@ describe('the header of a file decides what a type number means', () => {
   })
 
   test('28 is an array in Redis, and is unknown in Valkey', () => {
-    const emptyArray = [28, ...text('a'), 0, 0]
+    const [elementCount, hasInsertIndex] = [0, 0]
+    const emptyArray = [28, ...text('a'), elementCount, hasInsertIndex]
     expect(read(fileOf('REDIS0014', emptyArray))).toEqual(['this store has no arrays'])
     expect(() => read(fileOf('VALKEY080', emptyArray))).toThrow('type 28 is unknown')
   })

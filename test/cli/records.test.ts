@@ -64,6 +64,7 @@ describe('records', () => {
     ['{"key":"","value":"a"}', /key is empty/],
     ['{"key":"a","value":1}', /"value" must be a string, not a number/],
     ['{"key":"a","value":null}', /"value" must be a string, not null/],
+    ['{"key":"a","value":{}}', /"value" must be a string, not an object/],
     ['{"key":"a","value":"b","valueBase64":"AA=="}', /both/],
     ['{"key":"a","valueBase64":"A"}', /not base64/],
     ['{"key":"a","value":"b","ttl":3}', /unknown field "ttl"/],
@@ -109,7 +110,7 @@ describe('records', () => {
     '2030-01-31T25:00:00Z',
     '2030-01-31T12:00:00+25:00',
     '1969-12-31T12:00:00Z',
-  ])('may not expire at %j', (expiresAt) => {
+  ])('are refused if they expire at %j', (expiresAt) => {
     expect(() => parseExpiry(expiresAt)).toThrow(/ISO 8601 with a time zone/)
   })
 
@@ -133,7 +134,7 @@ describe('the importer', () => {
   })
 
   /** A store whose puts stay pending until the test completes them. */
-  class HeldStore {
+  class PendingStore {
     readonly waiting: { key: string; end(error?: Error): void }[] = []
     readonly client = {
       put: (key: string | Uint8Array): Promise<WriteOutcome> =>
@@ -153,7 +154,7 @@ describe('the importer', () => {
   const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
   test('limits the number of outstanding writes', async () => {
-    const store = new HeldStore()
+    const store = new PendingStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 2, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
     await importer.put(2, record('b'))
@@ -174,7 +175,7 @@ describe('the importer', () => {
   })
 
   test('limits the outstanding bytes, but always lets one record through', async () => {
-    const store = new HeldStore()
+    const store = new PendingStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1 })
     await importer.put(1, record('a'))
     const second = importer.put(2, record('b'))
@@ -188,7 +189,7 @@ describe('the importer', () => {
   })
 
   test('puts a later line of a key only after the earlier one has ended', async () => {
-    const store = new HeldStore()
+    const store = new PendingStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     await importer.put(1, record('a'))
     const second = importer.put(2, record('a'))
@@ -216,9 +217,9 @@ describe('the importer', () => {
       storedBelow: 2, // the line of b1
     },
   ])(
-    'puts the records of a chain in one transaction, and singly only after a refusal: the second one $outcome',
+    'groups records by chain, and puts them singly only after a refusal: the second transaction $outcome',
     async (scenario) => {
-      const store = new HeldStore()
+      const store = new PendingStore()
       const groups: string[] = []
       const client: ImportDestination = {
         ...store.client,
@@ -242,7 +243,7 @@ describe('the importer', () => {
   )
 
   test('stops at a put that fails, and counts only the lines before it as stored', async () => {
-    const store = new HeldStore()
+    const store = new PendingStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 10, outstandingBytesMax: 1000 })
     for (const [i, key] of ['a', 'b', 'c'].entries()) await importer.put(i + 1, record(key))
     store.waiting[0]?.end()
@@ -258,7 +259,7 @@ describe('the importer', () => {
   test('halves a list that is too large for one write, and replaces the old list only with the first part', async () => {
     const written: string[] = []
     const client: ImportDestination = {
-      ...new HeldStore().client,
+      ...new PendingStore().client,
       putMembers: async ({ members, more }) => {
         if (members.length > 2) throw new StoreError('TOO_LARGE', 'too much at once')
         written.push(`${more ? 'add' : 'replace'} ${members.map(([, value]) => value).join('')}`)
@@ -272,7 +273,7 @@ describe('the importer', () => {
     expect(written).toEqual(['replace ab', 'add c', 'add de'])
   })
 
-  test('repeats a write after OVERLOADED or a timeout, and does not give up', async () => {
+  test('repeats each kind of write after OVERLOADED, TIMEOUT and CONNECTION_LOST', async () => {
     const failures = (['OVERLOADED', 'TIMEOUT', 'CONNECTION_LOST'] as const).map(
       (code) => new StoreError(code, 'not now'),
     )
@@ -298,10 +299,10 @@ describe('the importer', () => {
     expect(tries).toEqual({ put: 4, transaction: 4, putMembers: 4 })
   })
 
-  test('sends less at a time after slow answers, and stops waiting when it is told to', async () => {
+  test('sends less at a time after slow answers, and stops waiting after `stop`', async () => {
     vi.useFakeTimers({ toFake: ['performance', 'setTimeout', 'clearTimeout'] })
     onTestFinished(() => void vi.useRealTimers())
-    const store = new HeldStore()
+    const store = new PendingStore()
     const importer = new RecordImporter(store.client, { outstandingMax: 1000 })
     const value = Buffer.alloc(50_000)
     const feeding = (async () => {
@@ -327,7 +328,7 @@ describe('the importer', () => {
 
   test('resumes at the first line of a list after a failure within the list', async () => {
     const client: ImportDestination = {
-      ...new HeldStore().client,
+      ...new PendingStore().client,
       putMembers: async ({ more }) => {
         if (more) throw new StoreError('TIMEOUT', 'no answer')
       },

@@ -26,8 +26,8 @@ const CHANGED_SETTINGS = {
 } as const
 
 /**
- * Restores a backup of a cluster with the options `old` into a new cluster of three servers. Returns the options
- * that the new cluster has afterwards, and the warnings.
+ * Restores a backup of a cluster with the options `old` into a new cluster of three servers. Returns the
+ * options that the new cluster has afterwards, and the warnings.
  */
 function restore(old: Partial<ClusterOptions>, differences: Partial<RestoreTarget> = {}) {
   const target = { options: NEW, servers: [{}, {}, {}], hasNodes: true, usesTls: true, ...differences }
@@ -56,11 +56,11 @@ test.each<[Partial<ClusterOptions>, Partial<RestoreTarget>, RegExp]>([
   [{ placement: [{ site: 'a', members: 3 }] }, {}, /placement a:3 .* 0 of 3 servers/],
   [{ plainRedis: false }, { usesTls: false }, /plain-redis off .* no TLS/],
   [{ zookeeperApps: 'plain' }, { hasNodes: false }, /zookeeper-apps plain .* `catenary node`/],
-])('a setting that the new cluster cannot meet is named: %j', (old, target, warning) => {
+])('a setting that does not fit the new cluster is skipped with a warning: %j', (old, target, warning) => {
   expect(restore(old, target)).toEqual({ options: NEW, warnings: [expect.stringMatching(warning)] })
 })
 
-test('a weaker durability comes back with a warning', () => {
+test('a weaker durability is restored with a warning', () => {
   expect(restore({ durability: 'interval' })).toEqual({
     options: { ...NEW, durability: 'interval' },
     warnings: [expect.stringContaining('lose power')],

@@ -10,7 +10,7 @@ import { userToJson } from '../../runtime/security/user-znode.ts'
 import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 import { CLUSTER } from '../support/cluster-options.ts'
 
-/** Restores a user with one password and a user with two. Returns the users of the cluster, and the messages. */
+/** Restores a user with one password and a user with two. Returns the cluster's users and the messages. */
 async function restoreAtVersion(protocolVersion: number) {
   const server = new TinyCoordinator()
   await server.start()

@@ -51,7 +51,7 @@ test('the names of removed chains count against the limit', async () => {
   expect(stderr).toMatch(/at most 16383 chains: nothing was changed\n$/)
 })
 
-test('an order that is too long is refused with the number of chains that fit, and those do fit', async () => {
+test('an order that is too long is refused, and the number of chains that the refusal advises is accepted', async () => {
   const { status, stderr } = await scale(CHAINS_MAX)
   // All chains but c0 are new. A request to the coordinator may have 1,048,575 bytes.
   const refusal =
@@ -71,7 +71,7 @@ test('an order that is too long is refused with the number of chains that fit, a
 }, 120_000)
 
 // This test adds an order of its own, and also deletes the thousands that the previous test has left.
-test('`slots cancel` deletes all orders at once', async () => {
+test('`slots cancel` deletes all orders', async () => {
   const cancel = () => catenary(['slots', 'cancel', '--wait', '--coordinator', servers, '--timeout', '60s'])
   await client.multi([stepToCreateSlotMoveOrder({ to: asChainId('c2'), slots: [[0, 9]] })])
   expect(await cancel()).toMatchObject({

@@ -21,7 +21,7 @@ test('secret FILE writes a file that processes accept, and never replaces one', 
   expect(readFileSync(file, 'utf8')).toBe(first)
 })
 
-test('secret > FILE makes a file that processes accept, whatever the umask of the shell', () => {
+test('secret > FILE makes a file that processes accept, even with a umask of 000', () => {
   const file = join(folder, 'redirected.secret')
   execFileSync('sh', ['-c', 'umask 000; "$0" "$1" secret > "$2"', process.execPath, MAIN, file])
   expect(() => readSecretFile(file)).not.toThrow()

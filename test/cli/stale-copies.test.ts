@@ -8,7 +8,7 @@ import { replicaFields, statusOfServer } from '../support/statuses.ts'
 
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 
-test('copies are listed newest first, a healthy one before an equally new damaged one, and partial ones never', () => {
+test('only complete copies are listed: the newest first, and in a tie the healthy before the damaged', () => {
   const server = (name: string, replica: object, more = {}) =>
     statusOfServer(name, { replicas: [replicaFields({ holdsData: true, ...replica })], ...more })
   const damage = {

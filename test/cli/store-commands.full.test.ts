@@ -74,7 +74,7 @@ test('a missing key gives status 1 and a line on standard error, and the other k
   ])
 })
 
-test('arguments are text, whatever they look like', async () => {
+test('arguments that look like numbers, options or JSON are stored as text', async () => {
   const pairs = [
     ['007', '1.50'],
     ['-k', '--v'],
@@ -175,7 +175,7 @@ test('scan takes one prefix, and says why a pattern of Redis finds nothing', asy
   expect(await run(['scan', 'sc:', '--prefix', 'other:'])).toMatchObject({ status: 2, stdout: '' })
 })
 
-/** Runs a line of bash in a new folder. Files may grow to `kibMax`, so a disk fills in the middle of a write. */
+/** Runs a line of bash in a new folder. A file may grow only to `kibMax` KiB, which imitates a full disk. */
 async function runOnSmallDisk(line: string, kibMax = 1) {
   const folder = mkdtempSync(join(directory, 'small-'))
   const script = `set -o pipefail; ulimit -f ${kibMax}; catenary() { "$NODE" "$MAIN" "$@"; }; ${line}`
@@ -189,7 +189,7 @@ async function runOnSmallDisk(line: string, kibMax = 1) {
   return { status, stdout, stderr, files: readdirSync(folder) }
 }
 
-test('output that cannot be written ends a command with a sentence and a failing status', async () => {
+test('output that cannot be written ends a command with a message and a failing status', async () => {
   await client.put('full:short', 'x'.repeat(2000))
   await client.put('full:very-long', 'x'.repeat(500_000))
   const lines = [
@@ -214,7 +214,7 @@ test('a closed pipe ends a command without a message, and with the status of SIG
   })
 })
 
-test('a full disk leaves no part of a file, and the file that was to be replaced', async () => {
+test('on a full disk, a command leaves no partial file, and keeps the file that it was to replace', async () => {
   await client.put('part:1', 'x'.repeat(2000))
   expect(await runOnSmallDisk('catenary export new --prefix part:')).toMatchObject({ status: 1, files: [] })
   expect(await runOnSmallDisk('catenary secret new', 0)).toMatchObject({ status: 1, files: [] })
@@ -231,7 +231,7 @@ test('import refuses the output of an export that has failed', async () => {
   })
 })
 
-test('import: a bad line stops it, with file, line and reason, and says where to go on', async () => {
+test('import stops at a bad line, and names the input, the line, the reason and where to resume', async () => {
   const text = '{"key":"bad:1","value":"a"}\n\n{"key":"bad:2"}\n{"key":"bad:3","value":"c"}\n'
   const stopped = await run(['import', '-'], text)
   expect(stopped.status).toBe(1)

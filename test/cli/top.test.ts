@@ -20,7 +20,7 @@ const answer = (name: string, report: Partial<ActivityReport>): ProcessAnswer =>
   report: { ...EMPTY, ...report },
 })
 
-/** Returns the rows of a client that reads one key 100 times a second. */
+/** Returns the report about a client that reads one key 100 times a second. */
 const reading = (client: ClientIdentity, key: string, { dirtyReadsPerSecond = 0 } = {}) => ({
   clients: [{ client, requestsPerSecond: 100, writesPerSecond: 0, errorsPerSecond: 0 }],
   keys: [
@@ -66,20 +66,20 @@ describe('holders', () => {
     lateCount: 0,
     pausedForMs: 0,
   }
-  const busy = { ...punctual, id: 'busy', hasCache: false, waitedMs: 400, longestWaitMs: 250, lateCount: 3 }
+  const late = { ...punctual, id: 'late', hasCache: false, waitedMs: 400, longestWaitMs: 250, lateCount: 3 }
   const others = (head: string) => Array.from({ length: 99 }, (_, i) => ({ ...punctual, id: `${head} ${i}` }))
   const merge = () =>
     mergeReports([
-      answer('n1', { holders: [...others('n1'), { ...busy, prefixes: ['\x1b/'] }] }),
-      answer('n2', { holders: [...others('n2'), { ...busy, prefixes: ['flags/'], pausedForMs: 4500 }] }),
+      answer('n1', { holders: [...others('n1'), { ...late, prefixes: ['\x1b/'] }] }),
+      answer('n2', { holders: [...others('n2'), { ...late, prefixes: ['flags/'], pausedForMs: 4500 }] }),
     ])
 
   test('are added up over all heads, and the paused one comes first', () => {
     expect(merge().holders[0]).toMatchObject({
-      id: 'busy',
-      waitedMs: 2 * busy.waitedMs,
-      longestWaitMs: busy.longestWaitMs,
-      lateCount: 2 * busy.lateCount,
+      id: 'late',
+      waitedMs: 2 * late.waitedMs,
+      longestWaitMs: late.longestWaitMs,
+      lateCount: 2 * late.lateCount,
       pausedForMs: 4500,
     })
   })
@@ -90,11 +90,11 @@ describe('holders', () => {
 
   test('are printed with their prefixes, waits and client', () => {
     const lines = formatActivity(merge()).split('\n')
-    const busyRow = lines.findIndex((line) => line.startsWith('flags/ \\x1b/'))
+    const lateRow = lines.findIndex((line) => line.startsWith('flags/ \\x1b/'))
     const cells = { waited: '800 ms', longestWait: '250 ms', lateCount: '6', pausedFor: '5 s' }
-    expect(lines[busyRow]).toMatch(new RegExp(Object.values(cells).join(' +')))
-    expect(lines[busyRow]).toMatch(/native +192.168.100.200:54321 +app +shop$/)
-    expect(lines[busyRow + 1]).toContain('(all keys) (cache)')
+    expect(lines[lateRow]).toMatch(new RegExp(Object.values(cells).join(' +')))
+    expect(lines[lateRow]).toMatch(/native +192.168.100.200:54321 +app +shop$/)
+    expect(lines[lateRow + 1]).toContain('(all keys) (cache)')
   })
 })
 

@@ -26,7 +26,7 @@ interface ExportedCommand {
   readonly module: CommandModule
 }
 
-/** Every command that a file below cli/commands exports. */
+/** Returns every command that a file below cli/commands exports. */
 async function commandModules(): Promise<ExportedCommand[]> {
   const root = new URL('../../cli/commands/', import.meta.url)
   const files = readdirSync(root, { recursive: true, encoding: 'utf8' }).filter((file) =>
@@ -74,7 +74,7 @@ test('the shell completes every command and the subcommands of znode', async () 
   )
 })
 
-test('`catenary` alone and with --help names every command under a task, on one screen', async () => {
+test('`catenary` alone and with --help names every command, within 40 lines of 80 columns', async () => {
   const alone = await catenary([])
   expect(alone).toMatchObject({ status: 0, stderr: '' })
   expect(await catenary(['--help'])).toEqual(alone)
@@ -186,14 +186,14 @@ test('a usage error exits with status 2, and says what is expected', async () =>
 })
 
 test('an unreachable cluster gives status 1 and advice', async () => {
-  const store = await catenary(['get', 'k', '--servers', UNREACHABLE_ADDRESS, '--timeout', '200ms'])
-  expect(store).toMatchObject({ status: 1, stdout: '' })
-  expect(store.stderr).toMatch(/none of the servers .* has answered.*Are they running.*--url/s)
-  expect(store.stderr).not.toContain('catenary dev')
+  const ended = await catenary(['get', 'k', '--servers', UNREACHABLE_ADDRESS, '--timeout', '200ms'])
+  expect(ended).toMatchObject({ status: 1, stdout: '' })
+  expect(ended.stderr).toMatch(/none of the servers .* has answered.*Are they running.*--url/s)
+  expect(ended.stderr).not.toContain('catenary dev') // that advice is only for the default address
 })
 
 test('unreachable coordinators give status 1 and advice', async () => {
-  const ensemble = await catenary([
+  const ended = await catenary([
     'znode',
     'ls',
     '/',
@@ -202,8 +202,8 @@ test('unreachable coordinators give status 1 and advice', async () => {
     '--timeout',
     '200ms',
   ])
-  expect(ensemble).toMatchObject({ status: 1, stdout: '' })
-  expect(ensemble.stderr).toMatch(/none of the coordinators .* has answered.*--coordinator/s)
+  expect(ended).toMatchObject({ status: 1, stdout: '' })
+  expect(ended.stderr).toMatch(/none of the coordinators .* has answered.*--coordinator/s)
 })
 
 test('environment variables set options, and those of other commands are ignored', async () => {
@@ -216,8 +216,8 @@ test('environment variables set options, and those of other commands are ignored
   const { status, stderr } = await catenary(['get', 'k'], { env })
   expect(status).toBe(1)
   expect(stderr).toContain(`none of the servers ${UNREACHABLE_ADDRESS}`)
-  const typed = await catenary(['get', 'k', '--http-port', '1'], { env })
-  expect(typed).toMatchObject({ status: 2, stderr: expect.stringMatching(/Unknown argument.*http-port/) })
+  const asFlag = await catenary(['get', 'k', '--http-port', '1'], { env })
+  expect(asFlag).toMatchObject({ status: 2, stderr: expect.stringMatching(/Unknown argument.*http-port/) })
 })
 
 test('--version prints the version of the package', async () => {

@@ -12,34 +12,33 @@ import {
 import { UsageError } from '../../cli/options/parse-values.ts'
 import { type CoordinatorClient, coordinator } from '../../client/coordinator/client.ts'
 import { grantToText } from '../../protocol/access.ts'
+import { PBKDF2_ITERATIONS_MIN } from '../../protocol/scram.ts'
 import { newPasswordRecord } from '../../runtime/security/passwords.ts'
 import type { UserZnode } from '../../runtime/security/user-znode.ts'
 import { TinyCoordinator } from '../coordinator/manager-process/tiny-coordinator.ts'
 
-const PASSWORD_ITERATIONS = 4096
-
-const tiny = new TinyCoordinator()
+const server = new TinyCoordinator()
 let client: CoordinatorClient
 let znode: UserZnode
 
 beforeAll(async () => {
-  await tiny.start()
-  client = coordinator({ servers: tiny.address })
-  znode = { grants: parseGrants(['write:a/']), record: await newPasswordRecord('x', PASSWORD_ITERATIONS) }
+  await server.start()
+  client = coordinator({ servers: server.address })
+  znode = { grants: parseGrants(['write:a/']), record: await newPasswordRecord('x', PBKDF2_ITERATIONS_MIN) }
 })
 
 afterAll(async () => {
   await client.close()
-  await tiny.stop()
+  await server.stop()
 })
 
 const texts = (grants: UserZnode['grants']) => grants.map(grantToText)
 
 describe('grants on the command line', () => {
-  const had = parseGrants(['read:', 'write:usérs/'])
+  const existing = parseGrants(['read:', 'write:usérs/'])
 
   test('are added only once', () => {
-    expect(texts(withGrants(had, parseGrants(['read:', 'admin:x', 'admin:x'])))).toEqual([
+    expect(texts(withGrants(existing, parseGrants(['read:', 'admin:x', 'admin:x'])))).toEqual([
       'read:',
       'write:usérs/',
       'admin:x',
@@ -47,8 +46,8 @@ describe('grants on the command line', () => {
   })
 
   test('can be revoked only if the user has them', () => {
-    expect(texts(withoutGrants(had, parseGrants(['read:'])))).toEqual(['write:usérs/'])
-    expect(() => withoutGrants(had, parseGrants(['read:x']))).toThrow(/there are read:, write:usérs\//)
+    expect(texts(withoutGrants(existing, parseGrants(['read:'])))).toEqual(['write:usérs/'])
+    expect(() => withoutGrants(existing, parseGrants(['read:x']))).toThrow(/there are read:, write:usérs\//)
   })
 
   test('are refused with an example if they are malformed', () => {

@@ -7,7 +7,7 @@ import type { Stat } from '../../protocol/zookeeper/records.ts'
 import { Ensemble, eventually } from '../coordinator/process/ensemble.ts'
 import { catenary, MAIN } from './run-catenary.ts'
 
-describe('as text', () => {
+describe('ACLs and trees as text', () => {
   test('the id in an ACL may contain colons', () => {
     const text = 'world:anyone:cdrwa,digest:ann:aGFzaA==:rw,ip:10.0.0.0/8:r,auth::a'
     expect(formatAcl(parseAclText(text))).toBe(text)
@@ -56,7 +56,7 @@ describe('as text', () => {
   })
 })
 
-describe('against an ensemble', () => {
+describe('the znode commands against an ensemble', () => {
   let ensemble: Ensemble
   let client: CoordinatorClient
   let connectionFlags: string[]

@@ -122,6 +122,7 @@ test('an update whose answer is lost is applied once', async () => {
   cluster.intercept = (_, { type }) =>
     type === 'write' && cluster.writesTo('n1').length === 1 ? 'drop-answer' : null
   expect(`${await client.update('k', (current) => `${current}+`)}`).toBe('0+')
+  expect(`${await client.get('k')}`).toBe('0+')
   expect(cluster.writesTo('n1').length).toBeGreaterThan(1)
 })
 
@@ -134,7 +135,7 @@ test('an update stores a value that its function has changed in place', async ()
   expect(`${await client.get('k')}`).toBe('7')
 })
 
-test('an update ends as indefinite if its write does', async () => {
+test('an update fails as indefinite, and is not repeated, if its write fails as indefinite', async () => {
   const { cluster, client } = await start({ exactlyOnce: false })
   const failure = { type: 'failure', code: 'CONNECTION_LOST', message: 'the head stepped down' } as const
   cluster.intercept = (_, { type, call }) =>

@@ -42,7 +42,7 @@ async function repeatUntilHit(read: () => Promise<unknown>): Promise<void> {
   })
 }
 
-test('a client that caches sees every write that was acknowledged before', async () => {
+test('a client that caches sees every write that was acknowledged before its read', async () => {
   await other.put('k', '0')
   for (let n = 1; n <= 50; n++) {
     expect((await caching.get('k'))?.text()).toBe(`${n - 1}`)
@@ -112,21 +112,21 @@ test('a cached field does not hide that its key holds a hash', async () => {
   await expect(caching.get('typed')).rejects.toMatchObject({ code: 'WRONG_TYPE' })
 })
 
-test('a client without a cache says so', () => {
+test('the statistics of a client without a cache name the option that turns it on', () => {
   expect(other.cacheStats).toEqual({ hits: 0, misses: 0, refusal: expect.stringContaining('option cache') })
 })
 
 test('a client that closes gives back its delegations (its rights to cache keys)', async () => {
-  const brief = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
+  const closing = await connect({ servers: [`127.0.0.1:${solo.server.address?.port}`], cache: true })
   const [chain] = solo.server.view.chains
   const delegations = replicaIn(solo.server, chain?.chain ?? asChainId(''))?.delegations
   const giveBack = vi.spyOn(delegations as DelegationTable, 'giveBack')
-  await brief.get('brief')
-  await brief.close()
+  await closing.get('brief')
+  await closing.close()
   await expect.poll(() => giveBack.mock.calls.map(([key]) => key)).toContain('brief')
 })
 
-/** Ends the server's time slice at three of four checks, so a slice may end before its first request. */
+/** Makes three of every four checks find the server's time slice over, even before its first request. */
 function simulateBusyMachine(): void {
   let checks = 0
   const queues: WorkQueue = Object.getPrototypeOf(solo.server.scheduler.queue())

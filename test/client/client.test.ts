@@ -28,7 +28,7 @@ interface World {
   connect(options?: Partial<ConnectOptions>): Promise<Client>
 }
 
-/** A cluster of fake servers in one process. */
+/** Starts a cluster of fake servers in this process. */
 function world(map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])): World {
   const network = createMemoryNetwork()
   const cluster = new FakeCluster(map)
@@ -233,15 +233,19 @@ describe('operations', () => {
 
 describe('arguments', () => {
   const BAD = { code: 'BAD_ARGUMENT' }
-  const naming = (limit: string) => ({ message: expect.stringContaining(limit) })
+  const errorNaming = (limit: string) => ({ message: expect.stringContaining(limit) })
 
   test.each<[what: string, call: (client: Client) => Promise<unknown>, error: object]>([
-    ['an empty key', (client) => client.get(''), naming(`1 to ${KEY_BYTES_MAX} bytes`)],
-    ['too long a key', (client) => client.get('k'.repeat(KEY_BYTES_MAX + 1)), naming(`${KEY_BYTES_MAX}`)],
+    ['an empty key', (client) => client.get(''), errorNaming(`1 to ${KEY_BYTES_MAX} bytes`)],
     [
-      'too large a value',
+      'a key that is too long',
+      (client) => client.get('k'.repeat(KEY_BYTES_MAX + 1)),
+      errorNaming(`${KEY_BYTES_MAX}`),
+    ],
+    [
+      'a value that is too large',
       (client) => client.put('k', new Uint8Array(VALUE_BYTES_MAX + 1)),
-      naming(`${VALUE_BYTES_MAX}`),
+      errorNaming(`${VALUE_BYTES_MAX}`),
     ],
     ['a value that is a number', (client) => client.put('k', 5 as never), BAD],
     ['a pair of conditions', (client) => client.put('k', 'v', { ifAbsent: true, ifVersion: 3 }), BAD],
@@ -409,7 +413,7 @@ describe('failures', () => {
     expect(error.message).toMatch(`slots ${keys.map((key) => slotOfKey(asKey(key))).join(' and ')}`)
   })
 
-  test('a read goes on at another replica when one breaks down', async () => {
+  test('a read goes to another replica if its connection breaks', async () => {
     const { connect, cluster, network } = world()
     const client = await connect()
     await client.put('k', 'v')
@@ -424,7 +428,7 @@ describe('failures', () => {
     expect(asked).toEqual(['n1', expect.stringMatching(/n2|n3/)])
   })
 
-  test('a server that does not speak our protocol is left for another', async () => {
+  test('a read goes to another server if one answers with garbage', async () => {
     const { connect, network } = world()
     const client = await connect()
     await client.put('k', 'v')
@@ -459,21 +463,23 @@ describe('failures', () => {
     await eventually('the client has asked twice', () => cluster.received.length >= 2)
     cluster.map = map
     await (await connecting).put('k', 'v')
+    // The first write opens the session, and the second is the put.
     expect(cluster.writesTo('n1')[1]?.chain).toBe(asChainId('c0'))
   })
 
   test('an overloaded server is asked again later', async () => {
     const { connect, cluster } = world()
     const client = await connect()
+    const refusalCount = 3
     let attempts = 0
     cluster.intercept = (server, message) => {
       if (message.type !== 'write') return null
       attempts++
-      if (attempts > 3) return null
+      if (attempts > refusalCount) return null
       const failure = { type: 'failure', code: 'OVERLOADED', message: `${server} is busy` } as const
       return { type: 'failed', call: message.call, failure, map: null }
     }
     expect((await client.put('k', 'v')).applied).toBe(true)
-    expect(attempts).toBeGreaterThan(3)
+    expect(attempts).toBeGreaterThan(refusalCount)
   })
 })

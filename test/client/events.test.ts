@@ -1,6 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks'
 import { tracingChannel } from 'node:diagnostics_channel'
 import { once } from 'node:events'
+import { inspect } from 'node:util'
 import { runInNewContext } from 'node:vm'
 import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/connect.ts'
@@ -48,7 +49,7 @@ test('an outage is reported once, however many attempts fail, and so is its end'
   expect(events).toEqual(['disconnect n1', 'reconnect n1'])
 })
 
-test('an idle client hears of a reconfiguration, but not of the connections that it closes', async () => {
+test('an idle client reports a reconfiguration, and no disconnect from the removed server', async () => {
   const { cluster, client, events, n1 } = await start()
   await client.status() // this connects to n2, too, which the next map no longer has
   const chains = [fakeChain({ chain: 'c0', servers: ['n1'], epoch: 2 })]
@@ -62,9 +63,9 @@ test('an idle client hears of a reconfiguration, but not of the connections that
 test('a listener may close the client, and no event follows', async () => {
   const { cluster, client, events } = await start()
   // The next map changes two chains, so it would cause two events.
-  const share = (index: number) =>
+  const chainAt = (index: number) =>
     fakeChain({ chain: `c${index}`, servers: ['n1', 'n2'], epoch: 2, share: [index, 2] })
-  cluster.map = { ...cluster.map, chains: [share(0), share(1)] }
+  cluster.map = { ...cluster.map, chains: [chainAt(0), chainAt(1)] }
   await new Promise((closed) => client.on('reconfigure', () => closed(client.close())))
   await new Promise((later) => setImmediate(later))
   expect(events).toEqual(['reconfigure c0 epoch=2 members=n1,n2'])
@@ -103,10 +104,11 @@ test('each operation is published with its key and outcome, in its caller’s co
     'transaction k ok',
     'scan k ok',
     'increment k failed',
-    'get  failed',
+    'get  failed', // the key is empty
     'HSET h indefinite',
   ])
   expect(new Set(seen.map((message) => message.caller))).toEqual(new Set(['request']))
   expect(seen.filter((message) => Reflect.get(message, 'result') !== undefined)).toEqual([])
+  expect(inspect(seen, { depth: null })).not.toContain('secret')
   expect(seen.at(-1)?.error).toMatchObject({ code: 'TIMEOUT' })
 })

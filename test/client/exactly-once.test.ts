@@ -40,7 +40,7 @@ function injectFaults(cluster: FakeCluster, rng: Rng) {
 }
 
 test.each([1, 2, 3, 4])(
-  'every increment happens once and in its order, whatever is lost (seed %i)',
+  'every increment happens once and in order, although messages are lost or refused (seed %i)',
   async (seed) => {
     const network = createMemoryNetwork()
     const cluster = new FakeCluster(

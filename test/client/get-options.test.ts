@@ -72,7 +72,7 @@ test('a get ends at its own timeout, and stops listening to its signal', async (
   expect(listenerCount(signal)).toBe(0)
 })
 
-test('an abort takes back its unsent read, and leaves the others on the fast path', async () => {
+test('an abort cancels its read before it is sent, and leaves the others on the fast path', async () => {
   const { client, fastReads, serversRead, signal, abort } = await start()
   const other = new AbortController().signal
   const [read, ...others] = [client.get('k', { signal }), client.get('k', { signal: other }), client.get('k')]
@@ -85,7 +85,7 @@ test('an abort takes back its unsent read, and leaves the others on the fast pat
   expect(listenerCount(other)).toBe(0)
 })
 
-test('one listener ends thousands of reads in flight', async () => {
+test('2,000 reads in flight share one listener on their signal, and an abort ends them all', async () => {
   const { cluster, client, serversRead, signal, abort } = await start()
   cluster.intercept = () => 'drop-answer'
   const reads = Array.from({ length: 2000 }, () => client.get('k', { signal }).catch(({ code }) => code))

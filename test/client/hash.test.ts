@@ -65,14 +65,14 @@ describe('a hash', () => {
     expect((await user.getAll()).size).toBe(0)
   })
 
-  test('can replace any earlier value of its key', async () => {
+  test('can replace a plain value or another hash', async () => {
     await client.put('other', 'plain', { expiresInMs: 100_000 })
     await client.hash('other').replace({ a: '1' })
     await client.hash('other').replace([['b', '2']])
     expect([...(await client.hash('other').getAll()).keys()]).toEqual(['b'])
   })
 
-  test('shows all fields page by page, also large ones', async () => {
+  test('returns all fields page by page, also large ones', async () => {
     const hash = client.hash('many')
     const names = Array.from({ length: 1000 }, (_, i) => `f${i}`)
     await hash.set(names.map((name) => [name, name]))
@@ -145,7 +145,7 @@ describe('a script', () => {
     expect(await run('return redis.call("SET", KEYS[1], "x")')).toBe('OK')
   })
 
-  test('that fails is a StoreError; what it wrote before stays', async () => {
+  test('that fails gives SCRIPT_FAILED, and its earlier writes remain', async () => {
     const source = 'redis.call("SET", KEYS[1], "written"); error("no more")'
     const error = await errorOf(client.script(source, { keys: ['failed'] }))
     expect(error).toMatchObject({ code: 'SCRIPT_FAILED', outcome: 'indefinite' })
@@ -154,14 +154,14 @@ describe('a script', () => {
   })
 
   test('that never ends is stopped', async () => {
-    const endless = await errorOf(client.script('while true do end', { keys: ['failed'] }))
+    const endless = await errorOf(client.script('while true do end', { keys: ['endless'] }))
     expect(endless).toMatchObject({ code: 'SCRIPT_FAILED', outcome: 'definite' })
   })
 
   test('may use undeclared keys only in the slot of its declared keys', async () => {
-    const foreign = await errorOf(client.script('return redis.call("GET", "other")', { keys: ['failed'] }))
-    expect(foreign.message).toContain('do not hash to the same slot')
-    expect(await client.script('return redis.call("INCR", "{failed}n")', { keys: ['failed'] })).toBe(1)
+    const error = await errorOf(client.script('return redis.call("GET", "other")', { keys: ['own'] }))
+    expect(error.message).toContain('do not hash to the same slot')
+    expect(await client.script('return redis.call("INCR", "{own}n")', { keys: ['own'] })).toBe(1)
   })
 
   test('without keys runs, but cannot access data in a cluster of several chains', async () => {
@@ -209,8 +209,7 @@ describe('a watch', () => {
     await hash.set('e', '5')
     await client.put('{w}h', 'plain')
     expect(await errorOf(hash.set('f', '6'))).toMatchObject({ code: 'WRONG_TYPE' })
-    // The head now removes the fields of the deleted hashes in the background. This must cause no change
-    // events.
+    // The head removes the fields of deleted hashes in the background. The watch must not report that.
     await vi.waitFor(() => {
       for (const { chain } of solo.server.status().replicas) {
         const store = solo.server.hosted(chain)?.store

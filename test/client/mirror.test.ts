@@ -81,12 +81,12 @@ test('the values of a mirror are decoded once and frozen', async () => {
 })
 
 test('the listeners of a mirror hear of each change, and of its end', async () => {
-  const mirror = await mirrorOf('told:')
+  const mirror = await mirrorOf('events:')
   const changes: MirrorChange<unknown>[] = []
   mirror.on('change', (change) => changes.push(change))
-  await writer.put('told:é', '1')
-  await writer.put('told:é', 'not JSON')
-  await writer.delete('told:é')
+  await writer.put('events:é', '1')
+  await writer.put('events:é', 'not JSON')
+  await writer.delete('events:é')
   await expect
     .poll(() => changes)
     .toMatchObject([
@@ -100,7 +100,7 @@ test('the listeners of a mirror hear of each change, and of its end', async () =
   expect(() => mirror.peek('é')).toThrow('closed')
 })
 
-test('a collection answers WRONG_TYPE until a plain value replaces it', async () => {
+test('reading a collection fails with WRONG_TYPE until a plain value replaces it', async () => {
   const mirror = await mirrorOf('mixed:')
   await writer.hash('mixed:h').set({ f: '1' })
   await expect(mirror.get('h')).rejects.toMatchObject({ code: 'WRONG_TYPE' })
@@ -119,10 +119,11 @@ test('a key expires in the mirror as in the store', async () => {
   expect(mirror.peek('a')).toBeNull()
 })
 
-test('after sync, the copy and an index that listeners feed show the whole last transaction', async () => {
+test('after sync, the mirror and an index that a listener updates have the whole last transaction', async () => {
   const mirror = await mirrorOf<number>('{pair}')
   const index = new Map<string, number | null>()
-  // The first listener checks that the copy is whole, and that its `sync` waits for the index.
+  // The first listener checks that the copy has both writes of the transaction, and that `sync` resolves
+  // only after the second listener has updated the index.
   const checks: Promise<{ isCopyWhole: boolean; isIndexCurrent: boolean }>[] = []
   mirror.on('change', () => {
     const isCopyWhole = mirror.peek('a') === mirror.peek('b')
@@ -159,7 +160,7 @@ test('a listener that throws causes an uncaught exception, and disturbs neither 
   await expect.poll(() => uncaught).toMatchObject([{ message: 'a bug' }])
 })
 
-test('sync and keys work beside a bad value and a collection', async () => {
+test('sync and keys work although the prefix has an undecodable value and a collection', async () => {
   const mirror = await mirrorOf('bad:')
   await Promise.all([
     writer.put('bad:é', '1'),
@@ -173,7 +174,7 @@ test('sync and keys work beside a bad value and a collection', async () => {
 })
 
 test(
-  'a mirror warns near its limit, reads at the chain beyond it, and resets when it fits',
+  'a mirror warns near its limit, reads from the servers beyond it, and reloads when the keys fit',
   LONG_WAIT,
   async () => {
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {})
@@ -195,12 +196,12 @@ test(
     await writer.view('large:').put('big', 'x'.repeat(10_000))
     const error = { code: 'TOO_LARGE', message: expect.stringContaining('raise bytesMax') }
     const late = await mirrorOf('large:', { bytesMax: 10_000 })
-    for (const one of [mirror, late]) {
-      await expect(one.sync({ ageMsMax: Infinity })).rejects.toMatchObject(error)
-      expect(one.status).toMatchObject({ state: 'no-copy', error, keys: 0 })
-      expect(() => one.peek('absent')).toThrow('raise bytesMax')
-      expect(() => one.keys()).toThrow('raise bytesMax')
-      expect(await one.get('1')).toBe(1)
+    for (const overLimit of [mirror, late]) {
+      await expect(overLimit.sync({ ageMsMax: Infinity })).rejects.toMatchObject(error)
+      expect(overLimit.status).toMatchObject({ state: 'no-copy', error, keys: 0 })
+      expect(() => overLimit.peek('absent')).toThrow('raise bytesMax')
+      expect(() => overLimit.keys()).toThrow('raise bytesMax')
+      expect(await overLimit.get('1')).toBe(1)
     }
 
     // The keys fit again. The first `sync` that succeeds comes after the event `reset`.
@@ -212,47 +213,43 @@ test(
   },
 )
 
-test(
-  'in an outage, only a call with ageMsMax gets an old answer, and it does not wait',
-  LONG_WAIT,
-  async () => {
-    const client = await connect({ servers, timeoutMs: 10 * LONG_WAIT.timeout })
-    onTestFinished(() => client.close())
-    await writer.put('old:k', '1', { expiresInMs: HOUR_MS })
-    const mirror = await client.view('old:').mirror()
-    const loseMessages = vi.spyOn(ClientEngine.prototype, 'send').mockImplementation(() => {})
-    onTestFinished(() => void vi.restoreAllMocks())
-    const states: string[] = []
-    mirror.on('status', ({ state }) => states.push(state))
+test('in an outage, only a call with ageMsMax is answered from the old copy', LONG_WAIT, async () => {
+  const client = await connect({ servers, timeoutMs: 10 * LONG_WAIT.timeout })
+  onTestFinished(() => client.close())
+  await writer.put('old:k', '1', { expiresInMs: HOUR_MS })
+  const mirror = await client.view('old:').mirror()
+  const loseMessages = vi.spyOn(ClientEngine.prototype, 'send').mockImplementation(() => {})
+  onTestFinished(() => void vi.restoreAllMocks())
+  const states: string[] = []
+  mirror.on('status', ({ state }) => states.push(state))
 
-    // The first call that finds no lease waits, until the mirror knows of the outage.
-    const old = { ageMsMax: HOUR_MS }
-    const { misses } = mirror.stats
-    await expect
-      .poll(() => mirror.get('k', old).then(() => mirror.stats.misses), LONG_WAIT)
-      .toBeGreaterThan(misses)
-    expect(states).toEqual(['cut-off'])
-    expect(await mirror.get('k', old)).toBe(1)
-    expect(await mirror.entries(old)).toEqual([['k', 1]])
-    await expect(mirror.sync({ ageMsMax: 10 })).rejects.toBe(mirror.status.error)
-    await expect(mirror.sync({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
+  // The first call after the mirror's delegation has expired counts as a miss, and detects the outage.
+  const allowOld = { ageMsMax: HOUR_MS }
+  const { misses } = mirror.stats
+  await expect
+    .poll(() => mirror.get('k', allowOld).then(() => mirror.stats.misses), LONG_WAIT)
+    .toBeGreaterThan(misses)
+  expect(states).toEqual(['cut-off'])
+  expect(await mirror.get('k', allowOld)).toBe(1)
+  expect(await mirror.entries(allowOld)).toEqual([['k', 1]])
+  await expect(mirror.sync({ ageMsMax: 10 })).rejects.toBe(mirror.status.error)
+  await expect(mirror.sync({ timeoutMs: 20 })).rejects.toMatchObject({ code: 'TIMEOUT' })
 
-    // The machine is suspended for two hours, which only its wall clock shows.
-    const { now } = Date
-    const suspension = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * HOUR_MS)
-    await expect(mirror.sync(old)).rejects.toMatchObject({ code: 'TIMEOUT' })
-    expect(mirror.peek('k')).toBeNull() // by that clock, the key has expired
-    expect(mirror.keys()).toEqual([])
-    await mirror.sync({ ageMsMax: 3 * HOUR_MS })
-    expect(mirror.peek('k')).toBe(1)
-    expect(mirror.keys()).toEqual(['k'])
+  // The machine is suspended for two hours, which only its wall clock shows.
+  const { now } = Date
+  const suspension = vi.spyOn(Date, 'now').mockImplementation(() => now() + 2 * HOUR_MS)
+  await expect(mirror.sync(allowOld)).rejects.toMatchObject({ code: 'TIMEOUT' })
+  expect(mirror.peek('k')).toBeNull() // by that clock, the key has expired
+  expect(mirror.keys()).toEqual([])
+  await mirror.sync({ ageMsMax: 3 * HOUR_MS })
+  expect(mirror.peek('k')).toBe(1)
+  expect(mirror.keys()).toEqual(['k'])
 
-    suspension.mockRestore()
-    loseMessages.mockRestore()
-    await mirror.sync()
-    expect(states).toEqual(['cut-off', 'current'])
-  },
-)
+  suspension.mockRestore()
+  loseMessages.mockRestore()
+  await mirror.sync()
+  expect(states).toEqual(['cut-off', 'current'])
+})
 
 test.each<[what: string, code: string, call: (mirror: Mirror<unknown>) => Promise<unknown>]>([
   ['a bytesMax of 0', 'BAD_ARGUMENT', () => mirrorOf('a', { bytesMax: 0 })],

@@ -8,18 +8,18 @@ import { type SoloServer, startSoloServer } from '../support/solo-server.ts'
 
 let solo: SoloServer
 let client: Client
-let caching: Client
+let cachingClient: Client
 
 beforeAll(async () => {
   solo = await startSoloServer({ chains: 2, native: { cluster: 'catenary', onProtocolError: () => {} } })
   const url = `catenary://127.0.0.1:${solo.server.address?.port}`
   client = await connect(url, { timeoutMs: 60_000 })
-  caching = await connect(url, { timeoutMs: 60_000, cache: true })
+  cachingClient = await connect(url, { timeoutMs: 60_000, cache: true })
 })
 
 afterAll(async () => {
   await client?.close()
-  await caching?.close()
+  await cachingClient?.close()
   await solo?.close()
   expect(solo.bugs).toEqual([])
 })
@@ -73,7 +73,7 @@ describe('a view', () => {
   test.each([
     ['json', 'json'],
     ['msgpackr', msgpackr],
-  ] as const)('with %s takes and gives objects, under keys without the prefix', async (name, codec) => {
+  ] as const)('with %s stores and returns objects, under keys without the prefix', async (name, codec) => {
     const view = client.view<{ n: number }>(`é${name}:`, { codec })
     await using watch = view.watch()
     await watch.ready()
@@ -88,7 +88,7 @@ describe('a view', () => {
     expect((await watch.next()).value).toMatchObject({ key: 'a', value: null, deleted: true })
   })
 
-  test('goes on with a scan after a key that it has yielded', async () => {
+  test('resumes a scan after a key that is given without the prefix', async () => {
     const view = client.view<number>('paged:')
     await view.put('a', 1)
     await view.put('b', 2)
@@ -126,25 +126,25 @@ describe('a view', () => {
     )
   })
 
-  test('refuses the name of a codec, and says how to import it', () => {
+  test('refuses "msgpack" as a codec name, and says how to import the codec', () => {
     expect(() => client.view('', Object({ codec: 'msgpack' }))).toThrow('import * as msgpackr')
   })
 
   test('gives each cached read an object of its own', async () => {
-    const view = caching.view<{ bytes: Uint8Array }>('own:', { codec: msgpackr })
+    const view = cachingClient.view<{ bytes: Uint8Array }>('own:', { codec: msgpackr })
     await view.put('k', { bytes: Uint8Array.of(1) })
-    const { hits } = caching.cacheStats
+    const { hits } = cachingClient.cacheStats
     await eventually('three reads have come from the cache', async () => {
       const value = await view.get('k')
       expect(value?.bytes[0]).toBe(1)
       value?.bytes.fill(2)
-      return caching.cacheStats.hits >= hits + 3
+      return cachingClient.cacheStats.hits >= hits + 3
     })
   })
 })
 
 describe('update', () => {
-  test('creates, changes, leaves and deletes a key', async () => {
+  test('creates, changes, keeps and deletes a key', async () => {
     const created = await client.update('u', (current) => `${current}`)
     expect(created?.text()).toBe('null') // the function gets null for an absent key
     expect(created?.toJSON()).toEqual((await client.get('u'))?.toJSON())
@@ -156,8 +156,8 @@ describe('update', () => {
   })
 
   test('loses no change when clients compete, also with a cache', async () => {
-    const add = (by: Client) => by.view<number>().update('sum', (sum) => (sum ?? 0) + 1)
-    const sums = await Promise.all(Array.from({ length: 60 }, (_, i) => add(i % 2 === 0 ? client : caching)))
+    const add = (adder: Client) => adder.view<number>().update('sum', (sum) => (sum ?? 0) + 1)
+    const sums = await Promise.all(Array.from({ length: 30 }, () => [add(client), add(cachingClient)]).flat())
     expect(new Set(sums).size).toBe(60)
     expect(await client.view().get('sum')).toBe(60)
   })
@@ -169,9 +169,11 @@ describe('update', () => {
       calls++
       return calls === 2 ? Promise.reject(failure) : `${calls}`
     }
-    const ends = await Promise.allSettled(Array.from({ length: 20 }, () => client.update('queue', updater)))
+    const outcomes = await Promise.allSettled(
+      Array.from({ length: 20 }, () => client.update('queue', updater)),
+    )
     expect(calls).toBe(20) // a conflict would call the function again
-    expect(ends.filter(({ status }) => status === 'rejected')).toEqual([
+    expect(outcomes.filter(({ status }) => status === 'rejected')).toEqual([
       { status: 'rejected', reason: failure },
     ])
   })
@@ -180,7 +182,8 @@ describe('update', () => {
     await client.put('again', 'same')
     let calls = 0
     await client.update('again', async () => {
-      if (++calls === 1) await Promise.all([caching.delete('again'), caching.put('again', 'same')])
+      if (++calls === 1)
+        await Promise.all([cachingClient.delete('again'), cachingClient.put('again', 'same')])
       return `call ${calls}`
     })
     expect(`${await client.get('again')}`).toBe('call 2')

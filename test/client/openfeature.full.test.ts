@@ -8,20 +8,20 @@ import { startTcpProxy, type TcpProxy } from '../support/tcp-proxy.ts'
 
 let solo: SoloServer
 /** All clients reach the server through this proxy. */
-let link: TcpProxy
+let proxy: TcpProxy
 let writer: Client
 
 beforeAll(async () => {
   solo = await startSoloServer({ chains: 2, native: { cluster: 'catenary', onProtocolError: () => {} } })
-  link = await startTcpProxy(solo.server.address?.port ?? 0)
-  solo.advertisePort(link.port)
-  writer = await connect(`catenary://127.0.0.1:${link.port}`)
+  proxy = await startTcpProxy(solo.server.address?.port ?? 0)
+  solo.advertisePort(proxy.port)
+  writer = await connect(`catenary://127.0.0.1:${proxy.port}`)
 })
 
 afterAll(async () => {
   await OpenFeature.clearProviders()
   await writer?.close()
-  await link?.close()
+  await proxy?.close()
   await solo?.close()
   expect(solo.bugs).toEqual([])
 })
@@ -30,9 +30,9 @@ const constantFlag = (value: unknown) => ({ state: 'ENABLED', variants: { a: val
 
 /** Prepares a provider on a client of its own. The prefix is also its domain in the SDK. */
 async function prepare(prefix: string, options?: CatenaryProviderOptions) {
-  const client = await connect(`catenary://127.0.0.1:${link.port}`, { timeoutMs: 3000 })
+  const client = await connect(`catenary://127.0.0.1:${proxy.port}`, { timeoutMs: 3000 })
   onTestFinished(() => {
-    link.cut = false
+    proxy.cut = false
     return client.close()
   })
   const provider = new CatenaryProvider(client.view(prefix), options)
@@ -111,13 +111,13 @@ test('beyond bytesMax, flags are read from the servers, and an event names those
   const { flags, changed, start, view } = await prepare('large/', { bytesMax: 10_000 })
   await view.put('gone', constantFlag(1))
   await start()
-  await view.put('load', constantFlag('x'.repeat(20_000)))
+  await view.put('filler', constantFlag('x'.repeat(20_000)))
   await view.delete('gone')
   await view.put('new', constantFlag(2))
   expect(await flags.getNumberValue('gone', 0)).toBe(0)
   expect(await flags.getNumberValue('new', 0)).toBe(2)
   expect(flags.providerStatus).toBe('READY')
-  await view.delete('load')
+  await view.delete('filler')
   await expect.poll(() => changed.flat()).toEqual(expect.arrayContaining(['gone', 'new']))
 })
 
@@ -132,10 +132,10 @@ test('by default, an outage gives errors and never an old flag', async () => {
   const { flags, start, untilStatus, view } = await prepare('strict/')
   await view.put('f', constantFlag(1))
   await start()
-  link.cut = true
+  proxy.cut = true
   await untilStatus('ERROR')
   expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 0, errorCode: 'GENERAL' })
-  link.cut = false
+  proxy.cut = false
   await untilStatus('READY')
   expect(await flags.getNumberValue('f', 0)).toBe(1)
 })
@@ -144,10 +144,10 @@ test('with ageMsMax, an outage gives old flags, which are marked as stale', asyn
   const { flags, start, untilStatus, view } = await prepare('old/', { ageMsMax: Infinity })
   await view.put('f', constantFlag(1))
   await start()
-  link.cut = true
+  proxy.cut = true
   await untilStatus('STALE')
   expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STALE' })
-  link.cut = false
+  proxy.cut = false
   await untilStatus('READY')
   expect(await flags.getNumberDetails('f', 0)).toMatchObject({ value: 1, reason: 'STATIC' })
 })
@@ -156,7 +156,7 @@ test('an outage that outlasts ageMsMax becomes an error', async () => {
   const { flags, start, untilStatus, view } = await prepare('too-old/', { ageMsMax: 6000, timeoutMs: 50 })
   await view.put('f', constantFlag(1))
   await start()
-  link.cut = true
+  proxy.cut = true
   await untilStatus('ERROR')
   await expect.poll(() => flags.getNumberValue('f', 0)).toBe(0)
 })
@@ -164,9 +164,9 @@ test('an outage that outlasts ageMsMax becomes an error', async () => {
 test('a provider that was started in an outage becomes ready after it', async () => {
   const { flags, changed, start, untilStatus, view } = await prepare('late/')
   await view.put('f', constantFlag(1))
-  link.cut = true
+  proxy.cut = true
   await expect(start()).rejects.toMatchObject({ code: 'GENERAL' })
-  link.cut = false
+  proxy.cut = false
   await untilStatus('READY')
   expect(await flags.getNumberValue('f', 0)).toBe(1)
   expect(changed).toEqual([['f']])

@@ -9,7 +9,7 @@ const ROOT = fileURLToPath(new URL('../../', import.meta.url))
 const directory = mkdtempSync(join(tmpdir(), 'catenary-client-package-'))
 afterAll(() => rmSync(directory, { recursive: true, force: true }))
 
-const manifest = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'))
+const readManifest = (path: string) => JSON.parse(readFileSync(join(ROOT, path), 'utf8'))
 
 /** Loads the package by `import` and by `require`, and prints what each gives. */
 const PROGRAM = `
@@ -47,7 +47,7 @@ console.log(JSON.stringify({
 `
 
 const modules = join(directory, 'node_modules')
-const { dependencies = {}, version } = manifest('client/package.json')
+const { dependencies = {}, version } = readManifest('client/package.json')
 let packed: { filename: string; files: { path: string }[] }
 
 const runInClient = (program: string, ...args: string[]) =>
@@ -73,11 +73,11 @@ function installOptionalPeers(): void {
 }
 
 test('the client has the version of the server, and at most two dependencies', () => {
-  expect(version).toBe(manifest('package.json').version)
+  expect(version).toBe(readManifest('package.json').version)
   expect(Object.keys(dependencies).length).toBeLessThanOrEqual(2)
 })
 
-test('the client works by itself, imported or required, and `instanceof` knows the errors of both copies', () => {
+test('the client works by itself, imported or required, and `instanceof` accepts the errors of both copies', () => {
   const output = runNode('--preserve-symlinks', '--input-type=module', '-e', PROGRAM)
   expect(JSON.parse(output)).toEqual({
     types: { coordinator: 'function', acquireLock: 'function', requiredAcquireLock: 'function' },
@@ -97,7 +97,7 @@ test.each(['require', 'import'])('%s loads the OpenFeature provider', (load) => 
   expect(runNode('-e', program)).toBe('CatenaryProvider\n')
 })
 
-// The build leaves out unused declarations. The compiler fails if one is missing that a public type needs.
+// The build leaves out unused declarations. The compiler fails if a public type needs one of them.
 test('the type declarations of all entry points compile', () => {
   installOptionalPeers()
   const types = packed.files.flatMap(({ path }) =>

@@ -1,4 +1,4 @@
-/** A refusal by one server of another cluster must not stop a client from trying its other addresses. */
+/** A foreign server belongs to another cluster. Its refusal must not keep a client from other addresses. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { pino } from 'pino'
 import { expect, onTestFinished, test, vi } from 'vitest'
@@ -72,7 +72,7 @@ async function closedPort() {
   return { port, address: `${HOST}:${port}` }
 }
 
-/** Time for the unknown servers to refuse the client, before the real server starts. */
+/** Time for the foreign servers to refuse the client, before the real server starts. */
 const HEAD_START_MS = 1500
 
 test.for([
@@ -80,10 +80,10 @@ test.for([
   ['no TLS', { hasTls: false }],
   ['no logins', { hasLogin: false }],
   ['another version', { version: 200 }],
-] as const)('connect waits for the real server beside two unknown servers with %s', async ([, kind]) => {
-  const unknowns = await Promise.all([1, 2].map(() => openServer({ secret: FOREIGN_SECRET, ...kind })))
+] as const)('connect waits for the real server beside two foreign servers with %s', async ([, kind]) => {
+  const foreignServers = await Promise.all([1, 2].map(() => openServer({ secret: FOREIGN_SECRET, ...kind })))
   const real = await closedPort()
-  const servers = [...unknowns, real].map(({ address }) => address)
+  const servers = [...foreignServers, real].map(({ address }) => address)
   const connecting = connect({ servers, ...login, connectTimeoutMs: NEVER_MS })
   expect(await Promise.race([connecting, sleep(HEAD_START_MS, 'still trying')])).toBe('still trying')
 
@@ -92,7 +92,7 @@ test.for([
   expect(client.clusterId).toBe('fake') // the id that `fakeMap` gives
 })
 
-test('a wrong password ends connect at once if all refuse it, or a server with the pinned CA does', async () => {
+test('a wrong password ends connect at once if all servers refuse it, or one with the pinned CA does', async () => {
   const [one, two, closed] = await Promise.all([openServer(), openServer(), closedPort()])
   const wrongLogin = { ...login, password: 'wrong', connectTimeoutMs: NEVER_MS }
   const error = { code: 'UNAUTHENTICATED', message: 'connect: as user "member": wrong user name or password' }
@@ -101,19 +101,19 @@ test('a wrong password ends connect at once if all refuse it, or a server with t
   await expect(connect({ ...pinned, servers: [closed.address, one.address] })).rejects.toMatchObject(error)
 })
 
-test('connect and commands keep trying after one unknown server refuses, and report its refusal at the timeout', async () => {
-  const [unknown, closed] = await Promise.all([openServer({ secret: FOREIGN_SECRET }), closedPort()])
-  const servers = [closed.address, unknown.address]
+test('connect and commands keep trying after one foreign server refuses, and report its refusal at the timeout', async () => {
+  const [foreign, closed] = await Promise.all([openServer({ secret: FOREIGN_SECRET }), closedPort()])
+  const servers = [closed.address, foreign.address]
   await expect(connect({ servers, ...login, connectTimeoutMs: 3000 })).rejects.toMatchObject({
     code: 'TIMEOUT',
-    message: expect.stringContaining(`${unknown.address}: as user "member": wrong user name or password`),
+    message: expect.stringContaining(`${foreign.address}: as user "member": wrong user name or password`),
   })
   const target = resolveClusterTarget({ url: `catenarys://${servers}`, timeout: '2s' })
   const { whyNoServerAnswered } = await discoverCluster({ ...target, user: login })
   expect(whyNoServerAnswered).toContain('wrong user name or password')
 })
 
-test('connect derives its key once, although it logs in at several addresses first', async () => {
+test('connect derives the key from its password once, although it logs in several times', async () => {
   const servers = [(await openServer()).address, (await openServer()).address]
   const salted = vi.spyOn(ScramCredentials.prototype, 'salted')
   onTestFinished(() => salted.mockRestore())

@@ -8,7 +8,7 @@ import { nodeTimers } from '../../transport/node-timers.ts'
 const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 const EMPTY_VALUE = { value: new Uint8Array(), version: asSeq(1), expiresAtWallMs: asMillis(0) }
 
-test('a scan shows each key once while keys move to a chain that it has read already', async () => {
+test('a scan yields each key once while keys move to a chain that it has read already', async () => {
   const keys = Array.from({ length: 20 }, (_, i) => asKey(`k${String(i).padStart(2, '0')}`))
   const keysByChain = new Map<ChainId, readonly Key[]>([
     [C0, keys.slice(0, 3)],
@@ -33,13 +33,13 @@ test('a scan shows each key once while keys move to a chain that it has read alr
     }
   }
   const map = { chains: [C0, C1], lastMoveOf: () => moveKnownToClient, endOf: () => null }
-  const shown: Key[] = []
+  const yielded: Key[] = []
   for await (const { key } of scanAllChains(map, readPage, { timers: nodeTimers, retryTimeoutMs: 1_000 })) {
-    shown.push(key)
+    yielded.push(key)
     // After five keys the scan has passed all three keys of c0. Then the keys from k10 on move to c0.
-    if (shown.length !== 5) continue
+    if (yielded.length !== 5) continue
     keysByChain.set(C0, [...keys.slice(0, 3), ...keys.slice(10)]).set(C1, keys.slice(3, 10))
     lastMove = 1
   }
-  expect(shown).toEqual(keys)
+  expect(yielded).toEqual(keys)
 })

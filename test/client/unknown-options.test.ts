@@ -1,4 +1,4 @@
-/** Callers in JavaScript can pass anything. A call with an unknown option must change nothing. */
+/** Callers in JavaScript can pass anything. A call with an unknown or invalid option must change nothing. */
 import { afterAll, beforeAll, describe, expect, test } from 'vitest'
 import { coordinator } from '../../client/coordinator/client.ts'
 import { type Client, connect } from '../../client/index.ts'
@@ -27,7 +27,7 @@ describe('the client of the store', () => {
   let solo: SoloServer
   let client: Client
   let servers: string[]
-  const state = async () => [await client.get('lock'), await client.hash('h').getAll()]
+  const storedData = async () => [await client.get('lock'), await client.hash('h').getAll()]
 
   beforeAll(async () => {
     solo = await startSoloServer({ chains: 1, native: { cluster: 'catenary', onProtocolError: () => {} } })
@@ -86,9 +86,9 @@ describe('the client of the store', () => {
       ['status', { timeout: 5 }],
     ),
   )('refuses %j', async (call) => {
-    const before = await state()
+    const before = await storedData()
     await expect(run(client, call)).rejects.toMatchObject({ code: 'BAD_ARGUMENT', outcome: 'definite' })
-    expect(await state()).toEqual(before)
+    expect(await storedData()).toEqual(before)
   })
 
   test.each(
@@ -102,9 +102,9 @@ describe('the client of the store', () => {
       ['get', 'f', { stale: true }],
     ),
   )('refuses %j of a hash', async (call) => {
-    const before = await state()
+    const before = await storedData()
     await expect(run(client.hash('h'), call)).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
-    expect(await state()).toEqual(before)
+    expect(await storedData()).toEqual(before)
   })
 
   test.each([
@@ -121,7 +121,7 @@ describe('the client of the store', () => {
     }),
   )
 
-  test('names the options that it knows, and takes undefined for an absent one', async () => {
+  test('names the options that it knows, and treats an undefined option as absent', async () => {
     await expect(run(client, ['put', 'k', 'v', { NX: true }])).rejects.toThrow(/no option "NX".*ifAbsent/)
     expect(await run(client, ['put', 'k', 'v', { timeoutMs: undefined }])).toMatchObject({ applied: true })
   })

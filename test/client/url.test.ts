@@ -38,9 +38,9 @@ describe('the URL of a store', () => {
     ['catenary://ann:hunter2@db?ca=ca.pem', 'catenarys://'],
     ['catenarys://ann:hunter2@db?cert=c.pem', 'cert and key'],
     ['catenarys://ann:hunter2@db?ca=/no/such/file', 'ca cannot be read'],
-  ])('%s is refused, without the password', async (url, help) => {
+  ])('%s is refused, and the error does not show the password', async (url, advice) => {
     const error = await connect(url).catch((thrown: unknown) => thrown)
-    expect(error).toMatchObject({ code: 'BAD_ARGUMENT', message: expect.stringContaining(help) })
+    expect(error).toMatchObject({ code: 'BAD_ARGUMENT', message: expect.stringContaining(advice) })
     expect(inspect(error)).not.toContain('hunter2')
   })
 
@@ -63,7 +63,7 @@ describe('the URL of a store', () => {
   })
 })
 
-test('connect takes a URL object, and refuses servers beside it', async () => {
+test('connect takes a URL object, and refuses the option `servers` together with it', async () => {
   const solo = await startSoloServer({ native: { cluster: 'shop', onProtocolError: () => {} } })
   const url = new URL(`catenary://127.0.0.1:${solo.server.address?.port}/shop`)
   try {

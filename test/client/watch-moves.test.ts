@@ -1,4 +1,4 @@
-/** Tests watches in a cluster where chain c1 has given its slots to c0 at seq 20 of its log. */
+/** Tests watches in a cluster where chain c1 has given its slots to c0, at seq 20 of the log of c1. */
 import { setImmediate as nextIteration } from 'node:timers/promises'
 import { expect, onTestFinished, test } from 'vitest'
 import { Watch, watchWaitMs } from '../../client/watch.ts'
@@ -31,7 +31,7 @@ function createWatch(c1: { fromSeq: number | null } | { pageAt: number }): Watch
     },
     askChanges: async (chain, { after }) => {
       await nextIteration()
-      // The log of c1 ends at seq 25. That of c0 records the move by seq 30, and has one change at seq 31.
+      // The log of c1 ends at seq 25. The log of c0 has the move up to seq 30, and a change at seq 31.
       if (chain === C1) return { type: 'changes', changes: [], next: at(25) }
       if (after?.seq === 0)
         return { type: 'changes', changes: [], next: at(30), move: { chain: C1, upTo: MOVE_SEQ } }
@@ -58,8 +58,7 @@ test.each([
   async ({ fromSeq }) => {
     const watch = createWatch({ fromSeq })
     expect((await watch.nextPage()).map(({ key }) => key)).toEqual(['k'])
-    // `c0` and `c1` are the seqs at which to resume. `c0_1: 31` says that the watch saw entry 31 of c0 in
-    // epoch 1.
+    // `c0` and `c1` are the seqs at which to resume. `c0_1` is the last seq of c0 seen in epoch 1.
     expect(watch.positions).toEqual({ c0: 32, c0_1: 31, c1: MOVE_SEQ + 1 })
   },
 )
@@ -85,7 +84,7 @@ test('a chain that a running watch first sees after a refusal is read from its f
     askChanges: async (chain, { after }) => {
       await nextIteration()
       if (chain === C1) return { type: 'changes', changes: after?.seq === 0 ? [CHANGE] : [], next: at(31) }
-      // The chain c0 refuses the first request, which teaches the client about c1. Later it has no changes.
+      // The chain c0 refuses the first request, and the client then learns of c1. Later c0 is idle.
       if (map.chains.length > 1) return { type: 'changes', changes: [], next: at(1) }
       map.chains = [C0, C1]
       throw new StoreError('WRONG_CHAIN', 'no replica of c0 is here')

@@ -57,7 +57,7 @@ test('a watch shows later writes in order, and a resumed watch repeats an unfini
   // the first watch's position repeats the log entry of that change. The entry has two changes.
   const repeated = await take(client.watch('a:', { fromSeq: watch.positions }), 2)
   expect(repeated.map(({ key, seq }) => `${seq} ${key}`)).toEqual(
-    [second, third].map((c) => `${c?.seq} ${c?.key}`),
+    [second, third].map((change) => `${change?.seq} ${change?.key}`),
   )
 })
 
@@ -73,15 +73,16 @@ test('a watch sends the epoch and seq of its position, so that a server can dete
   watch.close()
 })
 
-test('a watch fetches no further page while its reader is within the first', async () => {
-  const start = client.watch('slow:')
-  await start.ready()
-  start.close()
+test('a watch fetches no further page until its caller has consumed the first', async () => {
+  // This watch only finds the position before the writes.
+  const earlier = client.watch('slow:')
+  await earlier.ready()
+  earlier.close()
   await Promise.all(
     Array.from({ length: 2_500 }, (_, n) => client.put(`slow:${n}`, 'x', { timeoutMs: 60_000 })),
   )
   const before = countChangesRequests()
-  const watch = client.watch('slow:', { fromSeq: start.positions['c0'] ?? 1 })
+  const watch = client.watch('slow:', { fromSeq: earlier.positions['c0'] ?? 1 })
   // A page has 1,000 changes, so the first change and 999 more need only one request.
   expect((await watch.next()).value).toMatchObject({ key: 'slow:0' })
   await take(watch, 999)
@@ -132,7 +133,7 @@ test('a watch goes on at another replica if only one has lost its position', asy
   expect(lostAt).toHaveLength(1)
 })
 
-test('a position of another log is lost at once, although another replica would accept it', async () => {
+test('LOG_SET_BACK from one replica ends a watch, although another would accept its position', async () => {
   await client.put('k', 'v')
   cluster.intercept = (_, message) => {
     if (message.type !== 'changes') return null

@@ -9,7 +9,7 @@ const KEYS = Array.from({ length: 30 }, (_, i) => `key-${i}`)
 
 const stderrOf = (words: readonly string[]) =>
   new Promise<string>((resolve) =>
-    execFile(process.execPath, [builtEntry(), ...words], (_error, _out, errors) => resolve(errors)),
+    execFile(process.execPath, [builtEntry(), ...words], (_error, _stdout, stderr) => resolve(stderr)),
   )
 
 async function expectUnsupportedCommandsRefused(cluster: LocalCluster, member: string): Promise<void> {
@@ -25,7 +25,7 @@ async function expectUnsupportedCommandsRefused(cluster: LocalCluster, member: s
 }
 
 test(
-  'abd survives kill -9 of each member and of all, and refuses after a lost disk',
+  'abd survives kill -9 of each member and of all, and a member that lost its disk does not serve',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(
@@ -39,7 +39,7 @@ test(
         const expectAllValues = async () => {
           for (const [key, value] of expected) expect((await client.get(key))?.text()).toBe(value)
         }
-        // The client learns from its reads who is down, so that no write is sent to a dead member.
+        // The client learns from its reads which member is down, so that no write is sent to a dead member.
         const writeAll = async (value: string) => {
           await expectAllValues()
           for (const key of KEYS) {
@@ -78,8 +78,7 @@ test(
 
         // The empty member does not count towards a majority.
         await cluster.process(other).kill()
-        // The code depends on whether the last attempt was refused, unanswered or sent to an unreachable
-        // server.
+        // The error code depends on how the last attempt has failed.
         await expect(client.get('key-0', { timeoutMs: 1000 })).rejects.toMatchObject({
           code: expect.stringMatching(/^(NOT_SERVING|TIMEOUT|CONNECTION_LOST)$/),
         })

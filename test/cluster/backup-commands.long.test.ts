@@ -27,6 +27,8 @@ import {
 
 useNodes()
 
+const LARGE_VALUE_BYTES = 300_000
+
 /** Runs a line of bash, in which `catenary` is logged in as the admin of this node. */
 function shell(node: string, line: string): Promise<{ status: unknown; output: string }> {
   const password = readTrimmedFile(directory(node).passwordFile('admin'))
@@ -68,37 +70,37 @@ async function nextFencingToken(node: string): Promise<number> {
     .finally(() => zk.close())
 }
 
-/** Backs up node a into the files `b` and `b.gz`. Backups that fail must leave no file behind. */
+/** Backs up node a into the files `monday` and `monday.gz`. Backups that fail must leave no file behind. */
 async function backUpThroughPipes(): Promise<void> {
   await expectSuccess(
     'a',
-    'catenary backup - | gzip > b.gz; gunzip < b.gz | tee b | catenary backup verify -',
+    'catenary backup - | gzip > monday.gz; gunzip < monday.gz | tee monday | catenary backup verify -',
   )
   await Promise.all([
     expectSuccess('a', 'catenary backup /dev/stdout | cat | catenary backup verify <(cat)', 'is intact'),
     // A limit on the size of files, in KiB, acts like a disk that fills.
-    expectFailure('a', 'ulimit -f $(( $(wc -c < b) / 1024 - 1 )); catenary backup small', 'EFBIG'),
+    expectFailure('a', 'ulimit -f $(( $(wc -c < monday) / 1024 - 1 )); catenary backup small', 'EFBIG'),
   ])
-  // The same holds for a backup that is appended to a file: it reaches the limit of 400 KiB.
+  // A backup that is appended to a file also fails, when that file reaches the limit of 400 KiB.
   await expectFailure('a', 'head -c 300000 /dev/zero > out; ulimit -f 400; catenary backup - >> out', 'EFBIG')
-  expect(await expectSuccess('a', 'ls -A')).toBe('b\nb.gz\nout\n')
+  expect(await expectSuccess('a', 'ls -A')).toBe('monday\nmonday.gz\nout\n')
 }
 
-/** Changes keys and users, and checks that a restore of `shop:` sets back only the keys with that prefix. */
+/** Changes keys and users, and checks that a restore of `shop:` changes only the keys with that prefix. */
 async function restoreOnePrefix(client: Client): Promise<void> {
   await client.delete('shop:1')
   await client.hash('shop:2').set('day', 'tuesday')
   await client.put('bank:1', 'tuesday')
   await expectSuccess('a', 'catenary user remove app')
   await Promise.all([
-    expectFailure('a', 'head -c -1 b | catenary restore - --overwrite', 'incomplete'),
-    expectFailure('a', 'catenary restore b --prefix shop:', 'Nothing was changed'),
-    expectFailure('a', 'catenary restore b --prefix shpo:', 'no key with the prefix'),
+    expectFailure('a', 'head -c -1 monday | catenary restore - --overwrite', 'incomplete'),
+    expectFailure('a', 'catenary restore monday --prefix shop:', 'Nothing was changed'),
+    expectFailure('a', 'catenary restore monday --prefix shpo:', 'no key with the prefix'),
   ])
   expect(await client.get('shop:1')).toBeNull()
 
-  await expectSuccess('a', 'catenary restore b --prefix shop: --overwrite', 'restored 2 keys')
-  expect((await client.get('shop:1'))?.value.length).toBe(300_000)
+  await expectSuccess('a', 'catenary restore monday --prefix shop: --overwrite', 'restored 2 keys')
+  expect((await client.get('shop:1'))?.value.length).toBe(LARGE_VALUE_BYTES)
   expect(String(await client.hash('shop:2').get('day'))).toBe('monday')
   expect((await client.get('bank:1'))?.text()).toBe('tuesday')
   expect(await expectSuccess('a', 'catenary user list')).not.toContain('app')
@@ -115,14 +117,14 @@ async function restoreIntoNewCluster(node: string): Promise<Run> {
     `catenary secret ${node}.pw; catenary user add eve write: --password-file ${node}.pw`,
   )
 
-  const output = await expectSuccess(node, 'gunzip < b.gz | catenary restore -', 'removed the user eve')
+  const output = await expectSuccess(node, 'gunzip < monday.gz | catenary restore -', 'removed the user eve')
   expect(output).not.toContain('warning')
   expect(await expectSuccess(node, 'catenary settings')).toMatch(/plain-redis\W+off/)
 
   const login = { user: 'app', password: passwordOf('app'), tls: caOf('a') }
   const app = await connect({ servers: [addressOf(node)], ...login })
   try {
-    expect((await app.get('shop:1'))?.value.length).toBe(300_000)
+    expect((await app.get('shop:1'))?.value.length).toBe(LARGE_VALUE_BYTES)
     await expect(app.put('bank:1', 'mine')).rejects.toMatchObject({ code: 'FORBIDDEN' })
   } finally {
     await app.close()
@@ -133,9 +135,9 @@ async function restoreIntoNewCluster(node: string): Promise<Run> {
 test('a piped backup restores one prefix, and the data, users and settings of two new clusters', {
   timeout: 300_000,
 }, async () => {
-  const old = await found('a')
+  const original = await found('a')
   const client = await clientOf(['a'])
-  await client.put('shop:1', 'x'.repeat(300_000))
+  await client.put('shop:1', 'x'.repeat(LARGE_VALUE_BYTES))
   await client.hash('shop:2').set('day', 'monday')
   await client.put('bank:1', 'monday')
   await expectSuccess('a', 'catenary settings --plain-redis off --zookeeper-apps tls')
@@ -145,7 +147,7 @@ test('a piped backup restores one prefix, and the data, users and settings of tw
   await backUpThroughPipes()
   await restoreOnePrefix(client)
   fencingTokens.push(await nextFencingToken('a'))
-  await old.end('SIGKILL')
+  await original.end('SIGKILL')
 
   // A lock in each new cluster must get a greater fencing token than any lock before it.
   for (const node of ['b', 'c']) {
@@ -213,7 +215,7 @@ test('systemd accepts the units', () => {
   expect(stderr).not.toContain('catenary')
 })
 
-test('scheduled backups keep seven, and nodes report the last whole one', { timeout: 300_000 }, async () => {
+test('a schedule keeps seven backups, and nodes report the last good one', { timeout: 300_000 }, async () => {
   const first = await found('a')
   const { service, cronJob } = scheduledCommands()
   await (await clientOf(['a'])).put('day', 'monday')
@@ -228,34 +230,34 @@ test('scheduled backups keep seven, and nodes report the last whole one', { time
     await expectLastBackup('a', (await newestBackup()).seconds)
   }
 
-  // A full disk and an unfinished restore change neither the good files nor the time.
-  const whole = await newestBackup()
+  // A full disk and an unfinished restore change neither the good files nor the time of the last backup.
+  const lastGood = await newestBackup()
   const goodFiles = listBackups()
   const restore = JSON.stringify({ backup: 'old', takenAt: new Date(), part: { type: 'keys', prefix: null } })
   await expectSuccess('a', `catenary znode create /catenary/restores/killed '${restore}' --parents`)
-  await expect.poll(() => Date.now() / 1000).toBeGreaterThan(whole.seconds + 1) // names differ by the second
+  await expect.poll(() => Date.now() / 1000).toBeGreaterThan(lastGood.seconds + 1) // for a new file name
   await expectFailure('a', `ulimit -f 1; ${service}`, 'EFBIG')
   await expectIncomplete('a', service, 'was taken before the restore')
   expect(listBackups().slice(0, KEPT_COUNT)).toEqual(goodFiles)
 
-  // The time outlasts a restart, and reaches a node that has had no part in the backup.
+  // The time of the last backup survives a restart, and a node that joins later reports it, too.
   await first.end('SIGTERM')
   await startNode('a').says('is ready')
   await startNode('b', { join: await tokenOf('a') }).says('is ready')
-  for (const node of ['a', 'b']) await expectLastBackup(node, whole.seconds)
+  for (const node of ['a', 'b']) await expectLastBackup(node, lastGood.seconds)
 
-  // The service's backup holds the record of the CronJob's, and a restore does not bring that back.
+  // The newest backup contains the time of the backup before it. A restore must not copy that time.
   await found('c')
-  const asCluster = `--url catenarys://${addressOf('c')} --secret-file ${directory('c').secretFile}`
+  const loginOptions = `--url catenarys://${addressOf('c')} --secret-file ${directory('c').secretFile}`
   await expectSuccess(
     'c',
-    `catenary restore ${whole.path} ${asCluster}; catenary get day ${asCluster}`,
+    `catenary restore ${lastGood.path} ${loginOptions}; catenary get day ${loginOptions}`,
     'monday',
   )
   await expectLastBackup('c', NO_BACKUP)
 })
 
-test('the last of three nodes gives a stale backup, also after a restart', { timeout: 300_000 }, async () => {
+test('a restarted node without a majority gives a backup marked as stale', { timeout: 300_000 }, async () => {
   const first = await found('a')
   const token = await tokenOf('a')
   const others = ['b', 'c'].map((name) => startNode(name, { join: token }))

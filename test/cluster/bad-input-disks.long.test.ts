@@ -1,4 +1,4 @@
-/** Tests wrong directories, corrupt logs and failing disks (docs/internals/ARCHITECTURE.md). */
+/** Tests corrupt logs and failing disks (docs/internals/ARCHITECTURE.md). */
 import { execFileSync, spawnSync } from 'node:child_process'
 import {
   mkdirSync,
@@ -26,7 +26,7 @@ const textOf = (n: number) => `value ${n}`
 
 const lastSegment = (cluster: LocalCluster, name: string) => lastLogSegment(cluster.dataDirectory(name))
 
-/** Returns the line with which a process refuses to start. A refusal has exit status 1, and a bug has 70. */
+/** Returns the line with which a process refuses to start. Its exit status must be 1; a crash gives 70. */
 async function refusalOf(child: StoreProcess): Promise<string> {
   child.start()
   expect(await child.exited).toBe(1)
@@ -66,25 +66,25 @@ function readmitCoordinator(cluster: LocalCluster, name: string): void {
   expect(run('coordinator', 'add', `${name}=${peer}:${address.split(':').at(-1)}`).status).toBe(0)
 }
 
-describe('damaged logs', () => {
-  let testing: TestCluster
+describe('corrupt logs', () => {
+  let testCluster: TestCluster
   let cluster: LocalCluster
   let client: Client
 
   beforeAll(async () => {
-    testing = await startTestCluster({ sessionTimeoutMs: 4000 })
-    cluster = testing.cluster
-    client = await testing.connect()
+    testCluster = await startTestCluster({ sessionTimeoutMs: 4000 })
+    cluster = testCluster.cluster
+    client = await testCluster.connect()
     await Promise.all(Array.from({ length: KEY_COUNT }, (_, n) => client.put(`key/${n}`, textOf(n))))
   })
   afterAll(async () => {
     // Level 60 is "fatal" in the logs of pino.
     const bugs = cluster.processes.filter(({ output }) => output.includes('"level":60'))
-    await testing.close({ failed: bugs.length > 0 })
+    await testCluster.close({ failed: bugs.length > 0 })
     expect(bugs.map(({ name }) => name)).toEqual([])
   })
 
-  async function follower(): Promise<string> {
+  async function findFollower(): Promise<string> {
     let leader: string | null = null
     await until('there is a leader', async () => {
       leader = await cluster.leader()
@@ -112,7 +112,7 @@ describe('damaged logs', () => {
     ['a few bytes short', { bytes: 3, alwaysSplitsRecord: true }],
     ['many records short', { bytes: 2000, alwaysSplitsRecord: false }],
   ])(
-    'a server reports a half-written log tail after a kill, and rejoins: %s',
+    'a server whose log is cut short rejoins, and reports any incomplete record: %s',
     async (_, { bytes, alwaysSplitsRecord }) => {
       const server = cluster.process('n2')
       await server.kill()
@@ -147,7 +147,7 @@ describe('damaged logs', () => {
   })
 
   test('a coordinator with a corrupt log refuses to start, and must be added again after it is wiped', async () => {
-    const name = await follower()
+    const name = await findFollower()
     const coordinator = cluster.process(name)
     expect(await coordinator.stop()).toBe(0)
     const segment = lastSegment(cluster, name)
@@ -184,7 +184,7 @@ describe('damaged logs', () => {
   })
 
   test('a coordinator removes a half-written record at the end of its log, and rejoins', async () => {
-    const name = await follower()
+    const name = await findFollower()
     const coordinator = cluster.process(name)
     await coordinator.kill()
     const segment = lastSegment(cluster, name)
@@ -250,8 +250,8 @@ test.skipIf(!MAY_MOUNT)(
       const put = (n: number) => client.put(`key/${n}`, new Uint8Array(1_000_000).fill(n))
       await put(0)
 
-      // Another program takes the reserve, too, while a write is on its way to n2. If n2 saw the full disk
-      // first, the manager would take it out of the chain before anything fails. So both are paused.
+      // The disk fills completely while a write is on its way to n2. If n2 saw the full disk first, the
+      // manager would remove n2 from the chain before a write fails. So n2 and the manager are paused.
       const [n2, manager] = [cluster.process('n2'), cluster.process('coordinator-1')]
       manager.signal('SIGSTOP')
       n2.signal('SIGSTOP')
@@ -294,7 +294,7 @@ test.skipIf(!MAY_MOUNT)(
 )
 
 test.skipIf(!MAY_MOUNT)(
-  'a server whose session expires while its disk is full waits for room, and returns',
+  'a server whose session expires while its disk is full waits for space, and returns',
   () =>
     withSmallDisk({}, async (cluster, disk) => {
       const n2 = cluster.process('n2')

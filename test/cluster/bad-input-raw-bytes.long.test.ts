@@ -1,6 +1,4 @@
-/**
- * Tests hostile connections to every port. They send bytes that are not our protocol, or exceed its limits.
- */
+/** Tests hostile connections to every port. They break our protocol, or exceed its limits. */
 
 import { randomBytes } from 'node:crypto'
 import { connect } from 'node:net'
@@ -17,23 +15,21 @@ import {
   besideLoad,
   bytes,
   helloOf,
-  knockAt,
+  openAndDropConnections,
   put,
   RawNativeClient,
   read,
-  throwAt,
+  sendGarbage,
   write,
 } from './bad-input-raw-client.ts'
 
 const MIB = 1024 * 1024
-/**
- * A memory limit: far above a server's normal use, and far below its use if it buffered all hostile input.
- */
+/** This limit is far above a server's normal memory use, and far below what an attack asks for. */
 const RESIDENT_BYTES_MAX = 700 * MIB
 /** Returns the shared cluster. Ordinary clients use it meanwhile, and must make progress without errors. */
 const sharedCluster = besideLoad()
 
-/** Returns the hello of a peer that claims to be a server, and so to accept connections. */
+/** Returns the hello of a peer that claims to be a server: it says that it accepts connections. */
 const serverHelloOf = (name: string) => helloOf(name, true)
 
 const lengthPrefix = (value: number) => {
@@ -61,7 +57,7 @@ const PORTS: readonly Port[] = [
   'http of a coordinator',
 ]
 
-async function memoryOf(server: string): Promise<number> {
+async function residentBytesOf(server: string): Promise<number> {
   return (await sharedCluster().cluster.serverStatus(server))?.residentBytes ?? Infinity
 }
 
@@ -101,12 +97,12 @@ describe('bytes that break the protocol', () => {
       Buffer.concat([helloOf('unknown-3'), lengthPrefix(60 * MIB), bytes(1000)]),
       Buffer.concat([serverHelloOf('coordinator-2'), encodeFrame(randomBytes(500))]),
     ]
-    await Promise.all(garbage.map((one) => throwAt(port, one)))
+    await Promise.all(garbage.map((one) => sendGarbage(port, one)))
     await expect.poll(() => sharedCluster().cluster.leader()).toBe('coordinator-1')
   })
 
   test.each(PORTS)('the cluster survives 1,500 connections that are opened and dropped: %s', async (name) => {
-    await knockAt(ports()[name], 1500)
+    await openAndDropConnections(ports()[name], 1500)
     const { cluster } = sharedCluster()
     await expect.poll(() => cluster.serverStatus('n2')).not.toBeNull()
     await expect.poll(() => cluster.coordinatorStatus('coordinator-1')).not.toBeNull()
@@ -144,8 +140,8 @@ describe('bytes that break the protocol', () => {
   test('a payload that is small on the wire but large in memory closes its connection', async () => {
     const { cluster } = sharedCluster()
     const head = await memberAt(cluster, 'head')
-    // Three requests: a get of ten million empty keys, 17,000 requests for the map, and appends of empty
-    // entries. The bytes ff ff ff 04 are the varint of the count 10,485,759. The fourth payload is garbage.
+    // The four payloads are a get of ten million empty keys, 17,000 requests for the map, an append of ten
+    // million empty entries, and garbage. The bytes ff ff ff 04 are the varint of the count 10,485,759.
     const keys = Buffer.alloc(10 * MIB)
     keys.set(rawPayload(1, 2, 1, 'c0', 0, 0, 0xff, 0xff, 0xff, 4))
     const manyMessages = rawPayload(1, Buffer.alloc(34_000, 5))
@@ -157,7 +153,7 @@ describe('bytes that break the protocol', () => {
       rawClient.payload(payload)
       await until('the server has closed the connection', () => rawClient.isClosed)
     }
-    expect(await memoryOf(head)).toBeLessThan(RESIDENT_BYTES_MAX)
+    expect(await residentBytesOf(head)).toBeLessThan(RESIDENT_BYTES_MAX)
   })
 })
 
@@ -166,22 +162,22 @@ const LARGE = 2 ** 40
 
 /** Builds replica messages with absurd numbers, for real and false chains and epochs. */
 function forgedReplicaMessages(currentEpoch: number): PeerMessageWithChainId[] {
-  const nowhere = { epoch: asEpoch(HUGE), seq: asSeq(HUGE) }
+  const absurdPosition = { epoch: asEpoch(HUGE), seq: asSeq(HUGE) }
   const entry = { epoch: asEpoch(1), seq: asSeq(LARGE), origin: null, writes: [], sessions: null }
   const append = {
-    previous: nowhere,
+    previous: absurdPosition,
     upstreamDurable: asSeq(HUGE),
     commit: asSeq(HUGE),
     sentAt: asMillis(1),
     aboveMs: 0,
   }
   const id = { incarnation: asIncarnation(7), attempt: LARGE }
-  const accept = { last: asSeq(HUGE), transfer: 3, serving: true, from: nowhere }
+  const accept = { last: asSeq(HUGE), transfer: 3, serving: true, from: absurdPosition }
 
   return [0, currentEpoch, currentEpoch + 9, HUGE].flatMap((number): PeerMessageWithChainId[] => {
     const epoch = asEpoch(number)
     const messages: PeerMessageWithChainId['message'][] = [
-      { type: 'link-request', epoch, ...id, last: nowhere, commit: nowhere, transfer: -1 },
+      { type: 'link-request', epoch, ...id, last: absurdPosition, commit: absurdPosition, transfer: -1 },
       { type: 'link-accept', epoch, ...id, ...accept },
       { type: 'append', epoch, attempt: LARGE, ...append, entries: EntryBatch.of([entry, entry]) },
       {
@@ -220,9 +216,9 @@ function forgedReplicaMessages(currentEpoch: number): PeerMessageWithChainId[] {
 
 describe('abuse of the protocol', () => {
   test('a client that never reads its replies takes bounded memory, and others are still served', async () => {
-    const { cluster, connect: open } = sharedCluster()
+    const { cluster, connect: connectClient } = sharedCluster()
     const head = await memberAt(cluster, 'head')
-    await (await open()).put('heavy', bytes(8 * MIB))
+    await (await connectClient()).put('heavy', bytes(8 * MIB))
     const rawClient = new RawNativeClient(cluster.port(head))
     await until('the server has sent its hello', () => rawClient.isGreeted)
     rawClient.socket.pause()
@@ -233,11 +229,11 @@ describe('abuse of the protocol', () => {
     for (let round = 0; round < 3; round++) {
       rawClient.send(reads)
       await sleep(300)
-      peakBytes = Math.max(peakBytes, await memoryOf(head))
+      peakBytes = Math.max(peakBytes, await residentBytesOf(head))
     }
     expect(peakBytes).toBeLessThan(RESIDENT_BYTES_MAX)
     // The server has stopped sending to the hostile client, and still serves other clients.
-    expect((await (await open()).get('heavy'))?.value.length).toBe(8 * MIB)
+    expect((await (await connectClient()).get('heavy'))?.value.length).toBe(8 * MIB)
     rawClient.socket.destroy()
   })
 
@@ -281,7 +277,7 @@ describe('abuse of the protocol', () => {
     expect((await first.ask(write(put('twin', 1)))).type).toMatch(/write-reply|failed/)
     const second = new RawNativeClient(cluster.port('n1'), { from: 'client-twin' })
     expect((await second.ask(write(put('twin', 2)))).type).toMatch(/write-reply|failed/)
-    await until('the first is gone', () => first.isClosed)
+    await until('the older connection is closed', () => first.isClosed)
     expect((await second.ask(write(put('twin', 3)))).type).toMatch(/write-reply|failed/)
     second.end()
   })

@@ -118,7 +118,7 @@ export const bytes = (value: Uint8Array | number) =>
   typeof value === 'number' ? new Uint8Array(value) : value
 
 /** Sends bytes to a port, and disconnects after at most `staysMs`. */
-export function throwAt(port: number, garbage: Uint8Array | string, staysMs = 200): Promise<void> {
+export function sendGarbage(port: number, garbage: Uint8Array | string, staysMs = 200): Promise<void> {
   return new Promise((resolve) => {
     const socket = connect(port, HOST)
     socket.on('error', () => {})
@@ -130,7 +130,7 @@ export function throwAt(port: number, garbage: Uint8Array | string, staysMs = 20
 }
 
 /** Opens `times` connections, a few at a time, and sends nothing on them. */
-export async function knockAt(port: number, times: number): Promise<void> {
+export async function openAndDropConnections(port: number, times: number): Promise<void> {
   const knock = () =>
     new Promise<void>((resolve) => {
       const socket = connect(port, HOST, () => socket.destroy())

@@ -1,7 +1,4 @@
-/**
- * A process must refuse to start on another process's port or directory, with one line and a clear exit
- * status.
- */
+/** Tests that a process refuses to start on a wrong port, address or directory, and says why in one line. */
 import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
 import { tmpdir } from 'node:os'
@@ -37,30 +34,30 @@ function directoryWithFile(name: string, content: string): string {
 }
 
 describe('ports and directories', () => {
-  let testing: TestCluster
-  let taken: Server
+  let testCluster: TestCluster
+  let portHolder: Server
   let takenPort = 0
 
   beforeAll(async () => {
-    testing = await startTestCluster({ coordinators: 1, servers: 2, replication: 2 })
-    taken = createServer()
-    await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve))
-    takenPort = (taken.address() as { port: number }).port
+    testCluster = await startTestCluster({ coordinators: 1, servers: 2, replication: 2 })
+    portHolder = createServer()
+    await new Promise<void>((resolve) => portHolder.listen(0, '127.0.0.1', resolve))
+    takenPort = (portHolder.address() as { port: number }).port
   })
   afterAll(async () => {
-    taken.close()
-    await testing.close({ failed: false })
+    portHolder.close()
+    await testCluster.close({ failed: false })
   })
 
   const start = (args: Record<string, string>, command = 'server', ...flags: string[]) =>
     catenary([command, ...Object.entries(args).flatMap(([name, value]) => [`--${name}`, value]), ...flags])
-  const serverArgs = (more: Record<string, string>) => ({
+  const serverArgs = (overrides: Record<string, string>) => ({
     id: 'n9',
     data: freshDirectory(),
     port: '0',
     'http-port': '0',
-    coordinator: testing.cluster.coordinatorAddresses.join(','),
-    ...more,
+    coordinator: testCluster.cluster.coordinatorAddresses.join(','),
+    ...overrides,
   })
 
   test('a port in use gives status 1, and one line that names it', async () => {
@@ -83,7 +80,7 @@ describe('ports and directories', () => {
       expect(stderr).toMatch(new RegExp(`^catenary: port ${takenPort} of 127\\.0\\.0\\.1 is in use: .*\n$`))
       expect(status).toBe(1)
     }
-    expect(await testing.cluster.isWhole(2)).toBe(true)
+    expect(await testCluster.cluster.isWhole(2)).toBe(true)
   })
 
   test('an address of another machine gives status 1, and one line that names it', async () => {
@@ -104,10 +101,10 @@ describe('ports and directories', () => {
   })
 
   test('a process refuses a data directory that is not its own, with status 1 and one line', async () => {
-    const { directory } = testing.cluster.options
+    const { directory } = testCluster.cluster.options
     // n1 and the coordinator keep running. n2 is stopped, so that its directory is not locked.
-    expect(await testing.cluster.process('n2').stop()).toBe(0)
-    const ofOtherCluster = copyWithOtherClusterId(join(directory, 'n2'))
+    expect(await testCluster.cluster.process('n2').stop()).toBe(0)
+    const otherClusterDirectory = copyWithOtherClusterId(join(directory, 'n2'))
     const foreign = directoryWithFile('thesis.txt', 'all but finished')
     const file = join(foreign, 'thesis.txt')
     const damaged = directoryWithFile('identity.json', '{"format":1,')
@@ -116,7 +113,7 @@ describe('ports and directories', () => {
       [{ id: 'n1', data: join(directory, 'n1') }, /n1 is in use by process \d+ of .*\. Stop that process/],
       [{ id: 'n9', data: join(directory, 'n2') }, /n2 belongs to server "n2", not to server "n9"/],
       [
-        { id: 'n2', data: ofOtherCluster },
+        { id: 'n2', data: otherClusterDirectory },
         /holds data of cluster "another one", but the coordinator serves cluster ".*keep this directory/,
       ],
       [{ data: join(directory, 'coordinator-1') }, /coordinator-1 is in use by process \d+/],
@@ -140,7 +137,7 @@ describe('ports and directories', () => {
     expect(refusal.status).toBe(1)
 
     // The refused processes have left n2's directory intact.
-    testing.cluster.process('n2').start()
-    await testing.cluster.untilWhole({ members: 2 })
+    testCluster.cluster.process('n2').start()
+    await testCluster.cluster.untilWhole({ members: 2 })
   })
 })

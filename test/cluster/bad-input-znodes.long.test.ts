@@ -60,7 +60,7 @@ test.each([
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('a registration with a malformed list of its data leaves the chain whole', async () => {
+test('a registration with a malformed field `holds` leaves the chain whole', async () => {
   const { cluster, coordinator } = sharedCluster()
   const tree = coordinator()
   for (const holds of [
@@ -80,7 +80,7 @@ test('a registration with a malformed list of its data leaves the chain whole', 
   expect(await cluster.isWhole()).toBe(true)
 })
 
-test('a drain marker of an unknown server leaves the chain whole', async () => {
+test('a drain order for an unknown server leaves the chain whole', async () => {
   const { cluster, coordinator } = sharedCluster()
   const tree = coordinator()
   await tree.ensurePath('/catenary/drain/nobody')
@@ -110,13 +110,14 @@ test('if the configuration of a chain is malformed, the previous one applies unt
   const config = JSON.parse(original) as { epoch: number; members: { serving: boolean }[] }
   const nextConfig = (overrides: object) =>
     JSON.stringify({ ...config, epoch: config.epoch + 1, ...overrides })
+  const escapingChain = '../../../escaped'
   const malformedConfigs = [
     '',
     '{{{',
     DEEPLY_NESTED_JSON,
     '{"chain":"c0"}',
     nextConfig({ chain: 'c1' }),
-    nextConfig({ chain: '../../../escaped' }),
+    nextConfig({ chain: escapingChain }),
     nextConfig({ epoch: 1e300 }),
     nextConfig({ epoch: -1 }),
     nextConfig({ members: [] }),
@@ -135,7 +136,8 @@ test('if the configuration of a chain is malformed, the previous one applies unt
   }
   await untilLogged(cluster.process('coordinator-1'), 'c0: its znode holds no readable configuration')
   // The chain name with ".." has not been used as a path.
-  expect(existsSync(join(cluster.options.directory, 'escaped'))).toBe(false)
+  for (const { name } of cluster.servers)
+    expect(existsSync(join(cluster.dataDirectory(name), 'chains', escapingChain))).toBe(false)
   await tree.setData(path, original)
   expect(await cluster.isWhole()).toBe(true)
 })

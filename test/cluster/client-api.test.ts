@@ -1,11 +1,11 @@
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest'
 import type { Client, StoredValue } from '../../client/index.ts'
+import { VALUE_BYTES_MAX } from '../../protocol/limits.ts'
 import { checkLogs, membersOf, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 
 const bytes = (...values: number[]) => Uint8Array.from(values)
 const text = (value: StoredValue | null) => value?.text() ?? null
 const HOUR_MS = 3_600_000
-const VALUE_BYTES_MAX = 8 * 1024 * 1024
 
 /** Returns the version that a write has created, and fails if the write was not applied. */
 const versionOf = (outcome: Awaited<ReturnType<Client['put']>>): number =>
@@ -87,7 +87,7 @@ describe('the client on a real cluster of two chains', () => {
     expect(text(await client.get('versioned'))).toBe('new')
   })
 
-  test('delete removes a key, and its version never goes back', async () => {
+  test('delete removes a key, and a later put gives it a greater version', async () => {
     const firstVersion = versionOf(await client.put('d', '1'))
     expect((await client.delete('d')).applied).toBe(true)
     expect(await client.get('d')).toBeNull()
@@ -154,7 +154,7 @@ describe('the client on a real cluster of two chains', () => {
     expect(await client.expire('absent', { inMs: 1000 })).toBe(false)
   })
 
-  test('a key expires for every reader, whether put or expire has set the time', async () => {
+  test('a key expires at the tail and at other replicas, whether put or expire has set the time', async () => {
     await client.put('by-put', 'late', { expiresInMs: HOUR_MS })
     await client.put('by-put', 'soon', { expiresInMs: 400 })
     await client.put('by-expire', 'value')
@@ -257,7 +257,7 @@ describe('the client on a real cluster of two chains', () => {
     expect(weak.map(text)).toEqual(['30'])
   })
 
-  test('another client sees at once what was acknowledged, at every replica', async () => {
+  test('another client sees at once what was acknowledged, at the tail and at other replicas', async () => {
     const other = await testCluster.connect({ readPolicy: 'no-tail', exactlyOnce: false })
     const tail = await testCluster.connect({ readPolicy: 'tail' })
     for (let i = 0; i < 50; i++) {

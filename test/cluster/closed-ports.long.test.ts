@@ -34,7 +34,7 @@ useNodes()
 
 const USAGE_ERROR_STATUS = 2
 const UNFINISHED_JOINS = 400
-/** On Linux, the http port gets an eighth of a node's descriptors. That is far too few for these joins. */
+/** On Linux, the http port gets an eighth of a node's file descriptors, far too few for these joins. */
 const DESCRIPTORS_MAX = 512
 
 const portOf = (name: keyof ReturnType<typeof directory>['state']['ports']) =>
@@ -44,7 +44,7 @@ const changeSettings = async (words: string) =>
 const runAs = (user: 'admin' | 'app', words: string) =>
   new Run([...words.split(' '), `--url=catenarys://${user}:${passwordOf(user)}@${addressOf('a')}`])
 
-test('the ZooKeeper port serves applications only as far as the setting says', async () => {
+test('the ZooKeeper port admits only the applications that --zookeeper-apps allows', async () => {
   const a = await found('a')
   const application = (tls?: { ca: string }) => {
     const client = coordinator({ servers: `127.0.0.1:${portOf('coordinator-port')}`, ...(tls && { tls }) })
@@ -83,8 +83,13 @@ test('the ZooKeeper port serves applications only as far as the setting says', a
 
 test('the Redis port takes plain connections until a setting forbids them, also after a restart', async () => {
   const a = await found('a')
-  const redis = (more = {}) => {
-    const options = { username: 'app', password: passwordOf('app'), retryStrategy: () => null, ...more }
+  const redis = (extraOptions = {}) => {
+    const options = {
+      username: 'app',
+      password: passwordOf('app'),
+      retryStrategy: () => null,
+      ...extraOptions,
+    }
     const client = new Redis(portOf('redis-port'), '127.0.0.1', options).on('error', () => {})
     onTestFinished(() => client.disconnect())
     return client
@@ -110,7 +115,7 @@ test('the Redis port takes plain connections until a setting forbids them, also 
   expect(String(reply)).toMatch(/^-ERR this port takes only TLS/)
 })
 
-test('without TLS, the http ports answer only the checks, also beside unfinished requests to join', async () => {
+test('without TLS, the http ports answer only health checks, even during 400 unfinished joins', async () => {
   await init('a').status
   await node('a', {}, `ulimit -n ${DESCRIPTORS_MAX}`).says('is ready')
 
@@ -201,8 +206,7 @@ test('tokens are listed and revoked at any node, and their uses and the actions 
   for (const revoked of [usedToken, token])
     await refused(node('c', { join: revoked }), 'the token was revoked')
 
-  // Each action of an operator leaves an audit line. The ports of clients vary, so
-  // they are removed from the logs.
+  // Each action of an operator leaves an audit line. The clients' ports vary, so they are removed here.
   const logged = () => (a.output + b.output).replace(/:\d+ /g, ' ')
   await expectUserChangesAudited(logged)
   await expectClusterCommandsAudited(logged)
@@ -222,7 +226,7 @@ test('a node that has used TLS never runs without it', async () => {
   await refused(node('a', { insecure: 'true' }), 'Unknown argument', USAGE_ERROR_STATUS)
   const a = node('a')
   await a.says('is ready')
-  // A command learns the operator's CA, too.
+  // A command connects with TLS, although the certificate comes from the operator's CA.
   expect(await runAs('admin', 'user list').status).toBe(0)
 
   // Neither a client nor a separate server gets in without TLS.

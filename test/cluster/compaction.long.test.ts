@@ -1,6 +1,4 @@
-/**
- * The files of stores shrink after deletions, by `catenary compact` and by themselves, while clients work.
- */
+/** Tests that store files shrink after deletions, both through `catenary compact` and automatically. */
 import { existsSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -59,21 +57,25 @@ async function expectEveryFourthKey(client: Client): Promise<void> {
 }
 
 test('`catenary compact` shrinks each member under load, and waits for the lock of the chain', OPTIONS, () =>
-  withCluster({ coordinators: 1 }, async (testing) => {
-    const [client, tree] = [await testing.connect(), testing.coordinator()]
-    expect((await run(testing, 'settings', '--auto-compact', 'off')).stdout).toMatch(/auto-compact +│ off/)
+  withCluster({ coordinators: 1 }, async (testCluster) => {
+    const [client, tree] = [await testCluster.connect(), testCluster.coordinator()]
+    expect((await run(testCluster, 'settings', '--auto-compact', 'off')).stdout).toMatch(
+      /auto-compact +│ off/,
+    )
     await fill(client)
     await deleteMostKeys(client)
-    await until('most is free', async () => (await filesOf(client)).every((file) => file.freeShare > 0.7))
+    await until('most of each file is free', async () =>
+      (await filesOf(client)).every((file) => file.freeShare > 0.7),
+    )
     // The status table shows the size of a file, and that about three quarters of it are free.
-    expect((await run(testing, 'status')).stdout).toMatch(/│ \d\d\.\d MiB │ 7\d % │/)
-    const epoch = (await testing.cluster.chain())?.epoch
-    const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
+    expect((await run(testCluster, 'status')).stdout).toMatch(/│ \d\d\.\d MiB │ 7\d % │/)
+    const epoch = (await testCluster.cluster.chain())?.epoch
+    const load = await ClusterLoad.start(testCluster, { timeoutMs: 60_000 })
 
     // Hold the lock in the name of a server n9, which does not exist.
     await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
-    const compacting = run(testing, 'compact', '--json')
+    const compacting = run(testCluster, 'compact', '--json')
     await until('a server waits', async () => {
       const [order] = await tree.getChildren(CLUSTER_ZNODE_PATHS.compactionOrders).catch(() => [])
       if (order === undefined) return false
@@ -95,39 +97,42 @@ test('`catenary compact` shrinks each member under load, and waits for the lock 
     await load.stop()
     await load.verify()
     await expectEveryFourthKey(client)
-    expect((await testing.cluster.chain())?.epoch).toBe(epoch)
+    expect((await testCluster.cluster.chain())?.epoch).toBe(epoch)
   }),
 )
 
-test('a chain of one survives kill -9 during a compaction, which needs the secret', OPTIONS, () =>
-  withCluster({ coordinators: 1, servers: 1, replication: 1, secret: 's'.repeat(43) }, async (testing) => {
-    const { cluster } = testing
-    const client = await testing.connect()
-    const secret = ['--secret-file', join(cluster.options.directory, 'cluster.secret')]
-    const directory = join(cluster.dataDirectory('n1'), 'chains', 'c0')
-    await fill(client)
-    expect(await run(testing, 'compact')).toMatchObject({
-      status: 1,
-      stderr: expect.stringContaining('--secret-file'),
-    })
+test('a compaction needs the secret, and a lone server survives kill -9 during one', OPTIONS, () =>
+  withCluster(
+    { coordinators: 1, servers: 1, replication: 1, secret: 's'.repeat(43) },
+    async (testCluster) => {
+      const { cluster } = testCluster
+      const client = await testCluster.connect()
+      const secret = ['--secret-file', join(cluster.options.directory, 'cluster.secret')]
+      const directory = join(cluster.dataDirectory('n1'), 'chains', 'c0')
+      await fill(client)
+      expect(await run(testCluster, 'compact')).toMatchObject({
+        status: 1,
+        stderr: expect.stringContaining('--secret-file'),
+      })
 
-    // The server is killed while it copies its store. It removes the partial copy when it returns.
-    const compacting = run(testing, 'compact', ...secret)
-    await until('the copy has begun', () => existsSync(join(directory, 'compacting')))
-    await cluster.process('n1').kill()
-    cluster.process('n1').start()
-    expect(await compacting).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 has stopped') })
-    await cluster.untilWhole()
-    await until('no copy is left', () => readdirSync(directory).sort().join() === 'data.mdb,lock.mdb')
-    expect((await run(testing, 'compact', ...secret)).stdout).toContain('1 of 1 stores compacted')
-    await expectEveryFourthKey(client)
-  }),
+      // The server is killed while it copies its store. It removes the partial copy when it returns.
+      const compacting = run(testCluster, 'compact', ...secret)
+      await until('the copy has begun', () => existsSync(join(directory, 'compacting')))
+      await cluster.process('n1').kill()
+      cluster.process('n1').start()
+      expect(await compacting).toMatchObject({ status: 1, stderr: expect.stringContaining('n1 has stopped') })
+      await cluster.untilWhole()
+      await until('no copy is left', () => readdirSync(directory).sort().join() === 'data.mdb,lock.mdb')
+      expect((await run(testCluster, 'compact', ...secret)).stdout).toContain('1 of 1 stores compacted')
+      await expectEveryFourthKey(client)
+    },
+  ),
 )
 
 test('Ctrl-C ends a waiting `catenary compact`, even if the coordinators do not answer', OPTIONS, () =>
-  withCluster({ coordinators: 1, servers: 1, replication: 1 }, async (testing) => {
-    const { cluster } = testing
-    const tree = testing.coordinator()
+  withCluster({ coordinators: 1, servers: 1, replication: 1 }, async (testCluster) => {
+    const { cluster } = testCluster
+    const tree = testCluster.coordinator()
     await tree.ensurePath(CLUSTER_ZNODE_PATHS.compactionLocks)
     await tree.create(compactionLockPath('c0'), 'n9', { ephemeral: true })
     const compacting = startCatenary(['compact', '--coordinator', cluster.coordinatorAddresses.join()])
@@ -143,8 +148,8 @@ test('Ctrl-C ends a waiting `catenary compact`, even if the coordinators do not 
   }),
 )
 
-async function expectAutomaticCompaction(testing: TestCluster): Promise<void> {
-  const client = await testing.connect()
+async function expectAutomaticCompaction(testCluster: TestCluster): Promise<void> {
+  const client = await testCluster.connect()
   await fill(client)
   await deleteMostKeys(client)
   await until('all have compacted', async () => {
@@ -156,7 +161,7 @@ async function expectAutomaticCompaction(testing: TestCluster): Promise<void> {
   await expectEveryFourthKey(client)
 }
 
-test('the members of a quorum compact by themselves', OPTIONS, () =>
+test('the members of a Raft group compact by themselves', OPTIONS, () =>
   withCluster({ coordinators: 1, protocol: 'raft' }, expectAutomaticCompaction),
 )
 
@@ -168,12 +173,12 @@ test('the members of a chain compact by themselves, over NATS', OPTIONS, async (
 })
 
 test('a store shrinks by itself after all its slots have moved away', OPTIONS, () =>
-  withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 2 }, async (testing) => {
-    const client = await testing.connect()
+  withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 2 }, async (testCluster) => {
+    const client = await testCluster.connect()
     await fill(client)
     // The chain c0 has about half of the 40 MB.
     expect((await filesOf(client))[0]?.bytes).toBeGreaterThan(17 * MIB)
-    expect((await run(testing, 'slots', 'move', '0-8191', '--to', 'c1', '--wait')).status).toBe(0)
+    expect((await run(testCluster, 'slots', 'move', '0-8191', '--to', 'c1', '--wait')).status).toBe(0)
     await until('c0 is small', async () => ((await filesOf(client))[0]?.bytes ?? Infinity) < MIB)
     await expectEveryFourthKey(client)
   }),

@@ -6,7 +6,7 @@ import { withApacheZooKeeper } from '../support/apache-zookeeper.ts'
 
 const ANN = { scheme: 'digest', auth: 'ann:secret' }
 
-/** Creates a tree with one znode of each kind. Of its three sequential znodes, only number 2 remains. */
+/** Creates a tree with several kinds of znodes. Of its three sequential znodes, only number 2 remains. */
 async function createTree(from: CoordinatorClient): Promise<void> {
   await from.ensurePath('/app/locks')
   await from.setData('/app', 'data')
@@ -41,7 +41,7 @@ test('znode copy imports data, ACLs and sequence numbers from Apache ZooKeeper, 
       expect(unauthenticated.stderr).toContain('/app/ann and all below it')
       expect(await to.exists('/app/ann')).toBeNull()
 
-      // Her login lets it succeed, also if the znodes exist already.
+      // With her login, the command succeeds, even if the znodes exist already.
       for (const attempt of ['first copy', 'repeated copy']) {
         const result = await copy('--auth', 'digest:ann:secret')
         expect(result.stderr, attempt).toContain('ephemeral znodes left out: 1')

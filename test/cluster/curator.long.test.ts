@@ -17,11 +17,12 @@ test('Curator is given one coordinator, and fails over to another when it dies',
 }, ({ skip }) => {
   if (!CLASS_PATH.every(existsSync) || cachedExecutableOutput('javac', ['-version']) === null)
     return skip('Curator or a JDK is not installed: scripts/install-test-servers.sh --long installs them')
-  return withCoordinators(async ({ cluster, ...coordinators }) => {
+  return withCoordinators(async (coordinators) => {
     const known = 'coordinator-1'
+    // The program asks for the kill of that coordinator, and then writes "after" and reads it back.
     const script = join(import.meta.dirname, 'Curator.java')
-    const args = ['-cp', CLASS_PATH.join(':'), script, cluster.address(known), known]
-    const { code, output } = await runWithKills({ cluster, ...coordinators }, { program: 'java', args })
+    const args = ['-cp', CLASS_PATH.join(':'), script, coordinators.cluster.address(known), known]
+    const { code, output } = await runWithKills(coordinators, { program: 'java', args })
     expect(code, output).toBe(0)
     expect(output).toContain('read: after')
     expect(output).not.toContain('unhandled')

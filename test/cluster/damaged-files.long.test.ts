@@ -29,7 +29,7 @@ const STORE = 'chains/c0'
 const STORE_FILE = `${STORE}/data.mdb`
 
 /** The files of a stopped server. */
-interface Victim {
+interface VictimFiles {
   readonly path: string
   /** A copy of the directory from before the last writes. */
   readonly oldPath: string
@@ -39,7 +39,7 @@ interface Victim {
 }
 
 /** None of these damages the structure of an LMDB file, which could end this process. */
-const DAMAGES: Readonly<Record<string, (victim: Victim) => void>> = {
+const DAMAGES: Readonly<Record<string, (files: VictimFiles) => void>> = {
   'a flipped bit in a row': ({ path, value, rng }) =>
     editFile(join(path, STORE_FILE), (bytes) => {
       const offset = rng.below(value.length)
@@ -58,11 +58,11 @@ const DAMAGES: Readonly<Record<string, (victim: Victim) => void>> = {
   'a log that is cut short': ({ path, rng }) =>
     fs.truncateSync(lastLogSegment(path), rng.below(fs.statSync(lastLogSegment(path)).size)),
   'a deleted log': ({ path, rng }) => remove(rng.pick([lastLogSegment(path), join(path, 'wal')])),
-  'an old log': (victim) => setBack(victim, 'wal'),
+  'an old log': (files) => setBack(files, 'wal'),
   'a store that is cut to nothing': ({ path }) => fs.truncateSync(join(path, STORE_FILE)),
   'a deleted store': ({ path, rng }) => remove(join(path, rng.pick([STORE, STORE_FILE]))),
-  'an old store': (victim) => setBack(victim, STORE),
-  'an old directory': (victim) => setBack(victim, '.'),
+  'an old store': (files) => setBack(files, STORE),
+  'an old directory': (files) => setBack(files, '.'),
 }
 
 function editFile(file: string, change: (bytes: Buffer) => void): void {
@@ -77,7 +77,7 @@ const flipBitAt = (bytes: Buffer, at: number, rng: Rng) =>
 const remove = (path: string) => fs.rmSync(path, { recursive: true })
 
 /** Replaces a file or folder with its older copy. */
-function setBack({ path, oldPath }: Victim, name: string): void {
+function setBack({ path, oldPath }: VictimFiles, name: string): void {
   remove(join(path, name))
   fs.cpSync(join(oldPath, name), join(path, name), { recursive: true })
 }
@@ -130,7 +130,7 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
   return {
     running,
     stop,
-    /** Stops all servers while the manager does not look, so that all remain members. */
+    /** Stops all servers while no manager runs, so that all remain members. */
     async stopAll() {
       await manager.stop()
       await Promise.all(SERVERS.map(stop))
@@ -151,7 +151,7 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
     },
     untilWhole: () =>
       until(
-        'three whole members serve',
+        'three undamaged members serve',
         () =>
           areAllChainsFullyReplicated(statuses(), { chainCount: 1, members: SERVERS.length }) &&
           statuses().every(({ damage }) => (damage?.marks.length ?? 0) === 0),
@@ -161,8 +161,8 @@ async function startChain(directory: string, replication: 'craq' | 'primary-back
 
 /** Pairs each seed with a kind of damage, in rotation. */
 const cases = Array.from({ length: CASE_COUNT }, (_, i) => {
-  const names = Object.keys(DAMAGES)
-  return [i + 1, names[i % names.length] ?? ''] as const
+  const damages = Object.keys(DAMAGES)
+  return [i + 1, damages[i % damages.length] ?? ''] as const
 })
 
 test.each(cases)('seed %i: %s', async (seed, damage) => {
@@ -186,7 +186,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
   }
   const someKeys = () => Array.from({ length: rng.between(5, 25) }, () => `key-${rng.below(30)}`)
 
-  /** Reads every key at every server. A server that finds damage may refuse until it is rebuilt. */
+  /** Reads every key at every server. A server that finds damage may refuse reads until it is rebuilt. */
   async function checkEveryServer(): Promise<void> {
     const port = (id: string) => chain.running.get(id)?.ports.native ?? 0
     for (const id of SERVERS) {
@@ -215,7 +215,7 @@ test.each(cases)('seed %i: %s', async (seed, damage) => {
   await (stopsAll ? chain.stopAll() : chain.stop(victim))
   if (!stopsAll) await write(someKeys())
   const files = { path, oldPath, value: acknowledged.get('balance') ?? '', rng }
-  // A killed process leaves no mark of a clean close, and its store lags behind its log.
+  // Some cases imitate a kill, which leaves no mark of a clean close, and a store that lags behind the log.
   if (rng.chance(0.6)) for (const name of ['wal-extent', STORE]) setBack(files, name)
   DAMAGES[damage]?.(files)
 

@@ -21,7 +21,7 @@ import { RedisWire } from '../support/redis-wire.ts'
 const VALUES = { head: '123456789', middle: 'balance=1000', tail: 'balance=2000' }
 /**
  * The damaged byte of each row, counted from the start of its value. The byte before a value is the highest
- * of its expiry time, so that flip would make the key look expired.
+ * byte of the row's expiry time, so a flip there would make the key look expired.
  */
 const FLIP_OFFSETS = { head: -1, middle: 'balance='.length, tail: 'balance='.length }
 
@@ -71,14 +71,14 @@ test(
         expect(await client.increment('head')).toBe(Number(VALUES.head) + 1),
       )
 
-      // A read at the middle member does not return it.
+      // A read at the middle member does not return the damaged value.
       await damageAndRepair('middle', async (name) => {
         const redis = await RedisWire.open(cluster.redisPort(name))
         expect(await redis.ask('GET', 'middle')).toBe('$12\r\nbalance=1000\r\n')
         redis.close()
       })
 
-      // A backup, which asks the tail first, does not save it.
+      // A backup, which asks the tail first, does not save the damaged value. No read returns it either.
       await damageAndRepair('tail', async () => {
         const file = join(cluster.options.directory, 'backup')
         const servers = cluster.clientServers.join(',')

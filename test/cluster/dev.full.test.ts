@@ -12,7 +12,7 @@ import { connect } from '../../client/index.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
 import { builtEntry } from '../support/cluster.ts'
 
-const FREE_PORTS = Object.keys(DEFAULT_DEV_PORTS).flatMap((option) => [`--${option}`, '0'])
+const FREE_PORT_FLAGS = Object.keys(DEFAULT_DEV_PORTS).flatMap((option) => [`--${option}`, '0'])
 
 let directory: string
 const children: ChildProcess[] = []
@@ -28,7 +28,7 @@ afterEach(() => {
 
 /** Starts the command, and waits until it has printed that it is ready, or has ended. */
 async function startDev(...args: string[]) {
-  const child = spawn(process.execPath, [builtEntry(), 'dev', ...FREE_PORTS, ...args], {
+  const child = spawn(process.execPath, [builtEntry(), 'dev', ...FREE_PORT_FLAGS, ...args], {
     cwd: directory,
     env: { ...process.env, XDG_CONFIG_HOME: directory },
   })
@@ -72,8 +72,8 @@ test('the printed URLs work, and the data survives kills and changes of the repl
   expect(await incrementCount(first.urlOf('catenary'))).toBe(1)
   const page = /page +(\S+)/.exec(first.output)?.[1]
   expect(await (await fetch(`${page}`)).text()).toContain('Catenary: your store')
-  for (const keys of [first.urlOf('http'), `${page}kv`])
-    expect(await (await fetch(`${keys}/count`)).text()).toBe('1')
+  for (const keysUrl of [first.urlOf('http'), `${page}kv`])
+    expect(await (await fetch(`${keysUrl}/count`)).text()).toBe('1')
 
   // A second process cannot use the same directory.
   expect(await refusalOf()).toContain('is in use by process')

@@ -43,13 +43,13 @@ async function describeKeys(client: Client): Promise<string[]> {
 /**
  * Checks every item in the text formats of `export`, `import`, `watch --json` and the NATS gateway's feed.
  */
-async function checkTextFormats(client: Client, count: number): Promise<void> {
+async function checkTextFormats(client: Client, keyCount: number): Promise<void> {
   for await (const { keyBytes, value, expiresAt } of client.scan({ pageSize: 16 })) {
     const record = { key: Buffer.from(keyBytes), value: Buffer.from(value), expiresAt }
     expect(() => parseImportRecord(Buffer.from(recordToJsonLine(record)))).not.toThrow()
   }
   const watch = client.watch('', { snapshot: true })
-  for (let shown = 0; shown < count; ) {
+  for (let shown = 0; shown < keyCount; ) {
     const page = await watch.nextPage()
     for (const change of page) expect(() => JSON.stringify(keyChangeToJson(change))).not.toThrow()
     shown += page.length
@@ -69,8 +69,8 @@ async function describeZnodes(client: Listeners['znodes']): Promise<string[]> {
 /** The whole test takes twenty seconds on an idle machine. This timeout allows for a busy machine. */
 const STEP_TIMEOUT_MS = 300_000
 
-/** Number of maximum-size values that are kept for the later steps. */
-const LARGE_VALUES = 3
+/** The number of maximum-size values that are kept for the later steps. */
+const LARGE_VALUES_KEPT = 3
 
 /** Sends all cases, and returns a description of each one that behaved wrongly. */
 async function sendAll(listeners: Listeners): Promise<string[]> {
@@ -81,11 +81,11 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
       await send(listeners)
       if (largeKey !== null) {
         largeValueCount++
-        if (largeValueCount > LARGE_VALUES) await listeners.client.delete(largeKey)
+        if (largeValueCount > LARGE_VALUES_KEPT) await listeners.client.delete(largeKey)
       }
       if (!isValid) problems.push(`${name}: accepted`)
     } catch (error) {
-      // The coordinators close the connection of a request that is too long, as ZooKeeper does.
+      // Only a `StoreError` must be definite. A coordinator just disconnects if a request is too long.
       const isDefinite = !(error instanceof StoreError) || error.outcome === 'definite'
       if (isValid || !isDefinite) problems.push(`${name}: ${(error as Error).message}`)
     }
@@ -93,7 +93,7 @@ async function sendAll(listeners: Listeners): Promise<string[]> {
   return problems
 }
 
-/** Takes a backup. The tail is asked first, so after a join the backup comes from the new member. */
+/** Takes a backup, and describes its keys. After a join they come from the new member, which is the tail. */
 async function backUp({ cluster, coordinator }: TestCluster, file: string): Promise<string[]> {
   await takeBackup(file, () => readClusterMetadata(coordinator()))
   const items: string[] = []
@@ -116,8 +116,8 @@ async function replaceHead({ cluster }: TestCluster, znodes: Listeners['znodes']
   await until(
     'the spare has replaced the head',
     async () => {
-      const { members: now = [] } = (await cluster.chain()) ?? {}
-      return now[0]?.server !== members[0] && (await cluster.isWhole())
+      const { members: current = [] } = (await cluster.chain()) ?? {}
+      return current[0]?.server !== members[0] && (await cluster.isWhole())
     },
     STEP_TIMEOUT_MS,
   )
@@ -158,19 +158,19 @@ test(
         expect(backedUp).toHaveLength(before.length)
         await checkTextFormats(client, before.length)
 
-        // It survives a kill of all processes.
+        // The data survives a kill of all processes.
         await cluster.kill()
-        for (const process of cluster.processes) process.start()
+        for (const child of cluster.processes) child.start()
         await cluster.untilWhole({ timeoutMs: STEP_TIMEOUT_MS })
         expect(await describeKeys(client)).toEqual(before)
         expect(await describeZnodes(listeners.znodes)).toEqual(treeBefore)
 
-        // It is copied to a new member.
+        // The data is copied to a new member.
         await replaceHead(testing, listeners.znodes)
         const later = join(cluster.options.directory, 'later.backup')
         expect(await backUp(testing, later)).toEqual(backedUp)
 
-        // It can be restored from a backup.
+        // The data can be restored from a backup.
         await deleteAllKeys(client)
         expect(await describeKeys(client)).toEqual([])
         expect(await restoreKeys(await openBackup(later), client, { outstandingMax: 64 })).toMatchObject({

@@ -33,16 +33,16 @@ test(
           )
         })
       // ioredis calls each member except the head a slave.
-      await until('a client of Redis knows all replicas', () => redis.nodes('slave').length === 4)
+      await until('the Redis client knows all replicas', () => redis.nodes('slave').length === 4)
 
       // The chain shrinks to three members again.
       await operator.type(shrink)
       expect(await cluster.isWhole(3)).toBe(true)
-      await until('a client of Redis knows who left', () => redis.nodes('slave').length === 2)
+      await until('the Redis client has dropped two replicas', () => redis.nodes('slave').length === 2)
 
       // `operator.type` fails if a command does, so these lines check that the runbook's commands work.
       for (const command of commandsBelow('## Settings')) await operator.type(command)
-      // The commands under "Balance" have nothing to improve here.
+      // The cluster is balanced already, so the commands under "Balance" only have to succeed.
       for (const command of commandsBelow('**Balance.**')) await operator.type(command)
 
       // The tail becomes the head. The runbook's command names n2 as the new head.
@@ -75,16 +75,16 @@ test(
       const operator = new Operator(cluster)
       const load = await ClusterLoad.start(testing)
       const [moveHead = ''] = commandsBelow('**Another head.**')
-      const epochNow = async () => (await cluster.serverStatus('n1'))?.replicas[0]?.epoch ?? 0
+      const currentEpoch = async () => (await cluster.serverStatus('n1'))?.replicas[0]?.epoch ?? 0
 
       // Move the head to the second member, and then to the third. One rotation makes the head the tail.
       for (const rotations of [1, 2]) {
         await load.progress()
-        const [before, epoch] = [await membersOf(cluster), await epochNow()]
+        const [before, epoch] = [await membersOf(cluster), await currentEpoch()]
         await operator.type(moveHead.replace('n2', before[rotations] ?? ''))
         await load.progress()
         expect(await membersOf(cluster)).toEqual([...before.slice(rotations), ...before.slice(0, rotations)])
-        expect(await epochNow(), 'one epoch to yield, and one to rotate').toBe(epoch + 2 * rotations)
+        expect(await currentEpoch(), 'each rotation takes two epochs').toBe(epoch + 2 * rotations)
       }
       await load.verify()
       expect(load.errors).toEqual([])

@@ -1,4 +1,4 @@
-/** Tests a cluster of nodes against an eavesdropper, an impostor and the end of its certificates. */
+/** Tests a cluster of nodes against an eavesdropper, an impostor and the expiry of its certificates. */
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { copyFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs'
@@ -10,6 +10,7 @@ import { generateSecret, readSecretFile } from '../../runtime/security/secret.ts
 import { NODE_PORT_OPTION_NAMES } from '../../server/node/node-directory.ts'
 import { FOREIGN_CA, openImpostor } from '../support/impostor.ts'
 import { joinTokenIn } from '../support/join-token.ts'
+import { healthAt, untilHealthy } from '../support/node-checks.ts'
 import {
   addressOf,
   caOf,
@@ -52,11 +53,11 @@ async function startThreeNodes(initOptions = {}, setup?: string): Promise<Run[]>
   return runs
 }
 
-/** Runs a command that must succeed. */
-async function run(line: string, setup?: string): Promise<string> {
-  const ran = new Run(line.split(' '), setup)
-  expect(await ran.status, `${line}: ${ran.output}`).toBe(0)
-  return ran.output
+/** Runs a command that must succeed, and returns its output. */
+async function outputOf(line: string, setup?: string): Promise<string> {
+  const run = new Run(line.split(' '), setup)
+  expect(await run.status, `${line}: ${run.output}`).toBe(0)
+  return run.output
 }
 
 const urlOf = (user: 'admin' | 'app', names = NAMES, scheme = 'catenarys') =>
@@ -81,7 +82,7 @@ function secretsIn(text: string): string[] {
   return Object.entries(secrets).flatMap(([name, word]) => (`${text}${logins}`.includes(word) ? name : []))
 }
 
-/** Starts to record all packets of the nodes' addresses. Returns the function that ends that. */
+/** Starts to record the nodes' packets. The returned function stops, and returns them. */
 async function recordTraffic(): Promise<() => Promise<string>> {
   const words = `-i lo -n -U --immediate-mode -B 262144 -w - net ${NETWORK}.0/24`.split(' ')
   const tcpdump = spawn('tcpdump', words)
@@ -111,7 +112,7 @@ test.runIf(process.getuid?.() === 0).for([
 
     // Three nodes join, and an operator, a native client and a Redis client log in.
     const [a] = await startThreeNodes(isPlain ? { insecure: 'true' } : {})
-    await run(`login ${urlOf('admin', ['a'], scheme)}`)
+    await outputOf(`login ${urlOf('admin', ['a'], scheme)}`)
     await using client = await connect(urlOf('app', NAMES, scheme), LONG_TIMEOUTS)
     await client.put(KEY, VALUE)
     const redis = new Redis(directory('b').state.ports['redis-port'], hostOf('b').host, {
@@ -121,7 +122,7 @@ test.runIf(process.getuid?.() === 0).for([
     })
     expect(await redis.get(KEY)).toBe(VALUE)
     redis.disconnect()
-    expect((await run('health')).includes('The cluster is not encrypted')).toBe(isPlain)
+    expect((await outputOf('health')).includes('The cluster is not encrypted')).toBe(isPlain)
 
     // The first node dies, a new one replaces it, and the operator runs commands.
     await a?.end('SIGKILL')
@@ -138,7 +139,7 @@ test.runIf(process.getuid?.() === 0).for([
       'settings',
       'status',
     ])
-      await run(line)
+      await outputOf(line)
     expect(await command(`backup ${backup}2`, ['b'])).toMatchObject({ status: 0 })
 
     expect(secretsIn(await stopRecording())).toEqual(visibleSecrets)
@@ -147,7 +148,7 @@ test.runIf(process.getuid?.() === 0).for([
   },
 )
 
-/** Points commands at the ports of node a, with each kind of login. */
+/** Points commands at the impostor on the ports of node a, with each kind of login. None may succeed. */
 async function runCommandsAtImpostor(): Promise<void> {
   const { host, ports } = directory('a').state
   const copy = join(root, 'b', 'copy.secret')
@@ -170,7 +171,7 @@ async function runCommandsAtImpostor(): Promise<void> {
 
 test('an impostor at each port of a stopped node learns nothing that it can use', async () => {
   const [a, b] = await startThreeNodes()
-  await run(`login ${urlOf('admin', ['a'])}`)
+  await outputOf(`login ${urlOf('admin', ['a'])}`)
   const token = await tokenOf('a')
   await a?.end('SIGTERM')
   const { host, ports } = directory('a').state
@@ -186,8 +187,8 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
   await b?.says('something intercepts the connection')
   await using client = await connect(urlOf('app'), LONG_TIMEOUTS)
   await client.put(KEY, VALUE)
-  expect(await run(`get ${KEY}`)).toContain(VALUE)
-  await run('node list')
+  expect(await outputOf(`get ${KEY}`)).toContain(VALUE)
+  await outputOf('node list')
   await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
   await runCommandsAtImpostor()
   const redis = new Redis(ports['redis-port'], host, {
@@ -208,9 +209,9 @@ test('an impostor at each port of a stopped node learns nothing that it can use'
 
 test('a CA that was saved by one login is not trusted for other logins', async () => {
   const [a, b, c] = await startThreeNodes()
-  await run(`login ${urlOf('app', ['a'])}`)
+  await outputOf(`login ${urlOf('app', ['a'])}`)
   expect(profile().ca).toBe(caOf('a').ca)
-  await Promise.all([a, b, c].map((one) => one?.end('SIGTERM')))
+  await Promise.all([a, b, c].map((run) => run?.end('SIGTERM')))
   // Somebody who knows the password of `app` has posed as a server, and has named another CA.
   const { host, ports } = directory('a').state
   const { seen } = await openImpostor({ host, port: ports['coordinator-port'] })
@@ -218,22 +219,22 @@ test('a CA that was saved by one login is not trusted for other logins', async (
   const secretWithoutCa = join(root, 'a', 'bare.secret')
   writeFileSync(secretWithoutCa, directory('a').readSecretText() ?? '', { mode: 0o600 })
 
-  // A login with the secret does not trust that CA, and sends nothing.
+  // A login with the secret does not trust that CA, and sends nothing to the impostor.
   for (const login of [`--secret-file=${secretWithoutCa}`, `--secret-file=${directory('a').secretFile}`])
     expect(await new Run(['znode', 'ls', '/', '--timeout=3s', login]).status).toBe(1)
   expect(seen.connections).toBeGreaterThan(0)
   expect(seen.text).toBe('')
 
-  // The login of the profile does trust it.
+  // The profile's own login trusts that CA.
   await new Run(['znode', 'ls', '/', '--timeout=3s']).status
   expect(seen.text).not.toBe('')
 
-  // The login of another user does not trust it either.
+  // The login of another user does not trust that CA.
   const asAdmin = `coordinator list --url ${urlOf('admin')} --coordinator ${host}:${ports['coordinator-port']}`
   await refused(new Run(asAdmin.split(' ')), 'the CA of the coordinators is not known')
 })
 
-/** Returns the commands of a shell that shift the wall clock of a program, also for its OpenSSL. */
+/** Returns shell commands that shift the wall clock of a program, also for its OpenSSL. */
 function fakedClock(variables: string): string {
   const library = execFileSync('faketime', ['-m', '-f', '+0', 'printenv', 'LD_PRELOAD'], { encoding: 'utf8' })
   return `export LD_PRELOAD='${library.trim()}' FAKETIME_DONT_FAKE_MONOTONIC=1 ${variables}`
@@ -247,9 +248,9 @@ test('the nodes run for three years without an operator, and one of them is off 
     renameSync(`${clock}.new`, clock)
   }
   const certificateDaysLeft = async () => {
-    const ran = new Run(['health', '--json'], faked)
-    await ran.status
-    return JSON.parse(ran.output).processes.flatMap(
+    const health = new Run(['health', '--json'], faked)
+    await health.status
+    return JSON.parse(health.output).processes.flatMap(
       ({ certificateDays }: { certificateDays?: number }) => certificateDays ?? [],
     )
   }
@@ -258,18 +259,18 @@ test('the nodes run for three years without an operator, and one of them is off 
   setClock(0)
   const [a] = await startThreeNodes({}, faked)
   const { ca } = caOf('a')
-  await run(`login ${urlOf('admin', ['b'])}?ca=${directory('a').caFile}`, faked)
+  await outputOf(`login ${urlOf('admin', ['b'])}?ca=${directory('a').caFile}`, faked)
   await a?.end('SIGTERM')
 
-  // Each jump of 550 days brings the certificates near their end, so the nodes must renew them.
+  // Each jump of 550 days brings the certificates near their expiry, so the nodes must renew them.
   for (const days of [550, 1100]) {
     setClock(days)
     await expect.poll(certificateDaysLeft).toEqual(renewedCertificates({ nodes: 2 }))
-    await run(`put ${KEY} ${days}`, faked)
+    await outputOf(`put ${KEY} ${days}`, faked)
   }
   await node('a', hostOf('a'), faked).says(REDUNDANT)
   await expect.poll(certificateDaysLeft).toEqual(renewedCertificates({ nodes: 3 }))
-  expect(await run(`get ${KEY}`, faked)).toBe('1100\n')
+  expect(await outputOf(`get ${KEY}`, faked)).toBe('1100\n')
   expect(NAMES.map((name) => caOf(name).ca)).toEqual([ca, ca, ca])
 })
 
@@ -277,19 +278,19 @@ test('a node whose clock is a year ahead still takes part, and health names it',
   const [, , c] = await startThreeNodes()
   await c?.end('SIGTERM')
   await node('c', hostOf('c'), fakedClock('FAKETIME=+365d')).says(REDUNDANT)
-  await expect.poll(async () => (await command('health', ['a'])).output).toContain('n3 is 365 days ahead')
+  await expect.poll(() => healthAt('a')).toContain('n3 is 365 days ahead')
 })
 
 test('after the secret was replaced, the former one and its CA are refused', async () => {
   const runs = await startThreeNodes()
-  await run(`login ${urlOf('admin')}`)
-  await run(`put ${KEY} ${VALUE}`)
+  await outputOf(`login ${urlOf('admin')}`)
+  await outputOf(`put ${KEY} ${VALUE}`)
   const token = await tokenOf('a')
   const former = join(root, 'a', 'former.secret')
   const formerCa = caOf('a')
 
   // All nodes restart with a new secret, which also gives them a new CA.
-  await Promise.all(runs.map((one) => one.end('SIGTERM')))
+  await Promise.all(runs.map((run) => run.end('SIGTERM')))
   copyFileSync(directory('a').secretFile, former)
   const secret = generateSecret()
   for (const name of NAMES) writeFileSync(directory(name).secretFile, secret)
@@ -297,12 +298,12 @@ test('after the secret was replaced, the former one and its CA are refused', asy
     NAMES.map((name) => node(name, { ...hostOf(name), 'former-secret-file': former }).says(REDUNDANT)),
   )
 
-  await expect.poll(async () => (await command('health', ['a'])).output).toContain('all is well')
+  await untilHealthy('a')
 
   // The saved login refuses the new CA until the operator logs in again.
   await refused(new Run(['user', 'list']), 'replaces the pin')
-  await run(`login ${urlOf('admin')} --tls-ca ${directory('a').caFile}`)
-  expect(await run('user list')).toContain('app')
+  await outputOf(`login ${urlOf('admin')} --tls-ca ${directory('a').caFile}`)
+  expect(await outputOf('user list')).toContain('app')
   await using client = await connect(urlOf('app'), { tls: caOf('b') })
   expect((await client.get(KEY))?.text()).toBe(VALUE)
 
@@ -311,10 +312,10 @@ test('after the secret was replaced, the former one and its CA are refused', asy
   await refused(node('d', { ...hostOf('d'), join: token }), "is not a node of the token's cluster")
 
   // The former secret is not a login, even together with the new CA.
-  const thief = join(root, 'a', 'thief.secret')
-  writeFileSync(thief, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })
+  const stolenSecret = join(root, 'a', 'thief.secret')
+  writeFileSync(stolenSecret, readFileSync(former, 'utf8').split('\n')[0] ?? '', { mode: 0o600 })
   const coordinator = `${hostOf('a').host}:${directory('a').state.ports['coordinator-port']}`
-  const login = ['--secret-file', thief, '--tls-ca', directory('a').caFile, '--timeout=3s']
+  const login = ['--secret-file', stolenSecret, '--tls-ca', directory('a').caFile, '--timeout=3s']
   await refused(new Run(['get', KEY, '--servers', addressOf('a'), ...login]), 'as user "member"')
   await refused(
     new Run(['znode', 'ls', '/', '--coordinator', coordinator, ...login]),
@@ -326,7 +327,7 @@ test('a plain node becomes encrypted by a new secret, and keeps its data and its
   await init('a', { insecure: 'true' }).status
   const plain = node('a')
   await plain.says('is ready')
-  await run(`put ${KEY} ${VALUE} --url ${urlOf('app', ['a'], 'catenary')}`)
+  await outputOf(`put ${KEY} ${VALUE} --url ${urlOf('app', ['a'], 'catenary')}`)
   await plain.end('SIGTERM')
   const former = join(root, 'a', 'former.secret')
   copyFileSync(directory('a').secretFile, former)
@@ -335,5 +336,6 @@ test('a plain node becomes encrypted by a new secret, and keeps its data and its
   await changing.says('is ready')
   await changing.end('SIGTERM')
   await node('a').says('is ready')
-  expect(await run(`get ${KEY} --url ${urlOf('app', ['a'])}?ca=${directory('a').caFile}`)).toContain(VALUE)
+  const encryptedUrl = `${urlOf('app', ['a'])}?ca=${directory('a').caFile}`
+  expect(await outputOf(`get ${KEY} --url ${encryptedUrl}`)).toContain(VALUE)
 })

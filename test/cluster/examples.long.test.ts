@@ -53,7 +53,7 @@ const INITIAL_CLUSTERS: Readonly<Record<string, Step>> = {
   'Two or three sites': noCluster,
   'A chain is down': startLargeCluster,
   async 'Apache ZooKeeper as the ensemble'(reader) {
-    // Our coordinators stand in for it, without their managers. apache-zookeeper.test.ts uses the real one.
+    // Our coordinators stand in for ZooKeeper, without their managers. Other tests use the real one.
     for (const host of HOSTS) await reader.type('export CATENARY_MANAGER=false', host)
     await startCoordinators(reader)
   },
@@ -67,6 +67,7 @@ interface Situation {
   readonly after?: Step
   /** The example leaves the cluster incomplete, or the reader has not logged in yet. */
   readonly isUnfinished?: true
+  /** The pattern that the example's output must match. */
   readonly prints?: RegExp
 }
 
@@ -167,15 +168,15 @@ const SITUATIONS: Readonly<Record<string, Situation>> = {
       for (const n of [1, 3, 4]) await reader.type(`systemctl start catenary-server@n${n}`, `10.0.0.${n}`)
       // The two former members have the write that n2 lacks.
       await untilHealthSays(reader, 'keeps writes', 2)
-      // The spare has replaced n2, so any two of the three may have joined.
+      // The spare has replaced n2 before, so any two of these three may have set their data aside.
       for (const n of [1, 3, 4]) await reader.type(`rm -rf n${n}/aside`, `10.0.0.${n}`)
     },
   },
   '## Apache ZooKeeper as the ensemble': { after: putGreeting },
 }
 
-const isRun = ({ reasonNotRun }: Example) => reasonNotRun === null
-const RUNBOOK_EXAMPLES = RUNBOOKS.flatMap(examplesOf).filter(isRun)
+const isRunnable = ({ reasonNotRun }: Example) => reasonNotRun === null
+const RUNBOOK_EXAMPLES = RUNBOOKS.flatMap(examplesOf).filter(isRunnable)
 const SECTIONS = [...new Set(RUNBOOK_EXAMPLES.map(({ section }) => section))]
 
 test('each initial cluster and each situation belongs to an example of the runbooks', () => {
@@ -215,21 +216,21 @@ describe.skipIf(!isRoot)('on separate hosts', TEST_OPTIONS, () => {
         '10.0.0.4',
         `node count.mjs "catenarys://admin:$(cat admin.password)@${FIRST_HOST}"`,
       )
-      const untilItCounts = async () => {
+      const untilClientCounts = async () => {
         const lines = () => client.output.split('\n').length
         const goal = lines() + 20
         await until('the client counts', () => !client.isRunning || lines() > goal)
         expect(client.isRunning, client.output).toBe(true)
       }
       for (const host of HOSTS.slice(0, 3)) {
-        await untilItCounts()
+        await untilClientCounts()
         const powerOn = await hosts.powerOff(host)
-        await untilItCounts()
+        await untilClientCounts()
         await powerOn()
         await reader.type('systemctl start catenary', host)
         await reader.untilHealthy()
       }
-      await untilItCounts()
+      await untilClientCounts()
     }))
 })
 

@@ -39,7 +39,7 @@ async function repeatDuring(work: Promise<unknown>, step: () => Promise<void>): 
   ])
 }
 
-async function keyCount(client: Client): Promise<number> {
+async function countKeys(client: Client): Promise<number> {
   let count = 0
   for await (const _ of client.scan({ prefix: 'key:' })) count++
   return count
@@ -70,7 +70,7 @@ test('removing chains deletes their files, and every write meanwhile is applied 
       }
     }
 
-    // Remove c1 and c2 with the command of the runbook, beside the increments.
+    // Remove c1 and c2 with the command of the runbook, while the increments go on.
     const [removeChains = ''] = commandsBelow('**Fewer chains.**')
     await repeatDuring(new Operator(cluster).type(removeChains), incrementAndWatch)
     await until('the files are deleted', () =>
@@ -87,7 +87,7 @@ test('removing chains deletes their files, and every write meanwhile is applied 
 
     // A client that was idle finds all keys, but cannot replay the logs of the removed chains.
     await Promise.all(COUNTERS.map((key) => idleClient.put(`{${key}}late`, 'sent with an outdated slot map')))
-    expect(await keyCount(idleClient)).toBe(FEW_KEYS)
+    expect(await countKeys(idleClient)).toBe(FEW_KEYS)
     await expect(idleClient.watch('none', { fromSeq: firstPositions }).next()).rejects.toMatchObject({
       code: 'POSITION_LOST',
     })
@@ -100,7 +100,7 @@ test('removing chains deletes their files, and every write meanwhile is applied 
     expect((await cluster.chains()).map(({ chain }) => chain).sort()).toEqual(['c0', 'c3'])
   }))
 
-test('rebalancing gives the chains equal bytes, and backups taken meanwhile have every key', () =>
+test('rebalancing gives the chains similar sizes, and backups taken meanwhile have every key', () =>
   withCluster({ coordinators: 1, chains: 2 }, async (testing) => {
     const [client, tree] = [await testing.connect(), testing.coordinator()]
     await fill(client, MANY_KEYS)
@@ -130,15 +130,15 @@ test('rebalancing gives the chains equal bytes, and backups taken meanwhile have
     // The first of these backups can be restored into a cluster of another shape.
     await withCluster({ coordinators: 1, servers: 1, replication: 1, chains: 3 }, async (other) => {
       await run(other, 'restore', paths[0] ?? expect.fail('no backup was taken'))
-      expect(await keyCount(await other.connect())).toBe(MANY_KEYS)
+      expect(await countKeys(await other.connect())).toBe(MANY_KEYS)
     })
   }))
 
 /** Writes the keys `key:0`, `key:1` and so on, many at a time. */
-async function fill(client: Client, keys: number): Promise<void> {
+async function fill(client: Client, keyCount: number): Promise<void> {
   let next = 0
   const work = async () => {
-    while (next < keys) await client.put(`key:${next++}`, 'v'.repeat(100))
+    while (next < keyCount) await client.put(`key:${next++}`, 'v'.repeat(100))
   }
   await Promise.all(Array.from({ length: 512 }, work))
 }

@@ -4,8 +4,9 @@ import { createServer, connect as dial, type Socket } from 'node:net'
 import { join } from 'node:path'
 import { Redis } from 'ioredis'
 import { expect, onTestFinished, test } from 'vitest'
-import { NODE_PORT_OPTION_NAMES, readTrimmedFile } from '../../server/node/node-directory.ts'
+import { NODE_PORT_OPTION_NAMES } from '../../server/node/node-directory.ts'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
+import { untilHealthy } from '../support/node-checks.ts'
 import {
   addressOf,
   clientOf,
@@ -14,6 +15,7 @@ import {
   found,
   init,
   node,
+  passwordOf,
   REDUNDANT,
   Run,
   refused,
@@ -26,7 +28,7 @@ useNodes()
 
 const BIND_HOST = '127.0.2.1'
 
-/** Forwards free ports of `host` to other ports of `BIND_HOST`. A port in `silent` forwards nothing. */
+/** Forwards free ports of `host` to `BIND_HOST`. A port in the returned set `silent` forwards nothing. */
 async function forwardPorts(host: string, count: number) {
   const free = await findFreePorts(2 * count)
   const [advertised, bound] = [free.slice(0, count), free.slice(count)]
@@ -67,20 +69,19 @@ test('nodes behind forwarded ports form a cluster, and an error names the advert
 
   // Clients and commands work, and never see the bound address.
   await (await clientOf(['b'])).put('key', 'value')
-  const password = readTrimmedFile(directory('a').passwordFile('admin')) ?? ''
   const redis = new Redis(directory('b').state.ports['redis-port'], '127.0.1.2', {
     username: 'admin',
-    password,
+    password: passwordOf('admin'),
   })
   expect(await redis.set('other', 'value')).toBe('OK')
   redis.disconnect()
-  await expect.poll(async () => (await command('health', ['a'])).output).toContain('all is well')
+  await untilHealthy('a')
   expect(await command(`backup ${join(root, 'backup')}`, ['a'])).toMatchObject({ status: 0 })
   for (const words of ['health --json', 'status --json', 'coordinator list'])
     expect((await command(words, ['a'])).output).not.toContain(BIND_HOST)
 
-  // The head's forwarder goes silent. A client that comes in through another node names that address.
-  a.silent.add(a.advertised[0] ?? 0)
+  // The head's forwarder goes silent. The error of a client at another node names the head's address.
+  a.silent.add(directory('a').state.ports.port)
   expect((await command('put key value --timeout 5s', ['c'])).output).toContain(
     `n1 (advertised at ${addressOf('a')})`,
   )

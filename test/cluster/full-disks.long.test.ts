@@ -12,7 +12,7 @@ import { RedisWire } from '../support/redis-wire.ts'
 const LARGE_VALUE_BYTES = 1_000_000
 const TEST_OPTIONS = { timeout: 2 * STORY_TIMEOUT_MS }
 
-/** Starts three servers. Those in `sizes` get a small disk, and the coordinator shares that of n1. */
+/** Starts three servers. Those in `sizes` get a small disk, and the coordinator shares n1's disk. */
 async function startOnDisks(
   { skip, onTestFinished }: TestContext,
   sizes: Record<string, string>,
@@ -73,7 +73,7 @@ async function fillStore(
   const write = async () => {
     for (;;) {
       const key = `${prefix}/${Math.random()}`
-      const error = await client.put(key, value).then(() => null, errorOf)
+      const error = await client.put(key, value).then(() => null, asStoreError)
       if (error !== null) {
         expect(error, error.message).toMatchObject({ code: 'DISK_FULL', outcome: 'definite' })
         refused.push(key)
@@ -86,7 +86,7 @@ async function fillStore(
   return { stored, refused }
 }
 
-const errorOf = (error: unknown) => error as StoreError
+const asStoreError = (error: unknown) => error as StoreError
 const untilWritten = (client: Client, key: string) =>
   until(`${key} is written`, () =>
     client.put(key, new Uint8Array(LARGE_VALUE_BYTES)).then(
@@ -103,9 +103,7 @@ test.for(['craq', 'primary-backup'] as const)(
     const { cluster, client, directory, runCommand, expectNoEnospc } = await startOnDisks(
       context,
       SMALL_DISKS,
-      {
-        protocol,
-      },
+      { protocol },
     )
     const { stored, refused } = await fillStore(client, 'large', { writers: 40 })
     // Values of 1 MB must fill about half of a 90 MiB disk, or more, before writes are refused.
@@ -120,23 +118,23 @@ test.for(['craq', 'primary-backup'] as const)(
     // Redis clients get the error that a full Redis gives.
     const redis = await RedisWire.open(cluster.redisPort('n2'))
     const set = async () => redis.ask('set', `redis/${Math.random()}`, 'x'.repeat(LARGE_VALUE_BYTES))
-    await until('Redis is refused', async () => (await set()).startsWith('-OOM '))
+    await until('a SET is refused', async () => (await set()).startsWith('-OOM '))
     redis.close()
 
     // All processes restart on their full disks, and have all values.
     await cluster.kill()
     for (const each of cluster.processes) each.start()
     await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
-    const later = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
-    context.onTestFinished(() => later.close())
-    for (const key of stored) expect((await later.get(key))?.value.length).toBe(LARGE_VALUE_BYTES)
+    const newClient = await connect({ servers: cluster.clientServers, timeoutMs: 60_000 })
+    context.onTestFinished(() => newClient.close())
+    for (const key of stored) expect((await newClient.get(key))?.value.length).toBe(LARGE_VALUE_BYTES)
 
     // Deleting 20 values makes room for new ones.
-    for (const key of stored.slice(0, 20)) await later.delete(key)
-    // Each flush of the stores frees the pages of the deletes before it, so the room may return in parts.
+    for (const key of stored.slice(0, 20)) await newClient.delete(key)
+    // A store frees the pages of deleted values at its next flush, so the room may return in parts.
     let refilledCount = 0
     await until('the room of the deleted values is used again', async () => {
-      refilledCount += (await fillStore(later, 'again', { writers: 8 })).stored.length
+      refilledCount += (await fillStore(newClient, 'again', { writers: 8 })).stored.length
       return refilledCount > 12 // most of the 20 deleted values
     })
     expectNoEnospc()
@@ -167,7 +165,7 @@ test('keys expire on full disks, and make room', TEST_OPTIONS, async (context) =
 })
 
 test(
-  'a member with a small disk leaves without a failed write, and returns',
+  'a member with a small disk leaves without a failed write, and returns when its disk has grown',
   TEST_OPTIONS,
   async (context) => {
     const { cluster, client, diskOf, expectNoEnospc } = await startOnDisks(context, { n2: '48m' })
@@ -182,7 +180,6 @@ test(
     )
     expect(await membersOf(cluster)).toHaveLength(2)
 
-    // n2 returns when its disk has grown.
     execFileSync('mount', ['-o', 'remount,size=400m', diskOf('n2')])
     await cluster.untilWhole({ timeoutMs: STORY_TIMEOUT_MS })
     expectNoEnospc()
@@ -201,16 +198,16 @@ test(
     const { cluster, client, diskOf } = await startOnDisks(context, SMALL_DISKS)
     await client.put('before', 'kept')
     const fillerOf = (name: string) => join(diskOf(name), 'filler')
-    const fill = (name: string) =>
+    const fillDisk = (name: string) =>
       expect(() => writeFileSync(fillerOf(name), Buffer.alloc(100e6))).toThrow('ENOSPC')
-    for (const name of Object.keys(SMALL_DISKS)) fill(name)
+    for (const name of Object.keys(SMALL_DISKS)) fillDisk(name)
 
     // Even a delete needs room in the log, and so does a znode.
     const hasFailed = (name: string) => cluster.process(name).output.includes('ENOSPC')
     await until(
       'a server and the coordinator have failed',
       async () => {
-        await client.delete('k'.repeat(4000), { timeoutMs: 500 }).catch(errorOf)
+        await client.delete('k'.repeat(4000), { timeoutMs: 500 }).catch(() => {})
         tryToCreateLargeZnode(cluster.address('coordinator-1'))
         return hasFailed('coordinator-1') && Object.keys(SMALL_DISKS).some(hasFailed)
       },
@@ -223,7 +220,7 @@ test(
     cluster.process('coordinator-1').signal('SIGSTOP')
     rmSync(fillerOf(victim))
     await says('data server has stopped')
-    fill(victim)
+    fillDisk(victim)
     await says('the disk has filled again')
 
     // The other program frees all disks.

@@ -48,9 +48,9 @@ async function restartLeaderAndFollower(cluster: LocalCluster, load: ClusterLoad
     await expectCleanStop(child)
     await until('there is a leader', async () => (await cluster.leader()) !== null)
     await load.progress()
-    load.cut(`without ${child.name}`)
+    load.cut(`without ${name}`)
     child.start()
-    await until('it is back', async () => (await cluster.coordinatorStatus(child.name))?.leader != null)
+    await until(`${name} is back`, async () => (await cluster.coordinatorStatus(name))?.leader != null)
   }
   await cluster.untilWhole()
 }
@@ -69,7 +69,7 @@ function expectNoLeftoverFiles(cluster: LocalCluster): void {
 }
 
 test(
-  'SIGTERM ends each process with status 0 and leaves nothing behind; its data is there when it returns',
+  'SIGTERM ends each process with status 0, leaves no lock or temporary file, and loses no data',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ sessionTimeoutMs: 2000 }, async (testing) => {

@@ -9,15 +9,15 @@ import { type Coordinators, type LocatedClient, withCoordinators } from '../supp
 
 const CREATE_COUNT = 3000
 const ACKS_BEFORE_KILL = 200
-/** The requests from this index on are sent as soon as the session has moved to another member. */
+/** The requests from this index on are sent as soon as the session has moved to another coordinator. */
 const FIRST_AFTER_MOVE = 2000
 /** Long enough that no session expires because the machine is busy. */
 const SESSION_MS = 40_000
 const ATTEMPTS_MAX = 5
 
 /**
- * Pipelines many creates while a member dies. The applied creates must be in the order of the calls, with at
- * most one gap: the requests that were in flight when the member died.
+ * Pipelines many creates while a coordinator dies. The applied creates must be in the order of the calls,
+ * with at most one gap: the requests that were in flight when the coordinator died.
  *
  * @returns false if the client also lost another connection, as happens when a busy machine causes an
  *   election. Such a run checks everything but the number of gaps.
@@ -27,21 +27,21 @@ async function pipelineAcrossMove(
   first: string,
   folder: string,
 ): Promise<boolean> {
-  const { client, member } = await connectedTo(coordinators, first)
+  const { client, member: currentCoordinator } = await connectedTo(coordinators, first)
   await client.ensurePath(folder)
   const ephemeralPath = await client.create(`${folder}-here`, null, { ephemeral: true })
   const { sessionId } = client.session
 
   let acknowledged = 0
   let killing: Promise<void> | null = null
-  const losses: { isAfterKill: boolean }[] = []
+  const disconnects: { isAfterKill: boolean }[] = []
   const moved = new Promise<void>((resolve) => {
     client.onState((state) => {
-      if (state === 'disconnected') losses.push({ isAfterKill: killing !== null })
-      if (losses.length > 0 && state === 'connected') resolve()
+      if (state === 'disconnected') disconnects.push({ isAfterKill: killing !== null })
+      if (disconnects.length > 0 && state === 'connected') resolve()
     })
   })
-  // The member restarts only after the move. Otherwise a slow client might return to it.
+  // The coordinator restarts only after the move. Otherwise a slow client might return to it.
   const killAndRestart = async () => {
     const victim = coordinators.cluster.process(first)
     await victim.kill()
@@ -64,8 +64,8 @@ async function pipelineAcrossMove(
     }),
   )
   await killing
-  const movedTo = member()
-  const isUndisturbed = losses.length === 1 && losses.every(({ isAfterKill }) => isAfterKill)
+  const movedTo = currentCoordinator()
+  const isUndisturbed = disconnects.length === 1 && disconnects.every(({ isAfterKill }) => isAfterKill)
 
   const applied = await numbersInOrder(client, folder)
   expect(applied).toEqual([...applied].sort((a, b) => a - b))
@@ -114,7 +114,7 @@ const addressOf = ({ cluster }: Coordinators, name: string) => ({
   port: cluster.port(name),
 })
 
-/** All tests share one ensemble. Each uses its own znodes, and leaves all members running. */
+/** All tests share one ensemble. Each uses its own znodes, and leaves all coordinators running. */
 const test = baseTest.extend<{ coordinators: Coordinators }>({
   // biome-ignore lint/correctness/noEmptyPattern: Vitest reads a fixture's dependencies from this pattern.
   coordinators: [({}, use) => withCoordinators(use), { scope: 'file' }],
@@ -133,9 +133,8 @@ test.for(['follower', 'leader'] as const)(
   },
 )
 
-test('a member that has fallen behind serves no stale data to a moved session, or after a sync', ({
-  coordinators,
-}) => repeatAfterElection(coordinators, checkFreshAfterLag))
+test('a lagging coordinator serves no stale data to a moved session, or after a sync', ({ coordinators }) =>
+  repeatAfterElection(coordinators, checkFreshAfterLag))
 
 test('a watch event arrives before any reply that shows the change', ({ coordinators }) =>
   repeatAfterElection(coordinators, checkEventBeforeData))
@@ -163,7 +162,6 @@ async function repeatAfterElection(
   }
 }
 
-/** A watch event arrives before any reply that reflects the change. */
 async function checkEventBeforeData(coordinators: Coordinators, path: string): Promise<void> {
   const { client: open, follower, leader } = coordinators
   const writer = open({ first: await leader(), sessionTimeoutMs: SESSION_MS }).client
@@ -191,18 +189,17 @@ async function checkEventBeforeData(coordinators: Coordinators, path: string): P
         'data' in arrival.response &&
         textOf(arrival.response.data) === String(n),
     )
-    expect(eventIndex, 'no event').toBeGreaterThanOrEqual(0)
-    expect(eventIndex, 'the new data came before the event').toBeLessThan(newDataIndex)
+    expect(eventIndex, 'an event has arrived').toBeGreaterThanOrEqual(0)
+    expect(eventIndex, 'the event comes before the new data').toBeLessThan(newDataIndex)
   }
   await reader.close()
 }
 
-/** An expired session is refused, both on its old connection and on a new one. */
 async function checkExpiredIsRefused(coordinators: Coordinators, path: string): Promise<void> {
   const { client: open, follower, leader } = coordinators
   const writer = open({ first: await leader(), sessionTimeoutMs: SESSION_MS }).client
   await writer.create(path, 'in time')
-  // The session gets its short timeout only after it has created its znode, so that it cannot expire before.
+  // The session gets its short timeout only after it has created its znode, so that it cannot expire early.
   const owner = await RawClient.connect(addressOf(coordinators, await follower()))
   expect((await owner.create(`${path}/silent`, '', CREATE_FLAGS.ephemeral)).err).toBe(0)
   const { session } = owner
@@ -222,8 +219,8 @@ async function checkExpiredIsRefused(coordinators: Coordinators, path: string): 
 }
 
 /**
- * A paused member falls behind. Until it has caught up, it must not answer a session that has seen a newer
- * state. `sync` brings it up to date.
+ * A paused coordinator falls behind. Until it has caught up, it must not answer a session that has seen a
+ * newer state. `sync` brings it up to date.
  */
 async function checkFreshAfterLag(coordinators: Coordinators, path: string): Promise<void> {
   const { cluster, client: open, follower, leader } = coordinators
@@ -247,16 +244,16 @@ async function checkFreshAfterLag(coordinators: Coordinators, path: string): Pro
   }
 
   let moved = null as RawClient | null
-  await until('the lagging member accepts the session', async () => {
+  await until('the lagging coordinator accepts the session', async () => {
     moved = await RawClient.connect(addressOf(coordinators, lagging), {
       session: mover.session,
       lastZxid: mover.lastZxid,
     }).catch(() => null)
     return moved !== null
   })
-  expect(await moved?.get(path), 'a session moved to a member that is behind it').toBe('new')
+  expect(await moved?.get(path), 'the read of the moved session').toBe('new')
   const [synced, fresh] = await answers
   expect(synced.err).toBe(0)
-  expect(fresh, 'stale after a sync').toBe('new')
+  expect(fresh, 'the read after the sync').toBe('new')
   await Promise.all([laggingClient.close(), moved?.close()])
 }

@@ -8,31 +8,31 @@ import { STORY_TIMEOUT_MS, until, withCluster } from '../support/cluster.ts'
 const KEYS = Array.from({ length: 100 }, (_, i) => `key-${i}`)
 const contentOf = (key: string) => key.padEnd(10_000, '.')
 
-/** Starts three loops that increment one counter. `sums` has the result of each acknowledged increment. */
+/** Starts three loops that increment one counter. `results` has the acknowledged values. */
 function startIncrements(client: Client) {
-  const sums: number[] = []
+  const results: number[] = []
   let indefiniteCount = 0
   let isOver = false
   const keepIncrementing = async () => {
     while (!isOver) {
       try {
-        sums.push(await client.increment('counter'))
+        results.push(await client.increment('counter'))
       } catch (error) {
         if (!(error instanceof StoreError)) throw error
         if (error.outcome === 'indefinite') indefiniteCount++
       }
     }
   }
-  const untilCounted = (when: string) => {
-    const before = sums.length
-    return until(`increments succeed ${when}`, () => sums.length > before + 20)
+  const untilProgress = (when: string) => {
+    const before = results.length
+    return until(`increments succeed ${when}`, () => results.length > before + 20)
   }
   const loops = Promise.all([keepIncrementing(), keepIncrementing(), keepIncrementing()])
   const stop = async () => {
     isOver = true
     await loops
   }
-  return { sums, indefiniteCount: () => indefiniteCount, untilCounted, stop }
+  return { results, indefiniteCount: () => indefiniteCount, untilProgress, stop }
 }
 
 test(
@@ -52,9 +52,9 @@ test(
         try {
           // Each member is killed in turn, and rejoins by copying the data. The first also loses its disk.
           for (const name of names) {
-            await load.untilCounted('with all members')
+            await load.untilProgress('with all members')
             await cluster.process(name).kill()
-            await load.untilCounted(`without ${name}`)
+            await load.untilProgress(`without ${name}`)
             if (name === names[0]) await cluster.wipe(name)
             cluster.process(name).start()
             await cluster.untilWhole()
@@ -63,18 +63,18 @@ test(
           // All members are killed at once.
           await Promise.all(names.map((name) => cluster.process(name).kill()))
           for (const name of names) cluster.process(name).start()
-          await load.untilCounted('after the kill of all members')
+          await load.untilProgress('after the kill of all members')
         } finally {
           await load.stop()
         }
         await cluster.untilWhole()
 
         // Each acknowledged increment counts once. One with an indefinite outcome may or may not count.
-        const { sums } = load
-        expect(new Set(sums).size).toBe(sums.length)
+        const { results } = load
+        expect(new Set(results).size).toBe(results.length)
         const total = Number(await textOf('counter'))
-        expect(total).toBeGreaterThanOrEqual(sums.length)
-        expect(total).toBeLessThanOrEqual(sums.length + load.indefiniteCount())
+        expect(total).toBeGreaterThanOrEqual(results.length)
+        expect(total).toBeLessThanOrEqual(results.length + load.indefiniteCount())
 
         // Every member has all keys, and the counter.
         for (const key of KEYS) expect(await textOf(key)).toBe(contentOf(key))

@@ -50,22 +50,22 @@ function follow(node: LocalNode, script: string): Promise<unknown> {
 const events = () => readFileSync(join(cwd, 'events'), 'utf8')
 
 // The tests share one cluster. This one comes first, because the page's examples expect an empty store.
-test('each line prints what its comment says, apart from the versions', async () => {
+test('each curl line of the page prints what its comment says, apart from the versions', async () => {
   const examples = examplesOf(PAGE).filter(
     ({ section, language }) => language === 'sh' && section !== '' && section !== 'Changes',
   )
   const script = examples.map(({ code }) => code).join('')
   const promised = Array.from(script.matchAll(/ # (.*)$/gm), ([, line]) => line)
-  expect(promised.length).toBeGreaterThan(10)
+  expect(promised.length, 'the comments were found').toBeGreaterThan(10)
   // Removes the versions in JSON, the versions in ETags, and the line breaks.
   const withoutVersions = (text: string) => text.replace(/"version":\d+|[0-9a-f]{8}-\d+|\n/g, '')
   expect(withoutVersions(await run(cluster.node('n2'), script))).toBe(withoutVersions(promised.join('')))
 })
 
-test('each request has its own login, and a stream ends with its grant', async () => {
+test('each request needs a login, a grant and TLS, and a stream ends when its user is removed', async () => {
   writeFileSync(join(cwd, 'ann.password'), 'a long password for ann', { mode: 0o600 })
-  const password = ['--password-file', join(cwd, 'ann.password')]
-  await cluster.command('user', 'add', 'ann', 'read:user:', ...password)
+  const passwordFlags = ['--password-file', join(cwd, 'ann.password')]
+  await cluster.command('user', 'add', 'ann', 'read:user:', ...passwordFlags)
   const node = cluster.node('n3')
   await run(node, 'curl -s -X PUT -d Ada $STORE/kv/user:1')
   // `${STORE#*@}` is the address without its login.
@@ -118,7 +118,7 @@ test('a stream resumes at another node after the death of the head, and after a 
     }
   }
 
-  // The head dies beside the writes, which ends the stream.
+  // The head dies during the writes, which ends the stream.
   await write(8)
   await Promise.all([write(16), head.kill(), ended])
   expect(await run(tail, 'curl -s $STORE/kv/greeting7')).toBe(acknowledged.at(-1))

@@ -38,11 +38,11 @@ async function replaceOnlyServer({ cluster, connect }: TestCluster): Promise<voi
   expect((await client.get('k'))?.text()).toBe('before')
 }
 
-test('over TCP, an idle client follows when its only server is replaced', { timeout: STORY_TIMEOUT_MS }, () =>
+test('over TCP, an idle client finds the replacement of its only server', { timeout: STORY_TIMEOUT_MS }, () =>
   withCluster(OPTIONS, replaceOnlyServer),
 )
 
-test('over NATS, an idle client follows when its only server is replaced', {
+test('over NATS, an idle client finds the replacement of its only server', {
   timeout: STORY_TIMEOUT_MS,
 }, async () => {
   const nats = await startNatsServer()
@@ -63,8 +63,8 @@ test('the connection of an idle client does not keep a program from exiting', {
       const { connect } = await import(process.argv[1])
       await connect(process.argv[2])
       setTimeout(() => console.log('done'), 2000)`
-  const client = join(dirname(builtEntry()), '..', 'client', 'index.js')
-  const args = ['--input-type=module', '--eval', program, client, store.url]
+  const clientModule = join(dirname(builtEntry()), '..', 'client', 'index.js')
+  const args = ['--input-type=module', '--eval', program, clientModule, store.url]
   const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 })
   expect(stdout).toBe('done\n')
 })

@@ -18,17 +18,17 @@ test('a watch from beyond the log of an idle replica ends with POSITION_LOST, al
     const client = await connect()
     const first = await client.put('first', 'value')
     if (!first.applied) throw new Error('the first write was refused')
-    // The watch begins three entries beyond the log. No write follows at first, and then enough to pass it.
+    // The watch begins three entries beyond the log. In the second round, writes pass that position.
     const entriesBeyondLog = 3
     for (const writeCount of [0, entriesBeyondLog + 1]) {
       await untilIdle(cluster)
-      // The paused coordinator gives no lease, and the log grows past the position meanwhile.
+      // A paused coordinator gives no lease, so the watch is still waiting while the log grows.
       if (writeCount > 0) cluster.process('coordinator-1').signal('SIGSTOP')
       const outcome = client
         .watch('', { fromSeq: first.version + entriesBeyondLog })
         .next()
         .catch((error: unknown) => error)
-      // The watch must arrive first. These reads follow it over the connections to all three replicas.
+      // The watch must arrive before the writes. These reads follow it on the connection to each replica.
       for (const readPolicy of ['head', 'spread', 'spread', 'spread', 'tail'] as const)
         await client.get('first', { consistency: 'eventual', readPolicy })
       await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`k${i}`, 'value')))
@@ -43,7 +43,7 @@ test.each(['craq', 'hermes', 'primary-backup-local'] as const)(
       const client = await connect()
       await client.put('key', 'value')
       await untilIdle(cluster)
-      await until('a reader has caused a lease', async () => {
+      await until('a read has made a server get a lease', async () => {
         expect((await client.get('key'))?.text()).toBe('value')
         return (await cluster.serverStatuses()).some((status) => (status?.leaseMs ?? 0) > 0)
       })

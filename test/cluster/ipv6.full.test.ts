@@ -21,7 +21,7 @@ test('coordinators, servers, clients and commands work on [::1]', async () => {
     servers: 2,
     replication: 2,
     redis: 'cluster',
-    site: () => ({ host: '::1', launcher: [] }),
+    hostOf: () => ({ host: '::1', launcher: [] }),
   })
   const zk = coordinator({ servers: cluster.coordinatorAddresses })
   const client = await connect({ servers: cluster.clientServers })
@@ -31,11 +31,12 @@ test('coordinators, servers, clients and commands work on [::1]', async () => {
     expect(config).toMatch(/^server\.1=\[::1\]:\d+:\d+:participant;\[::1\]:\d+\n/)
     await client.put('k', 'v')
     expect((await client.get('k'))?.text()).toBe('v')
-    const named = ['--coordinator', cluster.coordinatorAddresses.join(',')]
-    const members = await catenary(['coordinator', 'list', ...named])
+    const coordinatorFlags = ['--coordinator', cluster.coordinatorAddresses.join(',')]
+    const members = await catenary(['coordinator', 'list', ...coordinatorFlags])
     expect(members.stdout.match(/\[::1\]:\d+ │ (leader|follower)/g), members.stdout).toHaveLength(3)
-    const servers = await catenary(['status', ...named, '--servers', cluster.clientServers.join(',')])
-    expect(servers.status, servers.stdout + servers.stderr).toBe(0)
+    const serverFlags = ['--servers', cluster.clientServers.join(',')]
+    const { status, stdout, stderr } = await catenary(['status', ...coordinatorFlags, ...serverFlags])
+    expect(status, stdout + stderr).toBe(0)
   } finally {
     await client.close()
     await zk.close()

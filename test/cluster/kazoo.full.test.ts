@@ -1,3 +1,4 @@
+/** Runs scripts of kazoo, the ZooKeeper client for Python, against our coordinators. */
 import { spawn } from 'node:child_process'
 import { join } from 'node:path'
 import { pino } from 'pino'
@@ -9,10 +10,10 @@ import { withCoordinators } from '../support/coordinators.ts'
 
 /** Debian's module belongs to Debian's interpreter, which need not be the first in PATH. */
 const PYTHON = '/usr/bin/python3'
-const ADVICE = 'python3-kazoo is not installed; run scripts/install-test-servers.sh'
+const KAZOO_MISSING = 'python3-kazoo is not installed; run scripts/install-test-servers.sh'
 const scriptAt = (name: string) => join(import.meta.dirname, name)
 
-function run(args: readonly string[]): Promise<{ code: number | null; output: string }> {
+function runPython(args: readonly string[]): Promise<{ code: number | null; output: string }> {
   return new Promise((resolve, reject) => {
     const child = spawn(PYTHON, args, { stdio: ['ignore', 'pipe', 'pipe'] })
     let output = ''
@@ -21,15 +22,19 @@ function run(args: readonly string[]): Promise<{ code: number | null; output: st
         output += chunk.toString()
       })
     }
-    child.once('error', (error) => reject(new Error(ADVICE, { cause: error })))
+    child.once('error', (error) => reject(new Error(KAZOO_MISSING, { cause: error })))
     child.once('close', (code) => resolve({ code, output }))
   })
 }
 
+async function requireKazoo(): Promise<void> {
+  if ((await runPython(['-c', 'import kazoo'])).code !== 0) throw new Error(KAZOO_MISSING)
+}
+
 test('ephemerals, sequential znodes, watches and recipes work with kazoo, a third-party ZooKeeper client', async () => {
-  if ((await run(['-c', 'import kazoo'])).code !== 0) throw new Error(ADVICE)
+  await requireKazoo()
   await withCoordinators(async ({ addresses }) => {
-    const { code, output } = await run([scriptAt('kazoo-smoke.py'), addresses.join(',')])
+    const { code, output } = await runPython([scriptAt('kazoo-smoke.py'), addresses.join(',')])
     console.log(output)
     expect(code, output).toBe(0)
     expect(output).toContain('all is well')
@@ -37,16 +42,16 @@ test('ephemerals, sequential znodes, watches and recipes work with kazoo, a thir
 })
 
 test('kazoo over TLS does not hang on a packet that has already arrived', async () => {
-  if ((await run(['-c', 'import kazoo'])).code !== 0) throw new Error(ADVICE)
+  await requireKazoo()
   const authority = new CertificateAuthority()
   const files = { ...authority.sign('/CN=coordinator'), ca: authority.cert, mutual: false }
   const tls = new ProcessTlsCertificates(files, pino({ level: 'silent' }))
   const ensemble = await Ensemble.prepare(1, { tls })
   try {
     await ensemble.up(1)
-    await eventually('it leads', () => ensemble.at(1).status().role === 'leader')
+    await eventually('the coordinator leads', () => ensemble.at(1).status().role === 'leader')
     const { host, port } = ensemble.addressOf(1)
-    const { code, output } = await run([scriptAt('kazoo-tls.py'), `${host}:${port}`, authority.cert])
+    const { code, output } = await runPython([scriptAt('kazoo-tls.py'), `${host}:${port}`, authority.cert])
     expect(code, output).toBe(0)
     expect(output).toContain('all is well')
   } finally {

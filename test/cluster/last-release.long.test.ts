@@ -35,7 +35,7 @@ const NO_SHELL_SETUP = ':'
 const OLD_VERSIONS = { protocol: 10, format: 7 }
 const NEW_VERSIONS = { protocol: 11, format: 8 }
 const FILES_WITH_FORMAT = ['node.json', 'server/identity.json', 'coordinator/identity.json']
-const REMINDER = 'catenary upgrade finish'
+const FINISH_COMMAND = 'catenary upgrade finish'
 
 /** Returns the format numbers in the files of a node. */
 const formatsOf = (name: string): number[] =>
@@ -75,7 +75,7 @@ async function startOldCluster() {
   await start('b', oldProgram, { join: joinTokenIn(founding.output) }).says('is ready')
   await start('c', oldProgram, { join: joinTokenIn(founding.output) }).says(REDUNDANT)
 
-  // One application has the client of 0.4.0, and the other that of this build.
+  // One application has the client of 0.4.0, and the other has the client of this build.
   const library: { connect: typeof connect } = createRequire(oldProgram)(
     join(release, 'dist/client/index.cjs'),
   )
@@ -116,16 +116,19 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
 
   try {
     // The upgrade cannot be finished while a node runs 0.4.0.
-    expect(await health()).not.toContain(REMINDER)
+    expect(await health()).not.toContain(FINISH_COMMAND)
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('Upgrade its nodes') })
     await restartWith(['a', 'b'], PROGRAM)
-    expect(await health()).toContain(`Upgrade n3, coordinator n3. Then, run \`${REMINDER}\``)
+    expect(await health()).toContain(`Upgrade n3, coordinator n3. Then, run \`${FINISH_COMMAND}\``)
     expect(await finish()).toMatchObject({ status: 1, output: expect.stringContaining('still runs at n3') })
     await restartWith(['c'], PROGRAM)
     await expect.poll(health).toMatch(/proved itself, run `catenary upgrade finish`.*\nall is well/s)
 
-    // What this build writes meanwhile must suit 0.4.0, too.
-    expect(await rotatePassword()).toMatchObject({ status: 1, output: expect.stringContaining(REMINDER) })
+    // Until then, this build writes nothing that 0.4.0 cannot read. That rules out a second password.
+    expect(await rotatePassword()).toMatchObject({
+      status: 1,
+      output: expect.stringContaining(FINISH_COMMAND),
+    })
     const backup = join(root, 'all.backup')
     for (const words of ['settings --plain-redis off', 'scrub', 'compact', `backup ${backup}`])
       expect(await command(words, NAMES), words).toMatchObject({ status: 0 })
@@ -145,7 +148,7 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('is finished') })
     await expect.poll(() => NAMES.flatMap(formatsOf)).toEqual(inAllFiles(NEW_VERSIONS.format))
     await expect.poll(versionOfChain).toBe(NEW_VERSIONS.protocol)
-    expect(await health()).not.toContain(REMINDER)
+    expect(await health()).not.toContain(FINISH_COMMAND)
     expect(await finish()).toMatchObject({ status: 0, output: expect.stringContaining('nothing to finish') })
     expect(await rotatePassword()).toMatchObject({ status: 0 })
 
@@ -161,7 +164,7 @@ test('every node can go back to 0.4.0 until the upgrade is finished, and none af
   }
 
   // The clients have worked all along, and each increment was applied once.
-  expect(count).toBeGreaterThan(100)
+  expect(count, 'the clients have made progress').toBeGreaterThan(100)
   expect((await newClient.get('count'))?.text()).toBe(`${count}`)
   // A view's keys omit its prefix, so the key "count" is the empty string here.
   for (const mirror of mirrors) expect(await mirror.get('')).toBe(count)
@@ -223,7 +226,7 @@ test('a chain of 0.4.0 and this build works in every order of its members', asyn
 
   try {
     // N is a node of the new build, and O is one of the old release. An order lists the head first.
-    // The head restarts and becomes the tail. In this sequence, each pattern of three releases occurs once.
+    // In each step the head restarts with the `next` release, and becomes the tail. Each order occurs once.
     for (const next of 'NONNNOOO') {
       const [head = ''] = await members()
       if (next === 'N') upgraded.add(head)

@@ -10,7 +10,7 @@ const refusalOf = (operation: string) => ({
 })
 
 test(
-  'without a leader, a cluster refuses what it cannot do, and Redis clients keep their order at any server',
+  'ABD refuses unsupported operations, and every server keeps the order of a Redis pipeline',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(

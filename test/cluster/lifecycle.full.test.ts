@@ -1,5 +1,5 @@
 /**
- * Takes three nodes with all their defaults from the last release to the restore of a backup, beside a writer.
+ * Takes three default nodes through an upgrade, failures, a backup and a restore, while a client writes.
  *
  * On a busy machine, the default timeouts may drop a healthy member at any moment. So each step waits for a
  * condition, and repeats requests that may be refused meanwhile. A wrong answer is never given a second try.
@@ -33,7 +33,7 @@ const GREETINGS = { 'greeting:redis': 'hello from Redis', 'greeting:http': 'hell
 const HASH = { name: 'Ada', born: '1815' }
 
 // The first run on a machine also builds the last release.
-test('nodes keep every write from an upgrade to a restore', { timeout: 2 * STORY_TIMEOUT_MS }, async () => {
+test('no write is lost in an upgrade, faults or a restore', { timeout: 2 * STORY_TIMEOUT_MS }, async () => {
   const cluster = await foundCluster(join(buildOfCommit(LAST_RELEASE_COMMIT), 'dist/cli/main.js'))
   const client = await openClient(cluster)
   await Promise.all(Object.entries(OLD_KEYS).map(([key, value]) => client.put(key, value)))
@@ -212,7 +212,7 @@ async function foundCluster(entry: string): Promise<LocalNodes> {
   onTestFinished(async ({ task }) => {
     ended.abort()
     await founded.kill()
-    if (task.result?.state === 'fail') console.error(`kept for a look: ${directory}`)
+    if (task.result?.state === 'fail') console.error(`the test's files are kept in ${directory}`)
     else rmSync(directory, { recursive: true, force: true, maxRetries: 5 })
   })
   await founded.untilWhole()
@@ -257,10 +257,7 @@ function callRedis<Reply>(cluster: LocalNodes, send: (redis: Redis) => Promise<R
   })
 }
 
-/**
- * Reads a key, or writes the value `put`.
- * Returns the body of the first response that is not a server error.
- */
+/** Reads a key, or writes the value `put`. Returns the first body that has a status below 500. */
 function callHttp(
   cluster: LocalNodes,
   node: LocalNode,

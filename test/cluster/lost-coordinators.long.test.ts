@@ -9,6 +9,8 @@ import { STORY_TIMEOUT_MS, type TestCluster, until, withCluster } from '../suppo
 import { ClusterLoad } from '../support/cluster-load.ts'
 
 const CLUSTER_OPTIONS = { sessionTimeoutMs: 1000 } as const
+const INCOMPLETE_BACKUP_STATUS = 3
+const ARBITRARY_UID = 4242
 
 /** Counts the servers that are in contact with the coordinators. */
 async function countServersInContact(cluster: LocalCluster): Promise<number> {
@@ -50,14 +52,14 @@ const filesIn = (directory: string) => [
   ...readdirSync(directory, { recursive: true }).map((name) => join(directory, String(name))),
 ]
 
-function changeOwner(account: number, directory: string): void {
-  for (const path of filesIn(directory)) chownSync(path, account, account)
+function changeOwner(uid: number, directory: string): void {
+  for (const path of filesIn(directory)) chownSync(path, uid, uid)
 }
 
 /** Simulates the loss of all coordinators' disks, and starts empty coordinators at the same addresses. */
 async function loseCoordinators(cluster: LocalCluster): Promise<void> {
   await Promise.all(cluster.coordinators.map(({ name }) => cluster.wipe(name)))
-  for (const process of cluster.coordinators) process.start()
+  for (const child of cluster.coordinators) child.start()
 }
 
 async function createApplicationZnodes(testing: TestCluster): Promise<void> {
@@ -80,11 +82,11 @@ async function expectApplicationZnodes(testing: TestCluster): Promise<void> {
 }
 
 async function expectIncompleteBackup(cluster: LocalCluster): Promise<void> {
-  const lost = join(cluster.options.directory, 'lost.backup')
-  const taken = await catenary(['backup', 'take', lost, '--servers', cluster.clientServers.join(',')])
-  // Status 3 means that the backup is incomplete: it lacks the coordinators' tree.
-  expect(taken, taken.stderr).toMatchObject({ status: 3 })
-  expect(await catenary(['backup', 'verify', lost])).toMatchObject({ status: 3 })
+  const file = join(cluster.options.directory, 'lost.backup')
+  const taken = await catenary(['backup', 'take', file, '--servers', cluster.clientServers.join(',')])
+  // The backup is incomplete, because it lacks the coordinators' tree.
+  expect(taken, taken.stderr).toMatchObject({ status: INCOMPLETE_BACKUP_STATUS })
+  expect(await catenary(['backup', 'verify', file])).toMatchObject({ status: INCOMPLETE_BACKUP_STATUS })
 }
 
 /** Restarts the servers with empty coordinators. The recovery must refuse until every member answers. */
@@ -92,7 +94,7 @@ async function recoverAfterFullStop(testing: TestCluster): Promise<void> {
   const { cluster } = testing
   await cluster.stop()
   await loseCoordinators(cluster)
-  const [missing, ...others] = cluster.servers
+  const [n1, ...others] = cluster.servers
   for (const server of others) server.start()
   await until('n3 answers', async () => (await cluster.serverStatus('n3')) !== null)
   const status = await catenary(['status', '--servers', cluster.clientServers.join(',')])
@@ -103,10 +105,10 @@ async function recoverAfterFullStop(testing: TestCluster): Promise<void> {
   expect(withoutN1.status).toBe(1)
   expect(withoutN1.stderr).toContain('n1, a member in epoch')
 
-  missing?.start()
+  n1?.start()
   await until('n1 answers', async () => (await cluster.serverStatus('n1')) !== null)
-  const second = await recover(testing)
-  expect(second, second.stderr).toMatchObject({ status: 0 })
+  const withN1 = await recover(testing)
+  expect(withN1, withN1.stderr).toMatchObject({ status: 0 })
 }
 
 test(
@@ -120,12 +122,12 @@ test(
       await load.progress()
       const epochBefore = await epochOf(cluster)
       await createApplicationZnodes(testing)
-      const coordinators = ['--coordinator', cluster.coordinatorAddresses.join(',')]
+      const coordinatorFlags = ['--coordinator', cluster.coordinatorAddresses.join(',')]
       const file = join(cluster.options.directory, 'monday.backup')
-      expect(await catenary(['backup', 'take', file, ...coordinators])).toMatchObject({ status: 0 })
+      expect(await catenary(['backup', 'take', file, ...coordinatorFlags])).toMatchObject({ status: 0 })
 
       // All coordinators die.
-      await Promise.all(cluster.coordinators.map((process) => process.kill()))
+      await Promise.all(cluster.coordinators.map((child) => child.kill()))
       await untilNoServerInContact(cluster)
       await expectIncompleteBackup(cluster)
 
@@ -134,7 +136,7 @@ test(
       const first = await recover(testing)
       expect(first, first.stderr).toMatchObject({ status: 0 })
       expect(await clusterId(testing)).toBe(id)
-      await until('the epochs go on', async () => (await epochOf(cluster)) > epochBefore)
+      await until('the chain has a higher epoch', async () => (await epochOf(cluster)) > epochBefore)
       await cluster.untilWhole()
       await load.progress()
 
@@ -145,7 +147,7 @@ test(
       await load.verify()
 
       // The servers do not have the znodes of applications, so those come from the backup.
-      const restored = await catenary(['restore', file, '--tree', ...coordinators])
+      const restored = await catenary(['restore', file, '--tree', ...coordinatorFlags])
       expect(restored, restored.stderr).toMatchObject({ status: 0 })
       await expectApplicationZnodes(testing)
 
@@ -156,7 +158,7 @@ test(
 )
 
 function listCoordinators(cluster: LocalCluster) {
-  // The time limit is beyond that of the test, so the command must not wait for a majority.
+  // This timeout is longer than the test's, so the test fails if the command waits for a majority.
   const flags = ['--coordinator', cluster.coordinatorAddresses.join(','), '--timeout', '1h']
   return catenary(['coordinator', 'list', '--json', ...flags])
 }
@@ -182,15 +184,15 @@ async function expectLostMajorityIsReported(cluster: LocalCluster): Promise<void
 /** Recovers a stopped coordinator, and checks that its files keep their owner. */
 async function forceNewClusterAsOperator(cluster: LocalCluster, name: string): Promise<void> {
   const directory = cluster.dataDirectory(name)
-  const own = process.getuid?.() ?? 0
+  const ownUid = process.getuid?.() ?? 0
   // Coordinators run under their own Unix account, and operators run as root.
-  const account = own === 0 ? 4242 : own
+  const coordinatorUid = ownUid === 0 ? ARBITRARY_UID : ownUid
   chmodSync(cluster.options.directory, 0o711)
-  changeOwner(account, directory)
+  changeOwner(coordinatorUid, directory)
   const forced = await forceNewCluster(cluster, name)
   expect(forced, forced.stderr).toMatchObject({ status: 0 })
-  expect(filesIn(directory).filter((path) => statSync(path).uid !== account)).toEqual([])
-  changeOwner(own, directory)
+  expect(filesIn(directory).filter((path) => statSync(path).uid !== coordinatorUid)).toEqual([])
+  changeOwner(ownUid, directory)
 }
 
 test(
@@ -208,7 +210,7 @@ test(
       await load.progress()
 
       // Two coordinators die. The survivor cannot be recovered while it runs.
-      await Promise.all(lost.map((process) => process.kill()))
+      await Promise.all(lost.map((child) => child.kill()))
       const whileRunning = await forceNewCluster(cluster, survivor.name)
       expect(whileRunning.status).toBe(1)
       expect(whileRunning.stderr).toContain('in use')
@@ -221,16 +223,16 @@ test(
       await untilAllServersInContact(cluster)
       await cluster.untilWhole()
 
-      // The coordinators that were considered lost start again, and elect their own leader. The data servers
-      // can reach only them for as long as no other coordinator answers.
-      for (const process of lost) process.start()
+      // The coordinators that were considered lost start again, and elect their own leader. The survivor is
+      // killed, so the data servers reach only these two, and must ignore them.
+      for (const child of lost) child.start()
       await until('the lost ones have a leader', async () => {
-        const statuses = await Promise.all(lost.map((process) => cluster.coordinatorStatus(process.name)))
+        const statuses = await Promise.all(lost.map(({ name }) => cluster.coordinatorStatus(name)))
         return statuses.some((status) => status?.role === 'leader')
       })
       const epoch = await epochOf(cluster)
       await survivor.kill()
-      await until('a server has met them', () =>
+      await until('a server has refused the old ensemble', () =>
         cluster.servers.some(({ output }) => output.includes('was replaced when an operator recovered')),
       )
       await load.progress()

@@ -1,3 +1,4 @@
+/** All servers of a chain die, and the first to return has an outdated copy of its directory. */
 import { cpSync, rmSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { catenary } from '../cli/run-catenary.ts'
@@ -11,12 +12,11 @@ test(
   () =>
     withCluster({ coordinators: 1, sessionTimeoutMs: 3000 }, async ({ cluster, connect }) => {
       const coordinatorFlags = ['--coordinator', cluster.coordinatorAddresses.join(',')]
-      // Waits until the output of `catenary health` matches.
-      const untilHealthSays = (what: RegExp) =>
-        until(`health says ${what}`, async () => {
+      const untilHealthSays = (pattern: RegExp) =>
+        until(`health says ${pattern}`, async () => {
           const servers = ['--servers', cluster.clientServers.join(',')]
           const { stdout, stderr } = await catenary(['health', ...servers, ...coordinatorFlags])
-          return what.test(stdout + stderr)
+          return pattern.test(stdout + stderr)
         })
 
       // Take a copy of n2's directory that lacks `KEYS`.

@@ -18,12 +18,12 @@ const SESSION_TIMEOUT_MS = 4000
 const KEY_COUNT = 10_000
 const PUT_BATCH = 2000
 const GET_BATCH = 500
-const keys = Array.from({ length: KEY_COUNT }, (_, n) => `many/${n}`)
+const KEYS = Array.from({ length: KEY_COUNT }, (_, n) => `many/${n}`)
 const valueOfKey = (key: string) => `${key} `.repeat(12)
 
 async function putAllKeys(client: Client): Promise<void> {
   for (let from = 0; from < KEY_COUNT; from += PUT_BATCH) {
-    await Promise.all(keys.slice(from, from + PUT_BATCH).map((key) => client.put(key, valueOfKey(key))))
+    await Promise.all(KEYS.slice(from, from + PUT_BATCH).map((key) => client.put(key, valueOfKey(key))))
   }
 }
 
@@ -31,7 +31,7 @@ async function putAllKeys(client: Client): Promise<void> {
 async function expectAllKeysAt(testing: TestCluster, server: string): Promise<void> {
   const direct = await DirectServer.open(testing.cluster, server)
   for (let from = 0; from < KEY_COUNT; from += GET_BATCH) {
-    const page = keys.slice(from, from + GET_BATCH)
+    const page = KEYS.slice(from, from + GET_BATCH)
     const read = await direct.get(page)
     if (!read.ok) throw new Error(`${server} does not answer: ${read.code}`)
     const mismatchedKeys = page.filter((key, i) => read.values[i]?.text !== valueOfKey(key))
@@ -67,7 +67,8 @@ test(
       // The head is drained, and the restarted server replaces it.
       const coordinator = testing.coordinator()
       cluster.process(victim).start() // it is now the spare
-      await until('it can be drained', async () => (await coordinator.exists('/catenary/drain')) !== null)
+      const hasDrainFolder = async () => (await coordinator.exists('/catenary/drain')) !== null
+      await until('the folder for drain orders exists', hasDrainFolder)
       const drained = await memberAt(cluster, 'head')
       const drainedAt = performance.now()
       await coordinator.create(`/catenary/drain/${drained}`, null)
@@ -96,7 +97,7 @@ const CHAINS = ['c0', 'c1', 'c2', 'c3']
 /** Each account is a hash tag, so all its keys are in one chain. */
 const ACCOUNTS = Array.from({ length: 40 }, (_, n) => `{account ${n}}`)
 
-/** Checks that the heads and the tails are on different servers. Returns the head of each chain. */
+/** Checks that the heads are spread over the servers, and the tails too. Returns the head of each chain. */
 async function checkRolesAreSpread({ cluster }: TestCluster) {
   const heads = await Promise.all(CHAINS.map(async (chain) => (await membersOf(cluster, chain))[0]))
   const tails = await Promise.all(CHAINS.map(async (chain) => (await membersOf(cluster, chain)).at(-1)))
@@ -107,7 +108,7 @@ async function checkRolesAreSpread({ cluster }: TestCluster) {
   return heads
 }
 
-/** Moves 10 of 100 from key `a` to key `b` of each account, in one transaction per account. */
+/** Puts 100 into key `a` of each account, and then moves 10 to key `b` in one transaction. */
 async function checkTransfers(client: Client): Promise<void> {
   await Promise.all(ACCOUNTS.map((account) => client.put(`${account}.a`, '100')))
   const move = (account: string) =>
@@ -175,10 +176,7 @@ test(
         await checkAccounts(client)
 
         cluster.process(victim).start()
-        await until(
-          'it is back as a spare, or a member',
-          async () => (await cluster.serverStatus(victim)) !== null,
-        )
+        await until(`${victim} answers again`, async () => (await cluster.serverStatus(victim)) !== null)
         expect(await cluster.isWhole()).toBe(true)
       },
     ),
@@ -229,7 +227,7 @@ test(
       )
       const errorWhileDead = await readError(client)
       expect(errorWhileDead).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
-      console.log(`its members are dead: ${errorWhileDead}`)
+      console.log(`the read error while the last member is dead: ${errorWhileDead}`)
 
       // The last member returns, and the chain has that write.
       cluster.process(middle).start()
@@ -252,12 +250,12 @@ test(
       )
       const errorAfterWipe = await readError(client)
       expect(errorAfterWipe).toMatch(/^(TIMEOUT|NOT_SERVING|CONNECTION_LOST): /)
-      console.log(`its last member was wiped: ${errorAfterWipe}`)
+      console.log(`the read error after the last member was wiped: ${errorAfterWipe}`)
 
       // The operator resets the chain to a former member, because slightly old data is better than none.
       await until(`${head} has registered`, async () => (await cluster.serverStatus(head))?.admitted === true)
       await testing.coordinator().create('/catenary/chains/c0/reset', JSON.stringify({ server: head }))
-      await until('the chosen one serves, and the wiped one joins', () => cluster.isWhole(2))
+      await until('the chosen server serves, and the wiped one joins', () => cluster.isWhole(2))
       expect((await membersOf(cluster))[0]).toBe(head)
       // The reset has lost the last write, so a watch that has seen it cannot go on.
       expect((await client.get('kept'))?.text()).toBe('by the last')

@@ -44,7 +44,7 @@ interface Instance {
   stats: MirrorStats
 }
 
-/** Starts the example, and again if it gives up connecting on a busy machine, as a supervisor would. */
+/** Starts the example. Like a supervisor, it tries again if the example cannot connect on a busy machine. */
 async function startInstance(triesLeft = 5): Promise<Instance> {
   const env = { CATENARY_URL: urlOf('checker'), PORT: '0' }
   const child = spawn(process.execPath, [SERVICE], { env, stdio: ['ignore', 'pipe', 'inherit'] })
@@ -101,7 +101,7 @@ function startLoad(admin: Client, instances: readonly Instance[], racingInstance
         problems.push(`user ${user}: change ${role.change} after ${acknowledged}`)
       counts.checks++
     } catch (error) {
-      if (!instance.child.killed) problems.push(`a living instance has failed: ${error}`)
+      if (!instance.child.killed) problems.push(`an instance that was not killed has failed: ${error}`)
     }
   }
 
@@ -155,7 +155,7 @@ async function killInRounds(nodes: ThreeNodes, instances: Instance[]): Promise<M
   return total
 }
 
-test('no check is stale or fails, while instances and the head are killed', LONG_TIMEOUT, async () => {
+test('no permission check is stale or fails when instances and the head die', LONG_TIMEOUT, async () => {
   const nodes = await ThreeNodes.start()
   await nodes.addUser('checker', PASSWORD, ['read+cache:role:'])
   const admin = await clientOf(NODE_NAMES)
@@ -196,7 +196,7 @@ const RECONFIGURATIONS = [
 ]
 
 test(
-  'a mirror follows slot moves and a new head, beside a Redis writer and a frozen mirror',
+  'a mirror stays current through slot moves and a new head, while another mirror is frozen',
   LONG_TIMEOUT,
   async () => {
     const nodes = await ThreeNodes.start()
@@ -236,7 +236,7 @@ test(
 
     try {
       for (const step of RECONFIGURATIONS) {
-        // The instance must be frozen while it has a lease, and only a mirror that is read has one.
+        // The instance must be frozen while it has a lease, and a mirror has one only if it is read.
         await untilAnsweredFromMemory(frozen)
         frozen.child.kill('SIGSTOP')
         await Promise.race([writing, nodes.command(...step.split(' '))])
@@ -265,13 +265,15 @@ test(
     // Without the grant, a mirror is refused and reads are not cached.
     const refusal = { code: 'FORBIDDEN', message: expect.stringContaining('read+cache:role:') }
     await expect(client.view('role:').mirror()).rejects.toMatchObject(refusal)
-    const stats = () => client.get('role:ann').then(() => client.cacheStats)
-    await expect.poll(stats).toMatchObject({ hits: 0, refusal: expect.stringContaining('read+cache') })
+    const statsAfterRead = () => client.get('role:ann').then(() => client.cacheStats)
+    await expect
+      .poll(statsAfterRead)
+      .toMatchObject({ hits: 0, refusal: expect.stringContaining('read+cache') })
 
     // The open client begins to cache when the user gets the grant.
     await nodes.command('user', 'grant', 'reader', 'read+cache:role:')
     expect(await nodes.command('user', 'list')).toContain('read:role:, read+cache:role:')
-    await expect.poll(async () => (await stats()).hits, LONG_TIMEOUT).toBeGreaterThan(0)
+    await expect.poll(async () => (await statsAfterRead()).hits, LONG_TIMEOUT).toBeGreaterThan(0)
 
     // A mirror drops its copy when the grant is revoked.
     const mirror = await client.view('role:').mirror()

@@ -76,7 +76,7 @@ test('every key arrives once, although slots move and a head dies', () =>
       cluster.process(head).start()
       const { status, stderr } = await importing
       expect(status, stderr).toBe(0)
-      await operator.untilSlotsRest()
+      await operator.waitForSlotMoves()
       await operator.scaleChains(1)
       await expectExportEqualsOriginal(testing)
     } finally {

@@ -15,19 +15,16 @@ import { startNatsProxy } from '../support/nats-proxy.ts'
 import { startNatsServer } from '../support/nats-server.ts'
 
 const PASSWORD = 'of-the-cluster'
-const SLOW = { timeout: STORY_TIMEOUT_MS }
+const TEST_OPTIONS = { timeout: STORY_TIMEOUT_MS }
 /**
- * The longest allowed time in which no read or no write completes. It is generous because the machine may be
- * busy. The measured stalls are printed.
+ * The longest allowed time without a completed read, or without a completed write. It is generous because
+ * the machine may be busy. The measured stalls are printed.
  */
 const STALL_MAX_MS = 10_000
 /** The lossy proxy must lose at least this many messages, or its test shows nothing. */
 const LOST_MESSAGES_MIN = 5
 
-/**
- * Collects `seq key` for every change of the writers' own keys, in the order in which the watch delivers
- * them.
- */
+/** Watches the keys that `ClusterLoad` writes under `own/`. Collects `seq key` for each change, in order. */
 function watchWritersKeys(client: Client): string[] {
   const seen: string[] = []
   const pump = async () => {
@@ -43,8 +40,8 @@ function watchWritersKeys(client: Client): string[] {
 async function startThreeBrokers() {
   const folder = mkdtempSync(join(tmpdir(), 'catenary-nats-'))
   onTestFinished(() => rmSync(folder, { recursive: true, force: true }))
-  const password = join(folder, 'password')
-  writeFileSync(password, `${PASSWORD}\n`)
+  const passwordFile = join(folder, 'password')
+  writeFileSync(passwordFile, `${PASSWORD}\n`)
   const config = join(folder, 'nats.conf')
   writeFileSync(config, `authorization { user: catenary, password: "${PASSWORD}" }\n`)
 
@@ -67,11 +64,11 @@ async function startThreeBrokers() {
   )
   onTestFinished(async () => void (await Promise.all(brokers.map((broker) => broker.dispose()))))
   const hosts = brokers.map(({ url }) => url.replace('nats://', '')).join(',')
-  const transport = `nats://${hosts}?user=catenary&password=${password}`
+  const transport = `nats://${hosts}?user=catenary&password=${passwordFile}`
   return { brokers, transport }
 }
 
-test('nothing is lost when the first of three brokers dies under load and returns', SLOW, async () => {
+test('nothing is lost when one of three brokers dies under load and returns', TEST_OPTIONS, async () => {
   const { brokers, transport } = await startThreeBrokers()
   await withCluster({ coordinators: 1, transport, sessionTimeoutMs: 2000 }, async (testing) => {
     const { cluster } = testing
@@ -104,7 +101,7 @@ test('nothing is lost when the first of three brokers dies under load and return
 
     // The watch has delivered every acknowledged write, once and in order.
     const acknowledged = [...load.acknowledged].map(([key, { version }]) => `${version} ${key}`)
-    await until('the watcher has seen it all', () => {
+    await until('the watch has delivered every write', () => {
       const distinct = new Set(seen)
       return acknowledged.every((change) => distinct.has(change))
     })
@@ -112,12 +109,12 @@ test('nothing is lost when the first of three brokers dies under load and return
     const order = seen.map((change) => Number.parseInt(change, 10))
     expect(order).toEqual([...order].sort((a, b) => a - b))
 
-    const isSecretLogged = cluster.processes.some(({ output }) => output.includes(PASSWORD))
-    expect(isSecretLogged, 'a log shows the password').toBe(false)
+    const isPasswordLogged = cluster.processes.some(({ output }) => output.includes(PASSWORD))
+    expect(isPasswordLogged, 'a log shows the password').toBe(false)
   })
 })
 
-test('no acknowledged write is lost when messages through the broker are lost or late', SLOW, async () => {
+test('no acknowledged write is lost when NATS messages are lost or late', TEST_OPTIONS, async () => {
   const broker = await startNatsServer()
   const rng = new Rng(7)
   const proxy = await startNatsProxy(broker.url, () => rng.fraction())

@@ -1,4 +1,4 @@
-/** A node looks after its coordinator, and five nodes may all run one. */
+/** Tests how a node replaces its damaged coordinator, and how the number of coordinators changes. */
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
@@ -36,7 +36,7 @@ async function startNodes(count: number): Promise<Record<string, Run>> {
 const voters = (...numbers: number[]) => numbers.map((number) => `${number} participant`)
 const untilVoters = (through: string, ...numbers: number[]) =>
   expect.poll(async () => (await rolesAt(through))?.sort(), { timeout: 120_000 }).toEqual(voters(...numbers))
-/** Returns the random id that a directory has got when it was created. */
+/** Returns the random id that a directory got when it was created. */
 const readDataId = (path: string) => JSON.parse(readFileSync(join(path, 'identity.json'), 'utf8')).dataId
 
 function fetchSyncedz(name: string): Promise<string> {
@@ -89,7 +89,7 @@ async function expectReplacement(name: string, damage: () => Promise<Run | undef
   return before.coordinator
 }
 
-test('a node replaces a coordinator that is damaged while it runs or is stopped, emptied or deleted', async () => {
+test('a node replaces a coordinator whose directory is damaged, emptied or deleted', async () => {
   const runs = await startNodes(3)
   const client = await clientOf(['a', 'b', 'c'])
   await client.put('key', 'value')
@@ -113,7 +113,7 @@ test('a node replaces a coordinator that is damaged while it runs or is stopped,
   await damageWhileStopped('c', emptyCoordinatorDirectory)
   await damageWhileStopped('a', deleteCoordinatorDirectory)
 
-  // All three coordinators are new by now, and have the whole tree.
+  // All three coordinators are new by now. The cluster can restart only if they have copied the tree.
   await Promise.all(Object.values(runs).map((run) => run.end('SIGKILL')))
   await Promise.all(['a', 'b', 'c'].map((name) => node(name).says(REDUNDANT)))
   expect((await (await clientOf(['b'])).get('key'))?.text()).toBe('value')
@@ -156,7 +156,7 @@ test('a node gets its coordinator back when an interrupted removal is undone', a
   await untilHealthy('a')
 })
 
-test('five nodes with five voters survive the loss of any two, and go back to three', async () => {
+test('five voters survive the loss of any two nodes, and scale down to three and back', async () => {
   const runs = await startNodes(5)
   const names = Object.keys(runs)
   // An even number of voters is a usage error, which has status 2.
@@ -183,7 +183,7 @@ test('five nodes with five voters survive the loss of any two, and go back to th
     await expect.poll(() => Promise.all(names.map(fetchSyncedz))).toEqual(names.map(() => 'ok\n'))
   }
 
-  // The coordinator of a node that is down leaves first.
+  // When the ensemble shrinks, the coordinator of a node that is down leaves first.
   await runs['b']?.end('SIGKILL')
   await expect.poll(() => healthAt('a')).toContain('n2 at 127.0.0.1 is down')
   expect(await command('scale --coordinators 3 --wait', ['a'])).toMatchObject({ status: 0 })

@@ -11,7 +11,6 @@ import { expect, onTestFinished, test } from 'vitest'
 import { connect } from '../../client/index.ts'
 import { CLUSTER_ZNODE_PATHS, serverRegistrationPath } from '../../runtime/cluster-znodes.ts'
 import { generateSecret } from '../../runtime/security/secret.ts'
-import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import { findFreePorts } from '../../server/node/process/free-ports.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
@@ -26,6 +25,7 @@ import {
   httpPage,
   init,
   node,
+  passwordOf,
   REDUNDANT,
   Run,
   refused,
@@ -46,7 +46,7 @@ async function joinNode(name: string, through: string, host = '127.0.0.1'): Prom
 /** Returns the problems that `health` reports, which are the lines that begin with "!". */
 const problemsAt = async (name: string) => (await healthAt(name)).match(/^! .*/gm)
 
-test('each of three machines is replaced in turn beside a writer, dead or alive, and nothing is lost', async () => {
+test('three running or dead nodes are replaced in turn under load, and no write is lost', async () => {
   const a = await found('a')
 
   // A removal is refused while it would lose the data, or the coordinators' majority.
@@ -95,13 +95,13 @@ test('each of three machines is replaced in turn beside a writer, dead or alive,
   await checkWrites('f')
 })
 
-test('a second cluster at the first address, with the same secret, takes no node and no client', async () => {
+test('nodes and clients do not switch to a second cluster with the address and secret of n1', async () => {
   const a = await found('a')
   const others = [await joinNode('b', 'a'), await joinNode('c', 'a')]
   await a.says(REDUNDANT)
   await (await clientOf(['a'])).put('key', 'real')
   const { ports, clusterId, coordinators } = directory('a').state
-  const password = readTrimmedFile(directory('a').passwordFile('admin')) ?? ''
+  const password = passwordOf('admin')
   await a.end('SIGKILL')
   await expect.poll(async () => (await command('node list', ['b'])).output).toMatch(/n1 .* down .* down/)
 
@@ -131,7 +131,7 @@ test('a second cluster at the first address, with the same secret, takes no node
     })
     expect((await client.get('key'))?.text()).toBe('real')
   }
-  // A session begins at a random coordinator, so repeat.
+  // A command also reaches its own cluster. It begins at a random coordinator, so it is repeated.
   for (let i = 0; i < 6; i++) expect((await command('node list', ['b'])).output).toMatch(/n3 .* serves c0/)
 
   // Health names the foreign cluster.
@@ -198,12 +198,13 @@ test('a clone of a separately started server ends, and leaves the original regis
   await expect.poll(async () => (await command('status', ['a'])).output).toMatch(/s2 .* tail/)
   clone('s2', 'copy')
   await refused(server('copy', '127.0.0.9'), 'this is a clone of s2, which runs at 127.0.0.2')
+  // A service manager starts the clone again.
   await refused(server('copy', '127.0.0.9'), 'this is a clone of s2')
   expect(await problemsAt('a')).toContainEqual(expect.stringContaining('a clone of s2 at 127.0.0.9'))
-  expect(original.output.match(/"registered"/g)).toHaveLength(1)
+  expect(original.output.match(/"registered"/g), 'the original has registered only once').toHaveLength(1)
 })
 
-test('a spare without a coordinator is reported when it is dead, until it is removed', async () => {
+test('a dead spare that has no coordinator is reported until it is removed', async () => {
   await found('a')
   await joinNode('b', 'a')
   await (await joinNode('c', 'a')).says(REDUNDANT)
@@ -222,11 +223,11 @@ test('a spare without a coordinator is reported when it is dead, until it is rem
   expect((await command('chain add n9', ['a'])).output).toContain('start it with catenary node;')
 })
 
-test('node remove leaves one copy only with --yes', async () => {
+test('node remove needs --yes if only one copy of the data would remain', async () => {
   await found('a')
   const b = await joinNode('b', 'a')
   await b.says('2 of 3 copies')
-  await expect.poll(async () => (await command('health', ['a'])).output).toMatch(/n2 .* learner, no vote/)
+  await expect.poll(() => healthAt('a')).toMatch(/n2 .* learner, no vote/)
   const unconfirmed = await command('node remove n2', ['a'])
   expect(unconfirmed).toEqual({ status: 1, output: expect.stringContaining('with --yes') })
   expect(unconfirmed.output).not.toContain('drained')
@@ -248,7 +249,7 @@ test('node remove says that it is half done if it fails after the drain, and so 
     await client.create(serverRegistrationPath('s4'), JSON.stringify(spare))
   })
 
-  // While the removal waits, n3 dies. The forced drain lets it go on, but n2 is now needed for a majority.
+  // While the removal waits, n3 dies. A forced drain ends the wait, but n2 is now needed for a majority.
   const removal = command('node remove n2', ['a'])
   await expect.poll(async () => (await command('status', ['a'])).output).toContain('n2 is being drained')
   await c.end('SIGKILL')
@@ -332,7 +333,7 @@ test('a separately started server and manager skip a foreign coordinator while t
     await run.says(`${coordinators[1]} is skipped: it serves another cluster`)
   await node('a').says('is ready')
   await expect.poll(async () => (await command('status', ['a'])).output).toMatch(/s2 .* (head|tail)/)
-  // The foreign coordinator has called both sessions expired, and neither process has believed that.
+  // The foreign coordinator knows neither session, but no process concludes that its session has expired.
   expect(server.output + manager.output).not.toMatch(/expired|serve cluster/)
 })
 
@@ -370,7 +371,7 @@ test('health names a CA that expires before its certificates', async () => {
   expect(output).toContain('the certificate or the CA of 2 processes expires in 1 days')
 })
 
-test.runIf(process.platform === 'linux')('a node whose own name is a loopback address says so', async () => {
+test.runIf(process.platform === 'linux')('a node warns if its host name resolves to loopback', async () => {
   // The resolver reads this name as 127.0.0.1, and needs no entry in /etc/hosts for it.
   await (await found('a', { host: '127.1' })).says('The name 127.1 is a loopback address here')
 })

@@ -68,11 +68,11 @@ async function untilSettled(names: readonly string[], hosts: readonly string[]):
   expect(listed).toMatchObject(hosts.map((host) => ({ host, data: 'serves c0' })))
 }
 
-test('each node moves in turn beside a writer, and its outdated copy does not come back', async () => {
+test('each node moves in turn while a client writes, and an outdated directory is refused', async () => {
   const [a, b, c] = await startThreeNodes()
   const checkWrites = await startWriter('a')
 
-  // A node must be stopped for a move, cannot skip the command, and cannot take another node's address.
+  // A move needs a stopped node, the command `node move`, and an address that no other node has.
   await refused(move('a', { host: newHost('a') }), 'is in use by process')
   await a.end('SIGTERM')
   await refused(node('a', { host: newHost('a') }), 'run `catenary node move`')
@@ -126,7 +126,7 @@ test('all nodes move at once after a kill, although one comes late and the other
   await Promise.all(NAMES.map((name) => expectMove(name, { host: newHost(name), nodes: ALL_NEW_HOSTS })))
   const start = (name: string) => node(name, { host: newHost(name) })
 
-  // The ensemble has two new addresses when these nodes are killed, and the third node knows none of that.
+  // Nodes a and b enter their new addresses into the ensemble, and are killed before c has started.
   const firstTwo = [start('a'), start('b')]
   await Promise.all(firstTwo.map((run) => run.says('is ready')))
   await (await clientOf(['a'])).put('second', '2')
@@ -144,7 +144,7 @@ test('all nodes move at once after a kill, although one comes late and the other
   expect(values.map((value) => value?.text())).toEqual(['1', '2'])
 })
 
-test('no client that reaches the moved nodes uses the directories that they have left behind', async () => {
+test('clients and commands prefer the moved nodes to nodes that run on the old directories', async () => {
   const runs = await startThreeNodes()
   await Promise.all(runs.map((run) => run.end('SIGTERM')))
 
@@ -157,12 +157,12 @@ test('no client that reaches the moved nodes uses the directories that they have
   await Promise.all(['a', 'b'].map((name) => node(name, { host: oldHost(name) }).says('is ready')))
 
   // Each client knows an old and a moved node. All increments must reach the moved nodes.
-  const counts: number[] = []
+  const results: number[] = []
   for (let i = 0; i < 10; i++) {
     const client = await clientOf(i % 2 === 0 ? ['a', 'a2'] : ['a2', 'a'])
-    counts.push(Number(await client.increment('counter')))
+    results.push(Number(await client.increment('counter')))
   }
-  expect(counts).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
+  expect(results).toEqual([1, 2, 3, 4, 5, 6, 7, 8, 9, 10])
   expect(await (await clientOf(['a'])).get('counter')).toBeNull()
 
   // Commands choose the moved nodes, too, and health reports the old ones.
@@ -182,7 +182,7 @@ test('the only voter of two nodes with TLS moves, and the learner stays where it
   await b.end('SIGTERM')
   await a.end('SIGTERM')
 
-  // Only a gets a new address. Node b is told about it.
+  // Only node a gets a new address. Node b is told about it.
   const [peerPort = 0, clientPort = 0] = await findFreePorts(2)
   const nodes = `n1=localhost:${peerPort}:${clientPort}`
   await expectMove('a', {
@@ -225,7 +225,7 @@ test('a copy that is given a new address while its original runs is refused for 
   expect(directory('b').state.coordinators.map(({ host }) => host)).toEqual(NAMES.map(oldHost))
   expect((await command('node list', ['b'])).output).toMatch(/n1 .* 127.0.0.1 .* serves c0/)
 
-  // The original was not stopped with the others. No coordinator can tell that it runs.
+  // The clones are also refused when the coordinators have no majority, and cannot say that n1 runs.
   await b.end('SIGTERM')
   await c.end('SIGTERM')
   await refused(

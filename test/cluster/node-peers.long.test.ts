@@ -87,7 +87,7 @@ const untilAllPass = (path?: string) =>
 const readCoordinatorFile = (name: string, file: string) =>
   JSON.parse(readFileSync(join(directory(name).coordinatorPath, file), 'utf8'))
 
-/** Lets a node's coordinator hang. Returns the function that lets it go on. */
+/** Makes a node's coordinator hang. Returns the function that resumes it. */
 function freezeCoordinator(name: string): () => void {
   const { pid } = readCoordinatorFile(name, 'lock')
   process.kill(pid, 'SIGSTOP')
@@ -102,11 +102,11 @@ function freezeCoordinator(name: string): () => void {
 
 function recoverAt(name: string): Run {
   const { coordinatorPath, secretFile } = directory(name)
-  const place = ['--data', coordinatorPath, '--secret-file', secretFile]
-  return new Run(['coordinator', 'recover', '--force-new-cluster', '--force', ...place])
+  const flags = ['--data', coordinatorPath, '--secret-file', secretFile]
+  return new Run(['coordinator', 'recover', '--force-new-cluster', '--force', ...flags])
 }
 
-test('only one of two simultaneous commands founds the cluster, and no later one does', async () => {
+test('only one of two simultaneous `node init` commands founds a cluster; later ones fail', async () => {
   const { start, initAt, secretFile } = await preparePeers()
 
   // `node init` is refused until all three peers run.
@@ -178,7 +178,8 @@ test('pods stay ready while two coordinators hang, but a restarted pod waits for
       .poll(async () => JSON.parse(await httpPage(name, 'http-port', '/status')).hearsCoordinators)
       .toBe(false)
 
-  // While the other two have a majority, the disruption budget must count this pod.
+  // While the other two have a majority, a pod whose coordinator hangs is not ready. So Kubernetes counts
+  // it against the disruption budget. Once the majority is lost, all pods are ready again.
   const thaws = [freezeCoordinator('b')]
   await expect.poll(() => probe('b')).toBe('its coordinator: it hangs\n')
   thaws.push(freezeCoordinator('c'))
@@ -247,7 +248,7 @@ test('after two lost volumes, the last pod is recovered while it runs, and only 
   expect((await command('get key', ['a'])).output).toBe('value\n')
 })
 
-test('a node starts after its files were opened to the group, and beside the variables of a Service', async () => {
+test('a node starts with the file modes and the Service variables that Kubernetes sets', async () => {
   await (await found('a')).end('SIGTERM')
   const { secretFile } = directory('a')
   // Kubernetes opens a volume's files to the group (fsGroup), and sets variables for each Service.
@@ -273,7 +274,7 @@ test('the certificates of both processes include the names of --tls-names', asyn
   )
   await node('a', { 'tls-names': 'store.example,*.pods.example,192.0.2.7' }).says('is ready')
   const { ports } = directory('a').state
-  // Returns the IP address above if the certificate has both it and `servername`, or else the TLS error.
+  // Returns "192.0.2.7" if the certificate has both that address and `servername`, or else the TLS error.
   const handshake = (port: number, servername: string) => {
     const socket = connectTls({ host: '127.0.0.1', port, servername, ...caOf('a') })
     return once(socket, 'secureConnect')
@@ -299,7 +300,7 @@ test('replicas spread to new machines, and health reports a machine that still h
   await expect.poll(health).toContain('all is well')
 })
 
-test('health tells a node of another cluster from one that is down', async () => {
+test('health reports that a node of another cluster has taken the address of a dead node', async () => {
   await found('a')
   const token = await tokenOf('a')
   await node('b', { join: token }).says('is ready')

@@ -1,11 +1,12 @@
 /**
- * A whole node returns from an older snapshot, beside a node that was absent (OUTAGES, "A node was set
- * back").
+ * A node returns from an older snapshot, and forms a majority with a node that has missed the newest writes.
+ * See "A node was set back" in docs/operating/OUTAGES.md.
  */
 
 import { cpSync, renameSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { healthAt } from '../support/node-checks.ts'
 import {
   addressOf,
   clientOf,
@@ -25,8 +26,7 @@ useNodes()
 
 const SLOW_POLL = { timeout: 120_000, interval: 500 }
 
-const expectHealthAt = (name: string) =>
-  expect.poll(async () => (await command('health', [name])).output, SLOW_POLL)
+const expectHealthAt = (name: string) => expect.poll(() => healthAt(name), SLOW_POLL)
 
 /** Runs a command at the coordinators of n1 and n2. */
 async function runAtCoordinators(words: string): Promise<void> {
@@ -40,7 +40,7 @@ async function runAtCoordinators(words: string): Promise<void> {
   expect(await run.status, run.output).toBe(0)
 }
 
-test('the chain waits for the node that has the writes, and the recovery loses no key', async () => {
+test('after a node is set back, the chain waits for the newest writes, and none is lost', async () => {
   const a = await found('a')
   const b = node('b', { join: await tokenOf('a') })
   await b.says('is ready')

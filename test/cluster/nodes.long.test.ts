@@ -7,19 +7,19 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
-import { readTrimmedFile } from '../../server/node/node-directory.ts'
 import { readEnsembleAndRoster } from '../../server/node/roster.ts'
 import { withTemporarySession } from '../../server/node/sessions.ts'
 import { CertificateAuthority } from '../support/certificates.ts'
 import { joinTokenIn } from '../support/join-token.ts'
+import { healthAt } from '../support/node-checks.ts'
 import {
   clientOf,
-  command,
   directory,
   files,
   found,
   init,
   node,
+  passwordOf,
   REDUNDANT,
   Run,
   refused,
@@ -40,17 +40,14 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   const a = node('a')
   await a.says('--join cat1_')
   expect(a.output).not.toMatch(/warning: c0/)
-  expect(a.output).not.toContain(readTrimmedFile(directory('a').passwordFile('admin')))
+  expect(a.output).not.toContain(passwordOf('admin'))
   await (await clientOf(['a'])).put('first', '1')
 
-  // A second node adds a copy, but no vote. In ZooKeeper's words, a participant votes and an observer does
-  // not.
+  // A second node adds a copy, but no vote. ZooKeeper calls a voter "participant", and a learner "observer".
   const b = node('b', { join: token })
   await b.says('2 of 3 copies of the data, 1 of 3 voting coordinators. Not redundant')
   expect(await rolesAt('a')).toEqual(['1 participant', '2 observer'])
-  await expect
-    .poll(async () => (await command('health', ['b'])).output)
-    .toContain('not redundant: that needs 3 voting members, not 1')
+  await expect.poll(() => healthAt('b')).toContain('not redundant: that needs 3 voting members, not 1')
 
   // Two nodes join at the same moment, through different nodes. One becomes a member, and the other a spare.
   const [c, d] = [node('c', { join: token }), node('d', { join: await tokenOf('b') })]
@@ -82,7 +79,7 @@ test('a cluster grows to three copies, replaces its first node, and survives a k
   for (const run of [returned, ...restarted]) expect(await run.end('SIGTERM')).toBe(0)
 })
 
-test('a node that is refused changes nothing, on either side', async () => {
+test('a node that is refused changes neither the cluster nor its own directory', async () => {
   const [, other] = await Promise.all([found('a'), found('other')])
   const token = await tokenOf('a')
   const expiredTtlMs = -2000

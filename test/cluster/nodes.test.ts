@@ -36,7 +36,7 @@ class CheckedCounter {
   }
 }
 
-test('the head’s node is killed beside a writer, and returns: no increment is lost or done twice', async () => {
+test('no increment is lost or applied twice when the head’s node is killed and returns', async () => {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-nodes-'))
   onTestFinished(() => rmSync(directory, { recursive: true, force: true, maxRetries: 5 }))
   const cluster = await startLocalNodes({ directory, entry: builtEntry(), count: 3 })

@@ -35,8 +35,8 @@ async function outputOf(words: string, input = ''): Promise<string> {
 beforeAll(async () => {
   const shape = { coordinators: 1, servers: 2, replication: 2, sessionTimeoutMs: LONG_SESSION_MS }
   testing = await startTestCluster({ ...shape, secret: generateSecret() })
-  const operator = `--url catenary://${testing.cluster.address('n1')} --secret-file ${testing.cluster.secretFile}`
-  await outputOf(`user add root admin: --password-file - ${operator}`, 'root-password')
+  const withSecret = `--url catenary://${testing.cluster.address('n1')} --secret-file ${testing.cluster.secretFile}`
+  await outputOf(`user add root admin: --password-file - ${withSecret}`, 'root-password')
 }, STORY_TIMEOUT_MS)
 
 afterEach(({ task }) => {
@@ -55,7 +55,7 @@ test('login checks the password, and saves a private profile', async () => {
   expect(profile().coordinators).toEqual(testing.cluster.coordinatorAddresses)
 })
 
-test('an admin uses the coordinators and the http ports with no option', async () => {
+test('after the login, commands reach the coordinators and the HTTP ports without options', async () => {
   const { processes } = JSON.parse(await outputOf('health --json --timeout 30s'))
   // Health lists the coordinator first, and then the two servers.
   expect(processes.map(({ state }: { state: string }) => state)).toEqual([
@@ -70,7 +70,7 @@ test('an admin uses the coordinators and the http ports with no option', async (
 test('an ordinary user, an unauthenticated client and a forged ticket stay out of the tree', async () => {
   const [asAnn, withoutLogin] = await Promise.all([
     run(`znode get /catenary/users/root --url ${urlOf('ann:ann-password')}`),
-    // The profile's login does not go to an address that a flag names.
+    // The profile's login is not sent to an address that is given by a flag.
     run(`znode get /catenary/users/root --coordinator ${testing.cluster.coordinatorAddresses[0]}`),
   ])
   for (const ended of [asAnn, withoutLogin])
@@ -95,7 +95,7 @@ test('the coordinators are found while all servers are down', async () => {
   expect(await outputOf('user list')).toContain('ann')
 })
 
-test('an admin who loses the grant loses the open connection, too', async () => {
+test('an admin who loses the admin grant can no longer use an open connection to a coordinator', async () => {
   const zk = coordinator({ servers: testing.cluster.coordinatorAddresses })
   await zk.addAuth('ticket', `root:${profile().ticket?.password}`)
   const { data } = await zk.getData('/catenary/users/root')
@@ -104,12 +104,12 @@ test('an admin who loses the grant loses the open connection, too', async () => 
   await zk
     .setData('/catenary/users/root', Buffer.from(data).toString().replace('admin:', 'read:'))
     .catch(() => {})
-  const isOpen = () =>
+  const canRead = () =>
     zk.getData('/catenary/users/root').then(
       () => true,
       () => false,
     )
-  await expect.poll(isOpen).toBe(false)
+  await expect.poll(canRead).toBe(false)
   await zk.close()
   expect((await run('user list')).stderr).toContain('do not accept the user root')
 })

@@ -27,7 +27,7 @@ test(
       await Promise.all(
         [...cluster.coordinators, cluster.process(spare)].map(({ name }) => cluster.wipe(name)),
       )
-      for (const process of cluster.coordinators) process.start()
+      for (const child of cluster.coordinators) child.start()
       cluster.process(spare).start()
       await until('the spare serves the chain of the new cluster', async () => {
         const status = await cluster.serverStatus(spare)
@@ -35,7 +35,7 @@ test(
       })
       for (const name of members)
         await until(
-          `${name} has met the new cluster`,
+          `${name} has noticed the new cluster`,
           async () => (await cluster.serverStatus(name))?.otherCluster != null,
         )
 
@@ -44,16 +44,16 @@ test(
       await client.put('later', 'still writable')
       expect((await client.get('later'))?.text()).toBe('still writable')
       for (const { replicas, clusterId, otherCluster } of await statuses()) {
-        const keys = [...KEYS, 'later'].length
-        expect(replicas[0]).toMatchObject({ serving: true, epoch: before?.replicas[0]?.epoch, keys })
+        const epoch = before?.replicas[0]?.epoch
+        expect(replicas[0]).toMatchObject({ serving: true, epoch, keys: [...KEYS, 'later'].length })
         expect(clusterId).toBe(before?.clusterId)
         expect(otherCluster).toBe((await cluster.serverStatus(spare))?.clusterId)
       }
 
       // They report the problem, and none has joined the chain of the new cluster.
-      const synced = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/syncedz`)
-      expect(synced.status).toBe(503)
-      expect(await synced.text()).toContain('another cluster')
+      const response = await fetch(`http://127.0.0.1:${cluster.httpPort(members[0] ?? '')}/syncedz`)
+      expect(response.status).toBe(503)
+      expect(await response.text()).toContain('another cluster')
       expect((await cluster.serverStatus(spare))?.replicas[0]?.members).toHaveLength(1)
     }),
 )

@@ -14,7 +14,7 @@ let testing: TestCluster
 let failed = false
 
 beforeAll(async () => {
-  const secret = 'of nobody else at all'
+  const secret = 'the secret of this test'
   testing = await startTestCluster({ coordinators: 1, servers: 1, replication: 1, redis: 'cluster', secret })
 }, STORY_TIMEOUT_MS)
 afterEach(({ task }) => {
@@ -28,12 +28,8 @@ const pathOf = (name: string) => join(testing.cluster.options.directory, name)
 async function run(...words: string[]): Promise<string> {
   const { coordinatorAddresses, secretFile } = testing.cluster
   const env = { CATENARY_SECRET_FILE: secretFile ?? '' }
-  const { status, stdout, stderr } = await catenary(
-    [...words, '--coordinator', coordinatorAddresses.join()],
-    {
-      env,
-    },
-  )
+  const args = [...words, '--coordinator', coordinatorAddresses.join()]
+  const { status, stdout, stderr } = await catenary(args, { env })
   expect(status, stderr).toBe(0)
   return stdout
 }
@@ -66,7 +62,7 @@ async function connectClients(user: string, password: string) {
 }
 
 test(
-  'both passwords work at all ports until the old one is dropped, and a backup has both',
+  'both passwords work for native, Redis and HTTP clients until the old one is dropped; a backup has both',
   WAIT_OPTIONS,
   async () => {
     await setPassword('add', 'shop', 'old', 'write:')

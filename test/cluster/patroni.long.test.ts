@@ -15,7 +15,7 @@ import { doubleWrites, missingForPatroni, type PatroniNode, startPatroni } from 
 
 const TEST_TIMEOUT_MS = 480_000
 const ROLE_CHANGE_TIMEOUT_MS = 90_000
-/** The freeze and the outage are shorter than the 30 s for which Patroni's lock of the primary lasts. */
+/** The freeze and the outage are shorter than the 30 s for which Patroni's leader lock lasts. */
 const FREEZE_MS = 18_000
 const OUTAGE_MS = 15_000
 /** How long the test watches for a second primary after a daemon has returned. */
@@ -35,14 +35,14 @@ async function runFaults(coordinatorPorts: readonly number[]): Promise<void> {
 
     // From here on, each node keeps trying to write. `writes` says whether it succeeds now, and
     // `doubleWrites` lists the writes that one node accepted while the other one was writable, too.
-    console.log('the primary’s daemon is frozen for 18 s')
+    console.log(`the primary’s daemon is frozen for ${FREEZE_MS} ms`)
     one.signalDaemon('SIGSTOP')
     await sleep(FREEZE_MS)
     one.signalDaemon('SIGCONT')
     await sleep(OBSERVE_MS)
     expect(doubleWrites(nodes)).toEqual([])
 
-    console.log('the primary’s daemon is killed, and started again after 15 s')
+    console.log(`the primary’s daemon is killed, and started again after ${OUTAGE_MS} ms`)
     // `first` is the primary until its machine is cut off. Then `second` takes over.
     const [first, second] = one.writes ? [one, two] : [two, one]
     await first.killDaemon()
@@ -81,7 +81,7 @@ async function isPrimary(node: PatroniNode): Promise<boolean> {
 /** Waits until the node is a replica and is connected to its primary. */
 const untilReplicating = (node: PatroniNode) =>
   until(
-    `${node.name} follows`,
+    `${node.name} replicates`,
     async () =>
       (await node
         .ask("select count(*) from pg_stat_wal_receiver where status = 'streaming'")

@@ -1,5 +1,5 @@
 /**
- * Tests the promises of a profile's pin, a node's secret and its removal, with real nodes. A pin is the
+ * Tests pins, weak secrets, and how a removed node deletes its secret, with real nodes. A pin is the
  * cluster's CA, which `catenary login` stores so that later commands trust no other one.
  */
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
@@ -39,7 +39,7 @@ async function outputOf(line: string): Promise<string> {
 
 const WEAK_SECRET = 'tls.Catenary2026'
 
-/** A weak secret is accepted only in a file that has the CA of a former cluster, too. */
+/** Founds a cluster with a weak secret, which is accepted only in a file with a former cluster's CA. */
 async function initWithWeakSecret(): Promise<void> {
   const { secretFile } = directory('a')
   mkdirSync(join(root, 'a'))
@@ -85,7 +85,7 @@ async function replaceSecretAndPin(): Promise<void> {
   expect(readFileSync(join(root, 'catenary', 'profile.json'), 'utf8')).not.toContain('fingerprint')
 }
 
-test('a pin keeps every login from an impostor, and a weak secret is refused, reported and replaced', async () => {
+test('a pin keeps out an impostor, and a weak secret is refused, reported and replaced', async () => {
   await initWithWeakSecret()
   const a = node('a')
   await a.says('run once')
@@ -108,7 +108,7 @@ test('a pin keeps every login from an impostor, and a weak secret is refused, re
   expect(await outputOf('user list')).toContain('app')
 })
 
-test('a removed node deletes its secret when it learns of that, and `node remove` says whether it has', async () => {
+test('a node deletes its secret after its removal, and `node remove` reports whether it did', async () => {
   expect(await init('a').status).toBe(0)
   await node('a').says('is ready')
   await outputOf(`login catenarys://${addressOf('a')} --secret-file ${directory('a').secretFile}`)
@@ -143,7 +143,7 @@ test('`node remove` also waits for a running node that has lost its session', as
   const metadata = () => withTemporarySession(sessionAt('a'), readClusterMetadata)
   await expect.poll(async () => (await metadata())?.servers.has('n2')).toBe(false)
   const removal = run('node remove n2 --yes')
-  await removal.says('the secret')
+  await removal.says('to delete the secret')
   b.child.kill('SIGCONT')
   expect(await removal.status).toBe(0)
   expect(removal.output).toContain('n2 has deleted the secret')

@@ -14,9 +14,8 @@ import { tearLogEnd } from '../support/torn-log.ts'
  */
 const CLIENT_TIMEOUT_MS = 60_000
 
-/** Simulates a power cut of all the given processes at the same moment. */
-const cutPower = (processes: readonly LocalProcess[]) =>
-  Promise.all(processes.map((process) => process.kill()))
+/** Imitates a power cut by killing all the given processes at the same moment. */
+const cutPower = (processes: readonly LocalProcess[]) => Promise.all(processes.map((child) => child.kill()))
 
 async function untilRecovered(testing: TestCluster, load: ClusterLoad, what: string): Promise<void> {
   const began = performance.now()
@@ -33,14 +32,14 @@ test(
       const { cluster } = testing
       // The power fails before the first write, so no log entry shows which servers were members.
       await cutPower(cluster.processes)
-      for (const process of cluster.processes) process.start()
+      for (const child of cluster.processes) child.start()
       await cluster.untilWhole()
 
       // The power fails under load, and one server returns later than the others.
       const load = await ClusterLoad.start(testing, { timeoutMs: CLIENT_TIMEOUT_MS })
       await load.progress()
       await cutPower(cluster.processes)
-      for (const process of cluster.coordinators) process.start()
+      for (const child of cluster.coordinators) child.start()
       for (const name of ['n2', 'n3']) cluster.process(name).start()
       await until('two servers serve', () => cluster.isWhole(2))
       expect((await membersOf(cluster)).sort()).toEqual(['n2', 'n3'])
@@ -48,11 +47,11 @@ test(
       load.cut('two of three serve')
       await load.checkAt(cluster, 'n3')
       cluster.process('n1').start()
-      await untilRecovered(testing, load, 'the third one later')
+      await untilRecovered(testing, load, 'the third server returns later')
 
       // Only the data servers lose their power.
       await cutPower(cluster.servers)
-      for (const process of cluster.servers) process.start()
+      for (const child of cluster.servers) child.start()
       await untilRecovered(testing, load, 'all servers, while the coordinators stay up')
 
       await load.verify()
@@ -64,7 +63,7 @@ test(
   'if all data servers die within one session timeout, even the first of them may restart the chain alone',
   { timeout: STORY_TIMEOUT_MS },
   () =>
-    // The first machine vanishes. The timeouts are long, so that the others die before they find it silent.
+    // The first server freezes. The timeout is long, so that the others die before they notice its silence.
     // Its session still expires well before theirs.
     withCluster({ coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster, connect }) => {
       await cluster.untilWhole()
@@ -77,7 +76,7 @@ test(
       // This delay is part of the fault: the session of the first server ends 2 s before the others.
       await sleep(2000)
       await cutPower(cluster.servers)
-      await until('every session has ended', async () => {
+      await until('the manager says that the chain is down', async () => {
         const manager = (await cluster.coordinatorStatus('coordinator-1'))?.['manager'] as ManagerStatus
         return manager.waiting.some(({ reason }) => reason.startsWith('c0 is down'))
       })
@@ -93,13 +92,13 @@ test(
       // The first server returns, and the operator shortens its wait for a second one to 500 ms.
       first.start()
       await catenary(['settings', '--alone-after', '500', '--coordinator', coordinator])
-      await until('it serves alone', () => cluster.isWhole(1))
+      await until('the first server serves alone', () => cluster.isWhole(1))
       await until('its own status says what is missing', async () => {
         const { stdout } = await catenary(['status', '--servers', cluster.address(first.name)])
         return stdout.includes('! c0 is 2 short of 3 members; there is no spare server')
       })
       expect((await client.get('k'))?.text()).toBe('acknowledged')
-      for (const process of others) process.start()
+      for (const child of others) child.start()
       await cluster.untilWhole()
     }),
 )

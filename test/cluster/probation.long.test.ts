@@ -6,8 +6,8 @@ import { membersOf, until } from '../support/cluster.ts'
 import { withMemberFaults } from '../support/member-faults.ts'
 
 /**
- * A probation begins at 1 s and doubles with each demotion. After this many it lasts 128 s, which is longer
- * than the test waits for anything.
+ * A probation begins at 1 s and doubles with each demotion. After this many stalls it lasts 128 s, which is
+ * longer than any wait of the test.
  */
 const STALLS = 8
 const LAST_PROBATION_MS = 1000 * 2 ** (STALLS - 1)
@@ -47,7 +47,7 @@ test(
         expect(log).toMatch(/is 1 short of 3 members; n\d is on probation/)
         expect(log).not.toMatch(/is 2 short of 3 members; [^"]*on probation/)
 
-        // The two servers have the last write without the head.
+        // The two servers have caught up, so the last write survives the death of the head.
         await cluster.process(head).kill()
         expect(String(await client.get('stalls'))).toBe(`${STALLS}`)
       },
@@ -83,5 +83,5 @@ test('two slow members leave for an idle spare, and `chain add` lifts a probatio
     )
 
     faults.slowSyncs(slowest, 0)
-    await until('it returns', async () => (await membersOf(cluster)).includes(slowest))
+    await until(`${slowest} returns`, async () => (await membersOf(cluster)).includes(slowest))
   }))

@@ -18,16 +18,17 @@ const SHAPE = {
   redis: 'proxy',
   sessionTimeoutMs: 4000,
 } as const
-/** An invalidation with the null of RESP3 invalidates the whole cache. */
+/** The null of RESP3. An invalidation that has it in place of keys invalidates the whole cache. */
 const INVALIDATE_ALL = '_'
 
-interface Listener {
+/** A Redis connection that only receives pushed messages. */
+interface Receiver {
   readonly wire: RedisWire
   /** All strings of the messages that have arrived. */
   readonly received: ReadonlySet<string>
 }
 
-async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> {
+async function runCommand({ cluster }: TestCluster, ...words: string[]): Promise<void> {
   const env = {
     CATENARY_COORDINATOR: cluster.coordinatorAddresses.join(),
     CATENARY_SERVERS: cluster.clientServers.join(),
@@ -40,7 +41,7 @@ async function run({ cluster }: TestCluster, ...words: string[]): Promise<void> 
  * Opens a Redis connection and sends `requests`. Then it collects the strings of every message that arrives,
  * until the connection closes.
  */
-async function listen(port: number, ...requests: string[][]): Promise<Listener> {
+async function receive(port: number, ...requests: string[][]): Promise<Receiver> {
   const wire = await RedisWire.open(port)
   for (const request of requests) await wire.ask(...request)
   const received = new Set<string>()
@@ -51,26 +52,26 @@ async function listen(port: number, ...requests: string[][]): Promise<Listener> 
   return { wire, received }
 }
 
-/** Returns the keys of a whole scan. A page that is refused for a while is asked for again. */
+/** Returns the keys of a whole scan. It asks again for a page that is temporarily refused. */
 async function scanAt(wire: RedisWire): Promise<string[]> {
-  const shown: string[] = []
+  const found: string[] = []
   let cursor = '0'
   for (let pages = 0; pages < SCAN_PAGES_MAX; pages++) {
     const [next = '', ...keys] = wordsOf(await wire.ask('SCAN', cursor, 'MATCH', 'stays:*', 'COUNT', '100'))
     if (/^-(TRYAGAIN|CLUSTERDOWN)/.test(next)) continue
-    shown.push(...keys)
+    found.push(...keys)
     cursor = next
     if (cursor === '0') break
   }
-  return shown
+  return found
 }
 
 async function reconfigure(testing: TestCluster): Promise<void> {
-  await run(testing, 'scale', '--chains', '3', '--wait')
-  await run(testing, 'chain', 'drain', 'n2')
-  await run(testing, 'chain', 'add', 'n2', '--no-wait')
+  await runCommand(testing, 'scale', '--chains', '3', '--wait')
+  await runCommand(testing, 'chain', 'drain', 'n2')
+  await runCommand(testing, 'chain', 'add', 'n2', '--no-wait')
   await testing.cluster.process('n4').kill()
-  await run(testing, 'scale', '--chains', '1', '--wait')
+  await runCommand(testing, 'scale', '--chains', '1', '--wait')
 }
 
 /** Writes new keys and checks scans at each proxy in turn, until `operate` ends. Returns the written keys. */
@@ -109,16 +110,16 @@ test(
 
       const ports = PROXIES.map((name) => cluster.redisPort(name))
       const subscribers = await Promise.all(
-        ports.map((port) => listen(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
+        ports.map((port) => receive(port, ['SUBSCRIBE', '__keyevent@0__:set'])),
       )
       const caches = await Promise.all(
-        ports.map((port) => listen(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
+        ports.map((port) => receive(port, ['HELLO', '3'], ['CLIENT', 'TRACKING', 'ON', 'BCAST'])),
       )
       const wires = await Promise.all(ports.map((port) => RedisWire.open(port)))
 
       const written = await writeAndScanDuring(() => reconfigure(testing), client, wires)
 
-      const hasAllKeys = ({ received }: Listener) => written.every((key) => received.has(key))
+      const hasAllKeys = ({ received }: Receiver) => written.every((key) => received.has(key))
       await until('each subscriber has every event, or was disconnected', () =>
         subscribers.every((subscriber) => subscriber.wire.closed || hasAllKeys(subscriber)),
       )

@@ -15,7 +15,7 @@ async function leaderOf(cluster: LocalCluster): Promise<string | null> {
 }
 
 async function checkFailover({ cluster, connect }: TestCluster): Promise<void> {
-  const members = cluster.options.servers ?? 3
+  const members = cluster.servers.length
   await cluster.untilWhole({ members })
   const client = await connect()
   const leader = await leaderOf(cluster)

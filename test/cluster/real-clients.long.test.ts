@@ -2,10 +2,12 @@
  * Tests ZooKeeper client libraries of other projects against three of our coordinators. Coordinators are
  * killed during the tests.
  */
+
 import { existsSync } from 'node:fs'
 import { createRequire } from 'node:module'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
+import { ANY_VERSION } from '../../protocol/zookeeper/ops.ts'
 import { STORY_TIMEOUT_MS } from '../support/cluster.ts'
 import { type Coordinators, runWithKills, withCoordinators } from '../support/coordinators.ts'
 
@@ -16,16 +18,15 @@ const SHELL = '/usr/share/zookeeper/bin/zkCli.sh'
  * within its session timeout of six seconds.
  */
 const WATCH_TIMEOUT = { timeout: 60_000 }
-const ANY_VERSION = -1
 const WRONG_VERSION = 7
-const ADVICE = 'run scripts/install-test-servers.sh'
+const INSTALL_ADVICE = 'run scripts/install-test-servers.sh'
 
 test('the recipes and watches of kazoo work', { timeout: STORY_TIMEOUT_MS }, () =>
   withCoordinators(async (coordinators) => {
     const script = join(import.meta.dirname, 'real-clients-kazoo.py')
     const args = [script, coordinators.addresses.join(',')]
     const { code, output } = await runWithKills(coordinators, { program: PYTHON, args })
-    expect(code, `${output}\nwithout kazoo: ${ADVICE}`).toBe(0)
+    expect(code, `${output}\nwithout kazoo: ${INSTALL_ADVICE}`).toBe(0)
     expect(output).toContain('all is well')
   }),
 )
@@ -118,8 +119,8 @@ async function checkNodeClient({ addresses, leader, killAndRestart }: Coordinato
 
 // ---- Apache ZooKeeper's own shell ----
 
-/** The commands for the shell. Three must fail: `set -v 0`, the `delete` of a parent, and the last `get`. */
-const SCRIPT = [
+/** Three of these commands must fail: `set -v 0`, the `delete` of a parent, and the last `get`. */
+const SHELL_COMMANDS = [
   'create /shell one',
   'get /shell',
   'set /shell two',
@@ -152,17 +153,13 @@ const EXPECTED_LINES = [
 
 async function checkJavaShell(coordinators: Coordinators): Promise<void> {
   await coordinators.untilServing()
-  if (!existsSync(SHELL)) throw new Error(`${SHELL} is missing: ${ADVICE}`)
-  const script = SCRIPT.map((line) => `echo '${line}'`).join('; ')
+  if (!existsSync(SHELL)) throw new Error(`${SHELL} is missing: ${INSTALL_ADVICE}`)
+  const script = SHELL_COMMANDS.map((line) => `echo '${line}'`).join('; ')
   const args = [
     '-c',
     `(${script}) | ${SHELL} -waitforconnection -server ${coordinators.addresses.join(',')} 2>&1`,
   ]
   const { output } = await runWithKills(coordinators, { program: '/bin/bash', args })
-  const lines = output.split('\n')
-  for (const expected of EXPECTED_LINES)
-    expect(
-      lines.map((line) => line.trim()),
-      output,
-    ).toContain(expected)
+  const lines = output.split('\n').map((line) => line.trim())
+  for (const expected of EXPECTED_LINES) expect(lines, output).toContain(expected)
 }

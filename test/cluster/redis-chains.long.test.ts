@@ -19,7 +19,7 @@ const KEYS = Array.from({ length: 60 }, (_, i) => `key:${i}`)
 
 const WORKERS = 8
 const COUNTERS = 400
-/** The error for a slot whose move takes long, as on a busy machine. The library node-redis passes it on. */
+/** The error for a slot whose move is slow, as on a busy machine. node-redis does not retry it. */
 const SLOW_MOVE_ERROR = 'TRYAGAIN the slot is on its way to another chain'
 
 /** Increments many keys without a pause. Every increment must be applied exactly once. */
@@ -60,7 +60,7 @@ function startIncrements(increment: (key: string) => Promise<number>) {
   }
 }
 
-/** Returns the counters that have this prefix, by the keys that `startIncrements` uses. */
+/** Returns the stored counters with this prefix. The map's keys are `count:N`, as in `startIncrements`. */
 const storedCounts = async (client: Client, prefix: string): Promise<Map<string, number>> => {
   const found = new Map<string, number>()
   for await (const item of client.scan({ prefix }))
@@ -118,16 +118,16 @@ async function writeAndReadWithIoredis(): Promise<void> {
 }
 
 async function readWithNodeRedis(): Promise<void> {
-  const replicas = await openNodeRedis({ useReplicas: true })
+  const reader = await openNodeRedis({ useReplicas: true })
   const seen = new Set<string>()
-  for (const { client } of replicas.masters) {
+  for (const { client } of reader.masters) {
     const master = await client
     if (master === undefined) continue
     for await (const keys of master.scanIterator()) for (const key of [keys].flat()) seen.add(String(key))
   }
   expect(seen).toEqual(new Set(KEYS))
-  for (const [i, key] of KEYS.entries()) expect(await replicas.get(key)).toBe(String(i))
-  replicas.destroy()
+  for (const [i, key] of KEYS.entries()) expect(await reader.get(key)).toBe(String(i))
+  reader.destroy()
 }
 
 async function readWithPython(): Promise<void> {
@@ -147,8 +147,8 @@ test('every client reaches all keys, at masters and at replicas', async () => {
 })
 
 const catenary = async (...words: string[]): Promise<string> => {
-  const where = ['--coordinator', testing.cluster.coordinatorAddresses.join(',')]
-  return (await run(process.execPath, [builtEntry(), ...words, ...where])).stdout
+  const ensemble = ['--coordinator', testing.cluster.coordinatorAddresses.join(',')]
+  return (await run(process.execPath, [builtEntry(), ...words, ...ensemble])).stdout
 }
 
 async function checkSlotsAfterMoves(): Promise<void> {
@@ -178,7 +178,7 @@ async function untilChainSizeIsReported(): Promise<void> {
       Buffer.from((await tree.getData(serverRegistrationPath('n1'))).data).toString(),
     )
   await until(
-    'n1 tells the size of c2',
+    'n1 reports the size of c2',
     async () => ((await readRegistration())?.bytes?.[asChainId('c2')] ?? 0) > 0,
   )
   await tree.close()

@@ -14,7 +14,7 @@ import { RedisWire } from '../support/redis-wire.ts'
 
 const run = promisify(execFile)
 const WORKERS = 8
-const PROXY_KEYS = 20
+const KEY_COUNT = 20
 const WRITES = 150
 const RETRY = { timeout: 60_000, interval: 50 }
 
@@ -61,17 +61,17 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
     wire.close()
   })
 
-  test('what is published at one member is heard at another', async () => {
+  test('a subscriber at the tail gets the messages and keyspace events of the head', async () => {
     const [head = '', , tail = ''] = await membersOf(testing.cluster)
-    const listener = await RedisWire.open(portOf(tail))
-    await listener.ask('SUBSCRIBE', 'news')
-    await listener.ask('SUBSCRIBE', '__keyevent@0__:set')
+    const subscriber = await RedisWire.open(portOf(tail))
+    await subscriber.ask('SUBSCRIBE', 'news')
+    await subscriber.ask('SUBSCRIBE', '__keyevent@0__:set')
     // As in Redis Cluster, the reply counts only the subscribers at the same server.
     expect(await redisCli(head, 'publish', 'news', 'hello')).toBe('0')
-    expect(await listener.reply()).toBe('*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n')
+    expect(await subscriber.reply()).toBe('*3\r\n$7\r\nmessage\r\n$4\r\nnews\r\n$5\r\nhello\r\n')
     await redisCli(head, 'set', 'k', '3')
-    expect(await listener.reply()).toContain('__keyevent@0__:set\r\n$1\r\nk\r\n')
-    listener.close()
+    expect(await subscriber.reply()).toContain('__keyevent@0__:set\r\n$1\r\nk\r\n')
+    subscriber.close()
   })
 
   test('redis-benchmark reports a rate of SET and of GET', async () => {
@@ -140,13 +140,13 @@ describe('a chain of three, as clients of Redis Cluster see it', () => {
   })
 })
 
-/** Runs scripts on several keys. For half of the keys, the head is on another server. */
+/** Runs scripts on keys of both chains, so that the proxy must forward some of them to another server. */
 async function runScripts(wire: RedisWire): Promise<void> {
-  const unknown = 'f'.repeat(40)
+  const unknownHash = 'f'.repeat(40)
   const loaded = await wire.ask('SCRIPT', 'LOAD', "return redis.call('HINCRBY', KEYS[1], 'f', ARGV[1])")
   const [, hash = ''] = loaded.split('\r\n')
-  for (let i = 0; i < PROXY_KEYS; i++) {
-    expect(await wire.ask('EVALSHA', unknown, '1', `h:${i}`)).toMatch(/^-NOSCRIPT/)
+  for (let i = 0; i < KEY_COUNT; i++) {
+    expect(await wire.ask('EVALSHA', unknownHash, '1', `h:${i}`)).toMatch(/^-NOSCRIPT/)
     expect(await wire.ask('EVALSHA', hash, '1', `h:${i}`, '7')).toBe(':7\r\n')
     expect(await wire.ask('HGET', `h:${i}`, 'f')).toBe('$1\r\n7\r\n')
   }
@@ -157,21 +157,21 @@ async function createCounters(wire: RedisWire): Promise<void> {
   // The write of `up` proves only that one of the two chains is ready. So retry each of the next writes,
   // in case its key belongs to the other chain.
   const set = async (i: number) => expect(await wire.ask('SET', `key:${i}`, `${i}`)).toBe('+OK\r\n')
-  for (let i = 0; i < PROXY_KEYS; i++) await vi.waitFor(() => set(i), RETRY)
+  for (let i = 0; i < KEY_COUNT; i++) await vi.waitFor(() => set(i), RETRY)
 }
 
 async function incrementInPipeline(wire: RedisWire): Promise<void> {
   wire.send(
-    Buffer.from(Array.from({ length: PROXY_KEYS }, (_, i) => `INCR key:${i}\r\nGET key:${i}\r\n`).join('')),
+    Buffer.from(Array.from({ length: KEY_COUNT }, (_, i) => `INCR key:${i}\r\nGET key:${i}\r\n`).join('')),
   )
-  for (let i = 0; i < PROXY_KEYS; i++) {
+  for (let i = 0; i < KEY_COUNT; i++) {
     expect(await wire.reply()).toBe(`:${i + 1}\r\n`)
     expect(await wire.reply()).toMatch(new RegExp(`\r\n${i + 1}\r\n$`))
   }
 }
 
 async function createAndDeleteHashes(wire: RedisWire): Promise<void> {
-  for (let i = 0; i < PROXY_KEYS; i++) {
+  for (let i = 0; i < KEY_COUNT; i++) {
     expect(await wire.ask('HSET', `hash:${i}`, 'field', `${i}`)).toBe(':1\r\n')
     expect(await wire.ask('DEL', `hash:${i}`)).toBe(':1\r\n')
   }
@@ -201,7 +201,7 @@ test(
       await createAndDeleteHashes(wire)
       // The keys are the counters and `up`. The first line of the reply is their number.
       const [keyCountLine] = (await wire.ask('KEYS', '*')).split('\r\n')
-      expect(keyCountLine).toBe(`*${PROXY_KEYS + 1}`)
+      expect(keyCountLine).toBe(`*${KEY_COUNT + 1}`)
       await runScripts(wire)
       await checkAllAreMasters(proxied)
       wire.close()

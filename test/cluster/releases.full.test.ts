@@ -35,7 +35,7 @@ const RELEASES = readdirSync(FOLDER).flatMap((file) => /^(.*)\.tar\.gz$/.exec(fi
 const REFUSED = ['0.1.0', '0.2.0', '0.2.0-8099c27b', '0.3.0']
 const READABLE = RELEASES.filter((release) => !REFUSED.includes(release))
 const SHAPE = { coordinators: 1, servers: 1, chains: 2, replication: 1, sessionTimeoutMs: 1000 }
-/** The refusal tells the way forward: from 0.3.0 an upgrade through 0.4.0, and from older releases a backup. */
+/** The refusal advises an upgrade through 0.4.0 for 0.3.0, and a backup and restore for older releases. */
 const expectedRefusal = (release: string) =>
   release === '0.3.0'
     ? /has format 6\b.*Nothing was changed\..*run 0\.4\.0.*catenary upgrade finish/s
@@ -129,7 +129,7 @@ describe('catenary node', () => {
   test.each(READABLE)('starts on the directory of %s, and new nodes join it', async (release) => {
     const { directory, contents } = unpack(release)
     renameSync(join(directory, 'node'), join(root, 'a'))
-    // Other programs may have the recorded ports.
+    // Move the node to free ports, because other programs may use the recorded ones.
     const free = await findFreePorts(NODE_PORT_OPTION_NAMES.length)
     const moved = move('a', Object.fromEntries(NODE_PORT_OPTION_NAMES.map((name, i) => [name, free[i] ?? 0])))
     expect(await moved.status, moved.output).toBe(0)
@@ -158,8 +158,8 @@ test.each(REFUSED)('the directories of %s are refused and left untouched', (rele
       expect(await process.exited).toBe(1)
       expect(process.output).toMatch(expectedRefusal(release))
     }
-    const own = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
-    const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...own])
+    const ownFlags = ['--id', 'coordinator-1', '--data', cluster.dataDirectory('coordinator-1')]
+    const recovery = await catenary(['coordinator', 'recover', '--force-new-cluster', ...ownFlags])
     expect(recovery.stderr).toMatch(expectedRefusal(release))
     expect(files()).toEqual(before)
   }),

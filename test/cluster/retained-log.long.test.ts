@@ -7,6 +7,7 @@ useNodes()
 const VALUE = new Uint8Array(512 * 1024).fill(7)
 /** This many values fill the log in memory, and more than two segments of the log on the disk. */
 const WRITE_COUNT = 300
+const keyOfWrite = (i: number) => `k${i % 10}`
 
 test('a returning member and a watch catch up from the disk of a node that has restarted', async () => {
   const a = await found('a')
@@ -22,7 +23,7 @@ test('a returning member and a watch catch up from the disk of a node that has r
   // Node c misses these writes. Then the other nodes stop, so they have the entries only on their disks.
   await c.end('SIGKILL')
   await client.delete('deleted')
-  for (let i = 0; i < WRITE_COUNT; i++) await client.put(`k${i % 10}`, VALUE)
+  for (let i = 0; i < WRITE_COUNT; i++) await client.put(keyOfWrite(i), VALUE)
   await Promise.all([a.end('SIGTERM'), b.end('SIGKILL')])
 
   const runs = ['a', 'b', 'c'].map((name) => node(name, { 'log-level': 'info' }))
@@ -34,7 +35,7 @@ test('a returning member and a watch catch up from the disk of a node that has r
   expect(await command('scrub', ['a'])).toMatchObject({ status: 0 })
 
   // The watch begins with two changes of the key "deleted": its put and its deletion.
-  const expected = ['deleted', 'deleted', ...Array.from({ length: WRITE_COUNT }, (_, i) => `k${i % 10}`)]
+  const expected = ['deleted', 'deleted', ...Array.from({ length: WRITE_COUNT }, (_, i) => keyOfWrite(i))]
   const keys: string[] = []
   for await (const { key } of client.watch('', { fromSeq })) {
     keys.push(key)

@@ -1,4 +1,4 @@
-/** Restarts one process after another under load, as docs/operating/UPGRADING.md describes. No write may be lost. */
+/** Restarts one process after another under load, as docs/operating/UPGRADING.md describes. */
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { LocalCluster } from '../../server/node/local/local-cluster.ts'
@@ -56,7 +56,7 @@ function checkLoggedReconfigurations(cluster: LocalCluster): void {
   for (const { msg } of reconfigurations) console.log(msg)
 }
 
-/** Keeps the longest stall of each kind of request. It depends on the machine, so it is only printed. */
+/** Keeps the longest stall of each kind of request. Stalls depend on the machine, and are only printed. */
 function trackStalls(load: ClusterLoad) {
   let longest = { reads: 0, cleanReads: 0, writes: 0 }
   let beganMs = performance.now()
@@ -108,14 +108,14 @@ test(
       const restore = catenary(['restore', file, '--servers', cluster.clientServers.join(',')])
 
       // Meanwhile the servers are drained and restarted one by one.
-      const session = testing.coordinator()
+      const tree = testing.coordinator()
       for (const { name } of cluster.servers) {
         const process = cluster.process(name)
-        await session.ensurePath(`/catenary/drain/${name}`) // as `catenary chain drain` does
+        await tree.ensurePath(`/catenary/drain/${name}`) // as `catenary chain drain` does
         await until(`${name} is drained`, async () => !(await membersOf(cluster)).includes(name))
         expect(await process.stop(STOP_TIMEOUT_MS), `exit status of ${name}`).toBe(0)
         process.start()
-        await session.delete(`/catenary/drain/${name}`) // as `catenary chain add` does
+        await tree.delete(`/catenary/drain/${name}`) // as `catenary chain add` does
         await untilReady(cluster, name)
         await cluster.untilWhole()
         recordStalls(`${name} drained and restarted`)

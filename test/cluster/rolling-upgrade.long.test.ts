@@ -36,7 +36,7 @@ test(
     withCluster({ servers: 3, replication: 3 }, async (testing) => {
       const { cluster } = testing
       const load = await ClusterLoad.start(testing, { timeoutMs: 60_000 })
-      const session = testing.coordinator()
+      const tree = testing.coordinator()
       await load.progress()
 
       const isReady = async (name: string) =>
@@ -52,11 +52,11 @@ test(
       }
       const versionOfChain = async () => {
         const config = parseChainConfigJson(
-          Buffer.from((await session.getData('/catenary/chains/c0')).data).toString(),
+          Buffer.from((await tree.getData('/catenary/chains/c0')).data).toString(),
         )
         return config && protocolVersionOf(config)
       }
-      // The next release adds `hint` to messages and `stamp` to entries. A server logs that it has read one.
+      // The next release adds `hint` to messages and `stamp` to entries. A server logs when it reads either.
       const readersOf = (field: 'hint' | 'stamp') =>
         cluster.servers.filter(({ output }) => output.includes(lineAbout(field))).map(({ name }) => name)
 
@@ -81,7 +81,7 @@ test(
       const env = { CATENARY_SERVERS: cluster.clientServers.join(',') }
       expect(await catenary(['upgrade', 'finish'], { env })).toMatchObject({ status: 0 })
       await until('the chain has the next version', async () => (await versionOfChain()) === NEXT_VERSION)
-      // The head reads them, too, because it indexes the entries that it has encoded.
+      // The head reads stamps, too, because it indexes the entries that it has encoded.
       await until('all members have read stamps', () => readersOf('stamp').length === 3)
 
       // The head restarts, and reads the stamps in its log.

@@ -4,7 +4,7 @@ import { membersOf, STORY_TIMEOUT_MS, until, withCluster } from '../support/clus
 import { commandsBelow, Operator } from '../support/runbook.ts'
 
 test(
-  'a drain without a spare waits and says why, until a new server arrives',
+  'a drain without a spare waits and says why, until a spare is available',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ servers: 4, coordinators: 1, sessionTimeoutMs: 6000 }, async ({ cluster }) => {
@@ -24,7 +24,7 @@ test(
       const drained = operator.type(drainCommand).then(() => {
         hasDrainEnded = true
       })
-      await until('the manager says why it takes long', async () => {
+      await until('the manager says why the drain waits', async () => {
         const status = await cluster.coordinatorStatus('coordinator-1')
         return JSON.stringify(status).includes('serves c0 until 3 others do')
       })

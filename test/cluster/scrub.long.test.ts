@@ -1,4 +1,4 @@
-/** Rows that no checksum shows to be wrong are found by `catenary scrub`, and repaired, on real processes. */
+/** Tests on real processes that `catenary scrub` finds and repairs wrong rows whose checksums are valid. */
 
 import { join } from 'node:path'
 import { type Database, open } from 'lmdb'
@@ -99,7 +99,7 @@ test('a stale row and a missing row are repaired', { timeout: STORY_TIMEOUT_MS }
 )
 
 test(
-  'a key on which two replicas disagree without a majority is refused, also to backups and after a restart, until it is overwritten',
+  'a key that only one of two replicas has fails reads and backups until it is written, even after a restart',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster({ coordinators: 1, servers: 2, replication: 2 }, async ({ cluster, connect }) => {
@@ -124,9 +124,10 @@ test(
       })
       expect((await catenary(['scrub'], { env })).stdout).toContain('those keys are refused')
 
-      // This only restarts n2. The newer version of `flag` wins. A row and its absence cannot be compared, so
-      // the two other keys are refused. The reads are repeated, because either replica may answer one.
+      // An empty edit restarts n2.
       await editItems(cluster, () => {})
+      // The newer version of `flag` wins. A missing row has no version to compare, so the two other keys are
+      // refused. The reads are repeated, because either replica may answer one.
       for (let i = 0; i < 10; i++) {
         expect(Buffer.from((await client.get('flag'))?.value ?? []).toString()).toBe('new')
         for (const key of ['granted', 'revoked'])
@@ -134,7 +135,7 @@ test(
       }
       expect(await backUp()).toMatchObject({ status: 1, stderr: expect.stringContaining('differ in a key') })
 
-      // New writes settle both keys.
+      // New writes make the replicas agree on both keys.
       await client.put('granted', 'again')
       await client.delete('revoked')
       expect(await client.get('revoked')).toBeNull()

@@ -25,7 +25,7 @@ async function withStore<Result>(directory: string, use: (client: Client, url: s
 }
 
 /** Returns the text of a stream up to the id of its first change, or up to its failure. */
-async function firstEvent({ body }: Response): Promise<string> {
+async function readToFirstChange({ body }: Response): Promise<string> {
   let text = ''
   for await (const part of body ?? []) {
     text += Buffer.from(part).toString()
@@ -34,7 +34,7 @@ async function firstEvent({ body }: Response): Promise<string> {
   return text
 }
 
-/** Writes a key. Returns the positions that a watch would save, and the id of the HTTP event. */
+/** Writes a key. Returns a watch's positions during and after that change, and the id of its HTTP event. */
 async function writeAndSave(client: Client, url: string) {
   const watch = client.watch()
   await watch.ready()
@@ -49,7 +49,7 @@ async function writeAndSave(client: Client, url: string) {
   watch.close()
   await next
 
-  const eventId = CHANGE_EVENT.exec(await firstEvent(stream))?.[1] ?? ''
+  const eventId = CHANGE_EVENT.exec(await readToFirstChange(stream))?.[1] ?? ''
   return { positions: [whileHandlingChange, afterChange], eventId }
 }
 
@@ -66,7 +66,7 @@ test('a restored store resumes watches from before its copy was made, and refuse
     // These writes reuse the seqs that the original has used since the copy.
     for (let i = 0; i < 20; i++) await client.put('k', 'new')
     const resume = async (id: string) =>
-      firstEvent(await fetch(`${url}/changes`, { headers: { 'last-event-id': id } }))
+      readToFirstChange(await fetch(`${url}/changes`, { headers: { 'last-event-id': id } }))
 
     for (const fromSeq of savedAfterCopy.positions)
       await expect(client.watch('', { fromSeq }).next()).rejects.toMatchObject({ code: 'POSITION_LOST' })

@@ -28,6 +28,7 @@ async function rawClientAtHead(): Promise<RawNativeClient> {
   return new RawNativeClient(cluster.port(await memberAt(cluster, 'head')))
 }
 
+/** Checks that an attempt fails with a definite error, and returns that error as `CODE: message`. */
 async function errorOf(attempt: Promise<unknown>): Promise<string> {
   const error = await attempt.then(
     () => null,
@@ -90,12 +91,12 @@ describe('sizes', () => {
   test('a transaction is refused if its writes or its reads are too large in total', async () => {
     const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
-    const half = [
+    const halves = [
       { key: 'half/1', value: bytes(VALUE_BYTES_MAX / 2) },
       { key: 'half/2', value: bytes(VALUE_BYTES_MAX / 2) },
     ]
-    expect((await client.transaction({ write: half })).applied).toBe(true)
-    const more = [...half, { key: 'half/3', value: 'x' }]
+    expect((await client.transaction({ write: halves })).applied).toBe(true)
+    const more = [...halves, { key: 'half/3', value: 'x' }]
     expect(await errorOf(client.transaction({ write: more }))).toMatch(/^TOO_LARGE: .*8388609 .*8388608/)
     const mutations = [0, 1].map(
       (n) => ({ ...put(`half/${n}`, VALUE_BYTES_MAX / 2 + 1), type: 'put' }) as const,
@@ -137,7 +138,7 @@ describe('sizes', () => {
 })
 
 describe('answers that hold values', () => {
-  test('a burst of failed conditions on a large value blocks no chain', async () => {
+  test('a burst of conditional puts that fail on a large value is answered in full', async () => {
     // A blocked chain would never answer. A busy machine needs half a minute for 70 MiB of results.
     const client = await sharedCluster().connect({ timeoutMs: 120_000 })
     await client.put('guarded', bytes(MIB))
@@ -145,7 +146,7 @@ describe('answers that hold values', () => {
     for (const outcome of await Promise.all(burst)) expect(outcome.applied).toBe(false)
   })
 
-  test('a client session that never confirms its answers is stopped, and told why', async () => {
+  test('a client session that confirms no answers has its writes refused until it does', async () => {
     const rawClient = await rawClientAtHead()
     const opened = await rawClient.ask(write({ type: 'open-session' }))
     if (opened.type !== 'write-reply' || opened.result.type !== 'written') throw new Error(opened.type)
@@ -186,15 +187,15 @@ describe('invalid arguments', () => {
   test('the client library refuses invalid numbers, and writes nothing', async () => {
     const client = await sharedCluster().connect()
     const attempts: readonly [string, (client: Client) => Promise<unknown>, RegExp][] = [
-      ['NaN', (c) => c.increment('n', Number.NaN), /NaN.*whole number/],
-      ['infinity', (c) => c.increment('n', Infinity), /Infinity.*whole number/],
-      ['a fraction', (c) => c.increment('n', 0.5), /0\.5.*whole number/],
-      ['no number', (c) => c.put('n', 'x', { expiresInMs: Number.NaN }), /expiresInMs NaN/],
-      ['the past', (c) => c.put('n', 'x', { expiresInMs: -1 }), /expiresInMs -1/],
-      ['a version', (c) => c.put('n', 'x', { ifVersion: -1 }), /version -1/],
-      ['a timeout', (c) => c.get('n', { timeoutMs: Number.NaN }), /timeoutMs NaN/],
-      ['an age', (c) => c.get('n', { consistency: { maxAgeMs: -5 } }), /maxAgeMs -5/],
-      ['versions', (c) => c.get('n', { consistency: { maxVersions: 1.5 } }), /maxVersions/],
+      ['an increment by NaN', (c) => c.increment('n', Number.NaN), /NaN.*whole number/],
+      ['an infinite increment', (c) => c.increment('n', Infinity), /Infinity.*whole number/],
+      ['a fractional increment', (c) => c.increment('n', 0.5), /0\.5.*whole number/],
+      ['an expiry of NaN', (c) => c.put('n', 'x', { expiresInMs: Number.NaN }), /expiresInMs NaN/],
+      ['a negative expiry', (c) => c.put('n', 'x', { expiresInMs: -1 }), /expiresInMs -1/],
+      ['a negative version', (c) => c.put('n', 'x', { ifVersion: -1 }), /version -1/],
+      ['a timeout of NaN', (c) => c.get('n', { timeoutMs: Number.NaN }), /timeoutMs NaN/],
+      ['a negative age', (c) => c.get('n', { consistency: { maxAgeMs: -5 } }), /maxAgeMs -5/],
+      ['1.5 versions', (c) => c.get('n', { consistency: { maxVersions: 1.5 } }), /maxVersions/],
       ['a page size of 0', (c) => c.scan({ pageSize: 0 }).next(), /pageSize 0: .*1 to 10000/],
       ['a page size above the limit', (c) => c.scan({ pageSize: 1e9 }).next(), /pageSize 1000000000/],
     ]
@@ -209,9 +210,9 @@ describe('invalid arguments', () => {
   test('a server refuses an increment beyond the largest safe integer, and keeps the value', async () => {
     const client = await sharedCluster().connect()
     const rawClient = await rawClientAtHead()
-    const by = (amount: number) => write({ type: 'increment', key: asKey('huge'), by: amount })
-    expect(await rawClient.refusalOf(by(Number.MAX_SAFE_INTEGER))).toBe(ACCEPTED)
-    expect(await rawClient.refusalOf(by(1))).toMatch(/^NOT_A_NUMBER: .*9007199254740991/)
+    const incrementBy = (amount: number) => write({ type: 'increment', key: asKey('huge'), by: amount })
+    expect(await rawClient.refusalOf(incrementBy(Number.MAX_SAFE_INTEGER))).toBe(ACCEPTED)
+    expect(await rawClient.refusalOf(incrementBy(1))).toMatch(/^NOT_A_NUMBER: .*9007199254740991/)
     expect(Number((await client.get('huge'))?.text())).toBe(Number.MAX_SAFE_INTEGER)
     rawClient.end()
   })
@@ -265,31 +266,28 @@ describe('invalid arguments', () => {
   test.each([
     ['without a last byte', ENDLESS_COUNT],
     ['above the largest safe integer', HUGE_COUNT],
-  ])(
-    'where a frame has a number %s, its connection is closed with one line in the log',
-    async (_, invalidLimit) => {
-      const { cluster } = sharedCluster()
-      const head = await memberAt(cluster, 'head')
-      const protocolErrorLines = () =>
-        cluster
-          .process(head)
-          .output.split('\n')
-          .filter((line) => line.includes('wrong protocol'))
-      const before = protocolErrorLines().length
-      const rawClient = await rawClientAtHead()
-      await until('it is greeted', () => rawClient.isGreeted)
-      // The fields of a scan request: message family (client), kind (scan), call number, chain, consistency
-      // (strong), `atLeast` (none), prefix, `after` (none), limit.
-      rawClient.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, invalidLimit))
-      await until('it is cut off', () => rawClient.isClosed)
-      await until('the log says so', () => protocolErrorLines().length > before)
-      expect(protocolErrorLines().length).toBe(before + 1)
-      expect(protocolErrorLines().at(-1)).toMatch(/expected a count/)
-    },
-  )
+  ])('a server closes a connection that sends a number %s, and logs one line', async (_, invalidLimit) => {
+    const { cluster } = sharedCluster()
+    const head = await memberAt(cluster, 'head')
+    const protocolErrorLines = () =>
+      cluster
+        .process(head)
+        .output.split('\n')
+        .filter((line) => line.includes('wrong protocol'))
+    const before = protocolErrorLines().length
+    const rawClient = await rawClientAtHead()
+    await until('the client is greeted', () => rawClient.isGreeted)
+    // The fields of a scan request: message family (client), kind (scan), call number, chain, consistency
+    // (strong), `atLeast` (none), prefix, `after` (none), limit.
+    rawClient.payload(rawPayload(1, 3, 1, 'c0', 0, 0, '', 0, invalidLimit))
+    await until('the connection is closed', () => rawClient.isClosed)
+    await until('the error is logged', () => protocolErrorLines().length > before)
+    expect(protocolErrorLines().length).toBe(before + 1)
+    expect(protocolErrorLines().at(-1)).toMatch(/expected a count/)
+  })
 })
 
-test('a client sends each value once, although its link needs four seconds for all', async () => {
+test('a client sends each value once, although its slow link needs four seconds to carry them', async () => {
   const writeCount = 40
   const value = new Uint8Array(25_000)
   const servers = sharedCluster().cluster.clientServers
@@ -316,6 +314,7 @@ test('a client sends each value once, although its link needs four seconds for a
   try {
     await client.put('narrow/first', 'opens the session')
     await Promise.all(Array.from({ length: writeCount }, (_, i) => client.put(`narrow/${i}`, value)))
+    // This allows 5 % for the other fields of the requests.
     expect(sentBytes / totalBytes).toBeCloseTo(1, 1)
   } finally {
     await client.close()

@@ -27,8 +27,8 @@ async function droppedLines(): Promise<number> {
 
 // The second column is a shell command that runs before the node. `:` does nothing.
 test.runIf(isLinux).each([
-  ['its reader is gone', ':'],
-  ['its disk is full', 'exec > /dev/full 2>&1'],
+  ['the reader of its log is gone', ':'],
+  ['the disk of its log is full', 'exec > /dev/full 2>&1'],
 ])('a node serves, counts its dropped log lines and stops cleanly if %s', async (_, setup) => {
   await init('a').status
   const a = node('a', { 'log-level': 'info' }, setup)
@@ -47,8 +47,8 @@ test('output for a reader that is stuck is dropped, and does not keep the proces
     console.error(output.droppedLineCount())
     output.exitDespiteWaitingOutput()`
   // `1<>` opens the pipe for reading, too. So it has a reader, which never reads.
-  const words = ['-c', `exec "$@" 1<> ${pipe}`, 'sh', process.execPath, '--input-type=module', '-e', script]
-  const { status, stderr } = spawnSync('sh', words, { encoding: 'utf8', timeout: 60_000 })
+  const args = ['-c', `exec "$@" 1<> ${pipe}`, 'sh', process.execPath, '--input-type=module', '-e', script]
+  const { status, stderr } = spawnSync('sh', args, { encoding: 'utf8', timeout: 60_000 })
   expect(status).toBe(0)
   // The script has printed how many of its 5,000 lines of 1 kB were dropped. About 1 MB may wait in buffers.
   expect(Number(stderr)).toBeGreaterThan(3000)
@@ -87,7 +87,7 @@ test.runIf(isLinux)(
     const { sockets, received } = await floodAllPorts()
     try {
       await expect.poll(received).toContain('max number of clients reached')
-      // These writes fill a segment of the log, so the server has to open another one.
+      // These writes fill a segment of the chain's log, so the server has to open another file.
       for (let i = 0; i < 80; i++) await client.put('large', Buffer.alloc(2 ** 20))
       await node('b', { join: await tokenOf('a') }).says('2 of 3 copies')
       expect((await command('get key', ['a'])).output).toBe('value\n')

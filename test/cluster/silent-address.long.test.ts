@@ -7,14 +7,14 @@ import { Run, useNodes } from '../support/nodes.ts'
 
 useNodes()
 
-/** A wait for the silent address would take at least half of the timeout. */
 const TIMEOUT_MS = 120_000
-const BOUND_MS = 30_000
+/** A wait for the silent address would take at least half of the timeout, and so exceed this. */
+const DURATION_MAX_MS = 30_000
 
 test('a silent address in the list does not make a client or a command wait for its timeout', async () => {
   const store = await startStore({ replicas: 1 })
   onTestFinished(store.stop)
-  // A bare socket would be given up after some seconds anyway. This one greets, and then ignores all requests.
+  // This server greets, and then ignores all requests. A client would soon give up on one that never greets.
   let requests = 0
   const silent = await openTcpServerTransport({
     self: 'silent',
@@ -26,10 +26,10 @@ test('a silent address in the list does not make a client or a command wait for 
   onTestFinished(() => silent.close())
   const url = store.url.replace('//', `//${formatAddress(silent.address)},`)
   const checkIsQuick = async (work: () => Promise<void>) => {
-    const [beganMs, before] = [performance.now(), requests]
+    const [beganMs, requestsBefore] = [performance.now(), requests]
     await work()
-    expect(performance.now() - beganMs).toBeLessThan(BOUND_MS)
-    expect(requests).toBeGreaterThan(before)
+    expect(performance.now() - beganMs).toBeLessThan(DURATION_MAX_MS)
+    expect(requests).toBeGreaterThan(requestsBefore)
   }
 
   await checkIsQuick(async () => {

@@ -20,15 +20,15 @@ interface Story {
   readonly cluster: LocalCluster
   /** Opens a client in this site. Its own links are not delayed. */
   clientIn(site: string): Promise<Client>
-  /** Types these commands, in which 10.0.0.1 has the ports of coordinator-1 and n1. */
+  /** Runs shell commands as an operator. The address 10.0.0.1 stands for coordinator-1 and n1, and so on. */
   runCommands(...commands: string[]): Promise<void>
   /** Kills all processes of a site, and returns their names. */
   killSite(site: string): Promise<string[]>
   /** Waits until the chain has these sites, head first. Then it writes a key, and reads all earlier ones. */
-  expectChainSites(sites: string): Promise<void>
+  expectChainSites(order: string): Promise<void>
 }
 
-/** Runs a story on a new cluster. The two texts have one letter for each process: its site. */
+/** Runs a story on a new cluster. `servers` and `coordinators` give each process's site as one letter. */
 async function withSites(
   { servers, coordinators, placement }: { servers: string; coordinators: string; placement: string },
   run: (story: Story) => Promise<void>,
@@ -37,7 +37,7 @@ async function withSites(
   const named = (prefix: string, text: string) => [...text].map((site, i) => [`${prefix}${i + 1}`, site])
   const homes = Object.fromEntries([...named('n', servers), ...named('coordinator-', coordinators)])
   const sites = new DistantSites({ homes, placement })
-  const shape = { servers: servers.length, sessionTimeoutMs: 4000, site: sites.hostOf }
+  const shape = { servers: servers.length, sessionTimeoutMs: 4000, hostOf: sites.hostOf }
   const cluster = await prepareLocalCluster({ directory, entry: builtEntry(), ...shape })
   const operator = new Operator(cluster)
   const clients: Client[] = []
@@ -63,10 +63,10 @@ async function withSites(
         return sites.processesIn(site)
       },
       async expectChainSites(order) {
-        const isThere = async () => (await membersOf(cluster)).map(sites.siteOf).join('') === order
-        await until(`the chain is ${order}`, async () => (await isThere()) && cluster.isWhole(order.length))
+        const hasOrder = async () => (await membersOf(cluster)).map(sites.siteOf).join('') === order
+        await until(`the chain is ${order}`, async () => (await hasOrder()) && cluster.isWhole(order.length))
         const key = `${written.length}: ${order}`
-        // A recovery of the coordinators ends all sessions, so a write that met the lost head stays in doubt.
+        // A recovery of the coordinators ends all sessions, so a write to the lost head has no known outcome.
         await client.put(key, key).catch((error) => {
           expect(error).toMatchObject({ code: 'SESSION_EXPIRED', outcome: 'indefinite' })
           return client.put(key, key)
@@ -85,7 +85,7 @@ async function withSites(
   rmSync(directory, { recursive: true })
 }
 
-/** Repeats a step, and returns the shortest and the median time of the call that it measures, in round trips. */
+/** Times `call` repeatedly, each time after `before`. Returns the shortest and median time in round trips. */
 async function roundTrips(call: () => Promise<unknown>, before = async () => {}) {
   const times: number[] = []
   for (let i = 0; i < SAMPLES; i++) {
@@ -116,9 +116,9 @@ async function checkLatencies({ clientIn }: Story): Promise<void> {
   await writing
   const texts = Object.entries(costs).map(([what, { median }]) => `${what} ${median.toFixed(2)}`)
   console.log(`median round trips of ${ROUND_TRIP_MS} ms: ${texts.join(', ')}`)
-  // A busy machine makes every call slower. So check only that the quickest one saves a whole round trip.
-  // A write must reach site b. The tail's answer then takes no time, because only servers' links are delayed.
-  // So a write takes at least the one way, which is half a round trip, less a margin for the timers.
+  // A busy machine slows calls down, so only the fastest call counts, and the upper bounds are generous.
+  // A write must reach site b, which takes half a round trip, less a margin for the timers. The tail's answer
+  // takes no time, because only the links between servers are delayed.
   expect(costs.write.fastest).toBeGreaterThan(0.45)
   expect(costs.write.fastest).toBeLessThan(2)
   expect(costs['dirty read in a'].fastest).toBeLessThan(1.5)
@@ -183,7 +183,7 @@ test('a cluster in two sites recovers from the loss of either', { timeout: 2 * S
     for (const name of lost) cluster.process(name).start()
     await expectChainSites('aab')
 
-    // Site a has the majority of the coordinators, so the operator must recover the last one.
+    // Site a has the majority of the coordinators, so the operator must recover the one that is left.
     await killSite('a')
     await cluster.process('coordinator-3').stop()
     await runCommands(

@@ -12,7 +12,7 @@ import { builtEntry } from '../support/cluster.ts'
 
 beforeAll(() => void builtEntry())
 
-test('both URLs survive the death of the head, which returns with its ports', async () => {
+test('the native and Redis URLs survive the death of the head, which returns with its ports', async () => {
   // The test of an application may use fake timers. The store must start nevertheless.
   vi.useFakeTimers()
   const store = await startStore({ replicas: 2 }).finally(() => vi.useRealTimers())

@@ -21,19 +21,19 @@ test('a node names the process that has its port, and writes nothing', async () 
 
   await refused(init('new', { port }), message)
   expect(existsSync(join(root, 'new'))).toBe(false)
-  const written = () => files('a').filter(([name]) => name !== 'lock')
-  const before = written()
+  const nodeFiles = () => files('a').filter(([name]) => name !== 'lock')
+  const before = nodeFiles()
   await refused(node('a'), message)
-  expect(written()).toEqual(before)
+  expect(nodeFiles()).toEqual(before)
 
   // The node starts on another port, as the message advises, and stores that port.
-  const [other = 0] = await findFreePorts(1)
-  await node('a', { port: other }).says('is ready')
-  expect(directory('a').state.ports.port).toBe(other)
+  const [freePort = 0] = await findFreePorts(1)
+  await node('a', { port: freePort }).says('is ready')
+  expect(directory('a').state.ports.port).toBe(freePort)
 })
 
 test('catenary lab takes a free port if its default port is taken, but refuses a --port that is taken', async () => {
-  // If this fails, another program has the port, which serves the test as well.
+  // If `listen` fails, another program has already taken the port, which is all that the test needs.
   const server = createServer()
   await listen(server, { host: '127.0.0.1', port: LAB_DEFAULT_PORT }, () => {}).catch(() => {})
   onTestFinished(() => void server.close())

@@ -22,7 +22,7 @@ const torture = (words: readonly string[]) =>
     )
   })
 
-/** Command lines of all processes that name this directory. */
+/** Returns the command lines of all processes that name this directory. */
 function processesOf(directory: string): string[] {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name))
   return pids.flatMap((pid) => {
@@ -73,14 +73,14 @@ describe('the torture test', () => {
         stdio: ['ignore', 'pipe', 'inherit'],
       },
     )
-    let text = ''
+    let output = ''
     child.stdout.on('data', (chunk) => {
-      text += chunk
+      output += chunk
     })
     const ended = new Promise<number | null>((resolve) => child.once('exit', resolve))
-    await until('it is under way', () => / are up at /.test(text), 180_000)
+    await until('the cluster is up', () => / are up at /.test(output), 180_000)
     // The cluster has at least three coordinators and three servers.
-    expect(processesOf(temporary).length).toBeGreaterThan(5)
+    expect(processesOf(temporary).length).toBeGreaterThanOrEqual(6)
 
     child.kill('SIGTERM')
     expect(await ended).toBe(INTERRUPTED_STATUS)

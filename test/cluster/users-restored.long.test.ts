@@ -8,16 +8,17 @@ import { addressOf, command, directory, found, Run, root, useNodes } from '../su
 
 useNodes()
 
+const PASSWORD = 'the password of ann'
 const SHAPE = {
   coordinators: 1,
   servers: 1,
   replication: 1,
   sessionTimeoutMs: 1000,
-  secret: 'of nobody else at all',
+  secret: 'the secret of the test cluster',
 }
 
 test(
-  'all coordinators are lost, and the users with them: a backup brings them back',
+  'a backup restores the users after all coordinators have lost their data',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(SHAPE, async ({ cluster, connect }) => {
@@ -35,7 +36,7 @@ test(
       const folder = cluster.options.directory
       const passwordFile = join(folder, 'ann.password')
       const file = join(folder, 'monday.backup')
-      writeFileSync(passwordFile, 'geheim\n', { mode: 0o600 })
+      writeFileSync(passwordFile, `${PASSWORD}\n`, { mode: 0o600 })
       await run('user', 'add', 'ann', 'write:users/', '--password-file', passwordFile)
       await run('backup', 'take', file)
 
@@ -53,7 +54,7 @@ test(
       await run('restore', file, '--tree')
       await until('ann may write again', async () => {
         try {
-          const ann = await connect({ user: 'ann', password: 'geheim' })
+          const ann = await connect({ user: 'ann', password: PASSWORD })
           return (await ann.put('users/1', 'Ann')).applied
         } catch {
           return false

@@ -9,13 +9,13 @@ import { isCoordinatorError } from '../../client/coordinator/errors.ts'
 import { catenary as run } from '../cli/run-catenary.ts'
 import { STORY_TIMEOUT_MS, startTestCluster, type TestCluster, until } from '../support/cluster.ts'
 
-const SECRET = 'of nobody else at all'
+const SECRET = 'the secret of the test cluster'
 const PASSWORD = 'the password of ann'
 /** The permission bits of the group and of all other accounts. */
 const OTHERS_MODE_BITS = 0o077
 
 let testing: TestCluster
-// The last test clears this flag. It tells `close` whether the run has failed.
+/** The last test clears this flag. It tells `close` whether the run has failed. */
 let failed = true
 
 beforeAll(async () => {
@@ -35,8 +35,8 @@ afterAll(async () => {
 
 const catenary = (...words: string[]) => {
   const { cluster } = testing
-  const where = ['--coordinator', cluster.coordinatorAddresses.join(',')]
-  return run([...words, ...where], { env: { CATENARY_SECRET_FILE: cluster.secretFile ?? '' } })
+  const ensemble = ['--coordinator', cluster.coordinatorAddresses.join(',')]
+  return run([...words, ...ensemble], { env: { CATENARY_SECRET_FILE: cluster.secretFile ?? '' } })
 }
 
 function redis(credentials: object = {}): Redis {
@@ -48,7 +48,7 @@ function redis(credentials: object = {}): Redis {
 }
 
 describe('a cluster with a secret', () => {
-  test('a user can log in from being added until being removed, and nobody else can', async () => {
+  test('an added user may use only its prefix and is disconnected when removed; anonymous clients are refused', async () => {
     const passwordFile = join(testing.cluster.options.directory, 'ann.password')
     writeFileSync(passwordFile, `${PASSWORD}\n`, { mode: 0o600 })
     const added = await catenary('user', 'add', 'ann', 'write:users/', '--password-file', passwordFile)
@@ -80,7 +80,7 @@ describe('a cluster with a secret', () => {
   test('the live page lists the clients only for an admin', async () => {
     const { cluster } = testing
     const passwordFile = join(cluster.options.directory, 'bob.password')
-    writeFileSync(passwordFile, 'geheim\n', { mode: 0o600 })
+    writeFileSync(passwordFile, 'the password of bob\n', { mode: 0o600 })
     await catenary('user', 'add', 'bob', 'write:', '--password-file', passwordFile)
     const readActivity = (login: object) => {
       const target = resolveClusterTarget({ servers: cluster.address('n1'), timeout: '60s', ...login })
@@ -116,14 +116,14 @@ describe('a cluster with a secret', () => {
 
   test('unauthenticated clients cannot use its znodes', async () => {
     const { cluster } = testing
-    const zk = coordinator({ servers: cluster.coordinatorAddresses })
+    const tree = coordinator({ servers: cluster.coordinatorAddresses })
     const codes = await Promise.all(
       [
-        zk.getData('/catenary/cluster'),
-        zk.getChildren('/catenary/users'),
-        zk.setData('/catenary/chains/c0', 'x'),
-        zk.create('/catenary/drain/n1', null),
-        zk.delete('/catenary/servers/n1'),
+        tree.getData('/catenary/cluster'),
+        tree.getChildren('/catenary/users'),
+        tree.setData('/catenary/chains/c0', 'x'),
+        tree.create('/catenary/drain/n1', null),
+        tree.delete('/catenary/servers/n1'),
       ].map((work) =>
         work.then(
           () => 'done',
@@ -132,7 +132,7 @@ describe('a cluster with a secret', () => {
       ),
     )
     expect(new Set(codes)).toEqual(new Set(['NO_AUTH']))
-    await zk.close()
+    await tree.close()
   })
 
   test('unauthenticated clients may read /readyz, but not /metrics', async () => {
@@ -146,7 +146,7 @@ describe('a cluster with a secret', () => {
     }
   })
 
-  // This test comes last, because it searches what the tests above have caused to be logged.
+  // This test comes last, because it searches the logs that the tests above have produced.
   test('neither its secret nor a password is anywhere in its logs', async () => {
     const { cluster } = testing
     const derived = [cluster.secret?.coordinatorPassword, cluster.secret?.httpPassword]

@@ -20,7 +20,7 @@ type Swap = (value: number) => Promise<number | null>
 
 /** Writes 1, 2, 3, ... to one key, and does not wait for the answers. */
 class Writer {
-  /** Number of writes that overwrote the value of a later call. */
+  /** The number of writes that overwrote the value of a later call. */
   overtaken = 0
   answered = 0
   #stopped = false
@@ -65,6 +65,7 @@ const nativeSwap =
     Number((await client.getAndSet(`${TAG}native`, String(value)))?.text() ?? 0)
 
 function redisSwap(wire: RedisWire, key: string): Swap {
+  // The replies arrive in the order of the requests, so each is read after the one before.
   let last: Promise<string> = Promise.resolve('')
   return async (value) => {
     wire.send(encodeRequest(['SET', key, String(value), 'GET']))
@@ -89,12 +90,12 @@ test(
       }
       const writers = new Map([...swaps].map(([name, swap]) => [name, new Writer(swap)]))
 
-      const overtaken: string[] = []
+      const violations: string[] = []
       const checkOrderDuring = async (what: string, act: () => Promise<void>) => {
         await act()
         for (const [name, writer] of writers) {
           await writer.progress()
-          if (writer.overtaken > 0) overtaken.push(`${what}: ${writer.overtaken} at ${name}`)
+          if (writer.overtaken > 0) violations.push(`${what}: ${writer.overtaken} at ${name}`)
           writer.overtaken = 0
         }
       }
@@ -106,21 +107,23 @@ test(
             operator.type(`catenary slots move ${slotOfKey(asKey(TAG))} --to ${chain}`),
           )
 
-        const [, next = ''] = await membersOf(cluster)
-        await checkOrderDuring('move-head', () => operator.type(`catenary chain move-head c0 --to ${next}`))
+        const [, newHead = ''] = await membersOf(cluster)
+        await checkOrderDuring('move-head', () =>
+          operator.type(`catenary chain move-head c0 --to ${newHead}`),
+        )
 
         // The new head restarts. That closes its Redis connection, so its writer stops first.
-        await writers.get(next)?.stop()
-        writers.delete(next)
+        await writers.get(newHead)?.stop()
+        writers.delete(newHead)
         await checkOrderDuring('a restart', async () => {
-          expect(await cluster.process(next).stop(STORY_TIMEOUT_MS)).toBe(0)
-          cluster.process(next).start()
+          expect(await cluster.process(newHead).stop(STORY_TIMEOUT_MS)).toBe(0)
+          cluster.process(newHead).start()
           await cluster.untilWhole()
         })
       } finally {
         await Promise.all([...writers.values()].map((writer) => writer.stop()))
         for (const wire of wires) wire.close()
       }
-      expect(overtaken).toEqual([])
+      expect(violations).toEqual([])
     }),
 )

@@ -36,7 +36,7 @@ test('a member whose clock is a year ahead is not the head, and a key with 30 da
       stderr: expect.stringContaining(`the clock of ${a} is wrong`),
     })
 
-    // The head dies while `a` is its successor. `b` must take over, although only its clock contradicts `a`.
+    // The head dies while `a` is its successor. `b` must take over, although no third clock confirms its own.
     expect(await catenary(['chain', 'move-head', 'c0', '--to', c], { env })).toMatchObject({ status: 0 })
     await expectChainKeepsKey(c, a, b)
     await cluster.process(c).kill()
@@ -45,7 +45,7 @@ test('a member whose clock is a year ahead is not the head, and a key with 30 da
     // With a correct clock, `a` may be the head again.
     expect(await reportOf(a)).toContain('isClockWrong')
     faults.heal()
-    await until('its clock agrees again', async () => !(await reportOf(a)).includes('isClockWrong'))
+    await until(`the clock of ${a} is right`, async () => !(await reportOf(a)).includes('isClockWrong'))
     expect(await catenary(['chain', 'move-head', 'c0', '--to', a], { env })).toMatchObject({ status: 0 })
     await expectChainKeepsKey(a, b)
   }))

@@ -28,7 +28,7 @@ interface Subject {
 }
 type Disturbance = 'begin-batch' | 'flush' | 'reopen'
 
-/** Keys for generated data. The LMDB store cuts the long ones into segments. */
+/** Keys for generated data. The LMDB store cuts the long ones into segments of 1940 bytes. */
 const KEYS = [
   '',
   'a',
@@ -42,17 +42,17 @@ const KEYS = [
 ]
 const NO_LIMIT = 1e9
 
-let path: string
-let open: Subject[]
+let root: string
+let openSubjects: Subject[]
 
 beforeEach(() => {
-  path = fs.mkdtempSync(join(os.tmpdir(), 'catenary-store-'))
-  open = []
+  root = fs.mkdtempSync(join(os.tmpdir(), 'catenary-store-'))
+  openSubjects = []
 })
 
 afterEach(async () => {
-  for (const subject of open) await subject.close()
-  fs.rmSync(path, { recursive: true, force: true })
+  for (const subject of openSubjects) await subject.close()
+  fs.rmSync(root, { recursive: true, force: true })
 })
 
 const memory = (): Subject => ({
@@ -64,10 +64,10 @@ const memory = (): Subject => ({
 let directoryCount = 0
 function lmdb(
   wrap: (store: DurableStore) => DurableStore = (store) => store,
-  directory = join(path, String(directoryCount++)),
+  directory = join(root, String(directoryCount++)),
 ): Subject & { readonly directory: string } {
-  const begin = () => wrap(openLmdbStore({ path: directory, batchDelayMs: 1 }))
-  let store = begin()
+  const open = () => wrap(openLmdbStore({ path: directory, batchDelayMs: 1 }))
+  let store = open()
   return {
     directory,
     get store() {
@@ -79,7 +79,7 @@ function lmdb(
       else if (how === 'flush') await store.flush()
       else {
         await store.close()
-        store = begin()
+        store = open()
       }
     },
     close: () => store.close(),
@@ -88,7 +88,7 @@ function lmdb(
 
 const bytes = (text: string) => new Uint8Array(Buffer.from(text, 'latin1'))
 const key = (text: string) => asKey(text)
-/** A write of an entry. An expiry of 0 means that the key never expires. */
+/** Builds one write of an entry. An expiry of 0 means that the key never expires. */
 const put = (name: string, value: string | Uint8Array, { expiresAtWallMs = 0 } = {}) => ({
   key: key(name),
   value: typeof value === 'string' ? bytes(value) : value,
@@ -112,7 +112,7 @@ const item = (
   version: asSeq(version),
   expiresAtWallMs: asMillis(expiresAtWallMs),
 })
-/** The client request that has caused an entry. Its result is arbitrary: the store only has to keep it. */
+/** Builds the client request that has caused an entry. Its result is arbitrary: the store only keeps it. */
 const origin = (
   session: number,
   { requestNumber, answeredBelow }: { requestNumber: number; answeredBelow: number },
@@ -164,9 +164,9 @@ describe.each([
   { name: 'lmdb', start: () => lmdb() },
   { name: 'lmdb, deferred', start: () => lmdb((store) => new DeferredStore(store)) },
 ])('a clean store: $name', ({ start }) => {
-  function begin(): Subject {
+  function openSubject(): Subject {
     const subject = start()
-    open.push(subject)
+    openSubjects.push(subject)
     return subject
   }
 
@@ -180,7 +180,7 @@ describe.each([
   }
 
   test('a fresh store is empty', async () => {
-    await checkAtEachStage(begin(), (store) => {
+    await checkAtEachStage(openSubject(), (store) => {
       expect(store.meta).toEqual({ applied: { epoch: 0, seq: 0 }, memberEpoch: 0, receivingSnapshot: false })
       expect(store.keyCount).toBe(0)
       expect(store.sessionCount).toBe(0)
@@ -190,7 +190,7 @@ describe.each([
   })
 
   test('an entry’s writes are visible at once and move `applied`', async () => {
-    const subject = begin()
+    const subject = openSubject()
     subject.store.apply(entry(1, put('a', 'one'), put('b', 'two', { expiresAtWallMs: 500 })))
     subject.store.apply(entry(2, put('a', 'three'), del('nothing')))
     subject.store.setMeta({ memberEpoch: asEpoch(4), receivingSnapshot: true })
@@ -209,21 +209,21 @@ describe.each([
   })
 
   test('several writes of one key in one entry: the last one counts', async () => {
-    const subject = begin()
+    const subject = openSubject()
     subject.store.apply(entry(1, put('a', 'x'), del('a'), put('b', 'y'), put('b', 'z')))
     await checkAtEachStage(subject, (store) => expect(names(allItems(store))).toEqual(['b']))
     expect(text(subject.store.get(key('b'))?.value)).toBe('z')
   })
 
   test('keys of any bytes, from empty to 4096 bytes long, are stored and listed in byte order', async () => {
-    const subject = begin()
-    const unique = edgeCaseKeys()
-    for (const [i, name] of unique.toReversed().entries())
+    const subject = openSubject()
+    const keys = edgeCaseKeys()
+    for (const [i, name] of keys.toReversed().entries())
       subject.store.apply(entry(i + 1, put(name, name.slice(-5), { expiresAtWallMs: 7 })))
-    const sorted = unique.toSorted()
+    const sorted = keys.toSorted()
     await checkAtEachStage(subject, (store) => {
       expect(names(allItems(store))).toEqual(sorted)
-      for (const name of unique) expect(text(store.get(key(name))?.value)).toBe(name.slice(-5))
+      for (const name of keys) expect(text(store.get(key(name))?.value)).toBe(name.slice(-5))
       expect(names(store.expired(asMillis(7), NO_LIMIT))).toEqual(sorted)
       // Scan page by page, starting after each key.
       for (const [i, name] of sorted.entries()) {
@@ -232,19 +232,19 @@ describe.each([
         const from = { at: asMillis(7), key: key(`${name}\0`) }
         expect(names(store.expired(asMillis(7), 1, from))).toEqual(sorted.slice(i + 1, i + 2))
       }
-      const prefix = 'a'.repeat(1950)
+      const prefix = 'a'.repeat(1950) // longer than one segment
       const found = store.scan({ prefix: key(prefix), after: null, limit: 100 })
       expect(names(found)).toEqual(sorted.filter((name) => name.startsWith(prefix)))
     })
-    for (const [i, name] of unique.entries()) subject.store.apply(entry(1000 + i, del(name)))
+    for (const [i, name] of keys.entries()) subject.store.apply(entry(1000 + i, del(name)))
     await checkAtEachStage(subject, (store) => {
       expect(store.keyCount).toBe(0)
       expect(allItems(store)).toHaveLength(0)
     })
   })
 
-  test('a value that was read stays what it was, whatever is read or written later', async () => {
-    const subject = begin()
+  test('later reads and writes do not change a value that was already returned', async () => {
+    const subject = openSubject()
     const sizes = [0, 1, 100, 5000, 40_000, 300_000, 2_000_000]
     for (const [i, size] of sizes.entries())
       subject.store.apply(entry(i + 1, put(`k${i}`, new Uint8Array(size).fill(i + 1))))
@@ -264,7 +264,7 @@ describe.each([
   })
 
   test('scan obeys prefix, after and limit, and skips deleted keys', async () => {
-    const subject = begin()
+    const subject = openSubject()
     const users = ['user:1', 'user:2', 'user:3', 'user:4']
     subject.store.apply(entry(1, ...['use', ...users, 'user;', 'v'].map((name) => put(name, name))))
     await subject.disturb('flush')
@@ -284,7 +284,7 @@ describe.each([
   })
 
   test('expired lists keys soonest first up to the limit, and skips deleted, renewed and permanent ones', async () => {
-    const subject = begin()
+    const subject = openSubject()
     subject.store.apply(
       entry(
         1,
@@ -316,7 +316,7 @@ describe.each([
   })
 
   test('a snapshot item replaces even a newer version, and does not move `applied`', async () => {
-    const subject = begin()
+    const subject = openSubject()
     subject.store.apply(entry(5, put('a', 'five')))
     subject.store.putSnapshotItem(item('a', 'four', { version: 4 }))
     subject.store.putSnapshotItem(item('b', 'nine', { version: 9, expiresAtWallMs: 77 }))
@@ -331,7 +331,7 @@ describe.each([
   })
 
   test('the checksum of an item is the same in memory and in the file, and covers its value and expiry', async () => {
-    const subject = begin()
+    const subject = openSubject()
     const values = ['', 'x', 'y'.repeat(20_000)]
     const items = KEYS.map((name, i) =>
       item(name, values[i % values.length] ?? '', { version: i + 1, expiresAtWallMs: i % 2 }),
@@ -350,7 +350,7 @@ describe.each([
   })
 
   test('applying entries again changes nothing', async () => {
-    const subject = begin()
+    const subject = openSubject()
     const entries = [
       entry(1, put('a', '1', { expiresAtWallMs: 5 })),
       entry(2, put('b', '2')),
@@ -369,7 +369,7 @@ describe.each([
   })
 
   test('clear forgets everything but the epoch of membership', async () => {
-    const subject = begin()
+    const subject = openSubject()
     subject.store.apply({
       ...entry(1, put('a', '1', { expiresAtWallMs: 5 }), put('b', '2')),
       sessions: { opens: true },
@@ -378,7 +378,7 @@ describe.each([
     await subject.disturb('flush')
     subject.store.apply(entry(2, put('c', '3')))
     subject.store.clear()
-    const cleared = (store: CleanStore) => {
+    const expectCleared = (store: CleanStore) => {
       expect(store.meta).toEqual({ applied: { epoch: 0, seq: 0 }, memberEpoch: 3, receivingSnapshot: false })
       expect(store.keyCount).toBe(0)
       expect(store.sessionCount).toBe(0)
@@ -387,17 +387,17 @@ describe.each([
       expect(store.expired(asMillis(9), 9)).toEqual([])
       expect(store.session(asSessionId(1))).toBeNull()
     }
-    await checkAtEachStage(subject, cleared)
+    await checkAtEachStage(subject, expectCleared)
     subject.store.apply(entry(1, put('a', 'again')))
     await subject.disturb('begin-batch')
     subject.store.clear() // Clear the store while it is writing a batch to disk.
-    await checkAtEachStage(subject, cleared)
+    await checkAtEachStage(subject, expectCleared)
     subject.store.apply(entry(1, put('z', 'again')))
     await checkAtEachStage(subject, (store) => expect(names(allItems(store))).toEqual(['z']))
   })
 
   test('a session keeps its results until they are confirmed or the session expires', async () => {
-    const subject = begin()
+    const subject = openSubject()
     const session = asSessionId(1)
     subject.store.apply({ ...entry(1), sessions: { opens: true, owner: 'ann/1' } })
     subject.store.apply({ ...entry(2), origin: origin(1, { requestNumber: 1, answeredBelow: 1 }) })
@@ -417,7 +417,7 @@ describe.each([
     const [before] = subject.store.sessionsAfter(asSessionId(0), 1)
     subject.store.apply({ ...entry(4), origin: origin(1, { requestNumber: 3, answeredBelow: 3 }) })
     expect(before?.origins.length).toBe(2)
-    // The store has already applied this request.
+    // This entry is a replay, which must not bring the confirmed result back.
     subject.store.apply({ ...entry(3), origin: origin(1, { requestNumber: 2, answeredBelow: 1 }) })
     await checkAtEachStage(subject, (store) => {
       const origins = [{ seq: 4, origin: origin(1, { requestNumber: 3, answeredBelow: 3 }) }]
@@ -434,8 +434,8 @@ describe.each([
     })
   })
 
-  test('of two copies of a session from a snapshot the newer wins, and pages of sessions ascend', async () => {
-    const subject = begin()
+  test('the newer of two snapshot copies of a session wins, and sessions are listed by ascending id', async () => {
+    const subject = openSubject()
     const record = (session: number, { lastSeq }: { lastSeq: number }): ClientSessionRecord => ({
       session: asSessionId(session),
       owner: session > 100 ? 'ann/1' : '',
@@ -521,7 +521,7 @@ describe.each([
   })
 })
 
-/** Returns how many of the steps a recovered store reflects. Fails unless it has at least the flushed ones. */
+/** Returns how many of the steps a recovered store reflects. Fails if it lacks a flushed one. */
 function countSurvivingSteps(store: CleanStore, done: readonly Step[], flushedCount: number): number {
   const states = Array.from({ length: done.length + 1 }, (_, count) =>
     contentOf(applySteps(new MemoryStore(), done.slice(0, count))),
@@ -536,7 +536,7 @@ function countSurvivingSteps(store: CleanStore, done: readonly Step[], flushedCo
  * root pages are read first, because the batch writes no page to which they refer.
  */
 function copyAsAfterCrash(directory: string): string {
-  const [file, copy] = [join(directory, DATA_FILE), fs.mkdtempSync(join(path, 'crashed-'))]
+  const [file, copy] = [join(directory, DATA_FILE), fs.mkdtempSync(join(root, 'crashed-'))]
   if (!fs.existsSync(file)) return copy
   const roots = fs.readFileSync(file).subarray(0, 2 * PAGE_BYTES)
   const rest = roots.length < 2 * PAGE_BYTES ? [] : [fs.readFileSync(file).subarray(roots.length)]
@@ -657,7 +657,7 @@ function applySteps<Store extends Omit<CleanStore, 'checksums'>>(
               answeredBelow: Math.max(1, seq - next.request.unconfirmed),
             })
       const plain = { ...entry(seq, ...next.writes), origin: request, sessions: next.sessions }
-      // A chain's entries are encoded, and those of the other protocols are not.
+      // Alternate between encoded entries, which a chain applies, and the plain ones of the other protocols.
       if (seq % 2 === 0) store.applyBatch(EntryBatch.of([plain]))
       else store.apply(plain)
     }

@@ -5,6 +5,9 @@ import { EventRecorder, type Fabric, numbered, numberOf } from '../transport/fab
 
 const KIBIBYTE = 1024
 const MEBIBYTE = 1024 * KIBIBYTE
+/** The loops that wait for a link pause 10 ms after each attempt, so they give up after about a minute. */
+const ATTEMPTS_MAX = 6000
+const MALFORMED = 13
 
 /** Tests the guarantees that every transport must give. */
 export function testTransport(name: string, create: () => Promise<Fabric>): void {
@@ -15,12 +18,12 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
     })
     afterEach(() => fabric.stop())
 
-    test('delivers 10,000 frames in order, both ways at once', async () => {
-      const [recorders, nodes] = await openPair(fabric)
+    test('delivers 10,000 payloads in order, both ways at once', async () => {
+      const [recorders, transports] = await openPair(fabric)
       const count = 10_000
       for (let n = 0; n < count; n++) {
-        expect(nodes[0].send('n2', numbered(n))).toBe(true)
-        expect(nodes[1].send('n1', numbered(n))).toBe(true)
+        expect(transports[0].send('n2', numbered(n))).toBe(true)
+        expect(transports[1].send('n1', numbered(n))).toBe(true)
         if (n % 500 === 0) await nextIteration()
       }
       const inOrder = Array.from({ length: count }, (_, n) => n)
@@ -36,10 +39,10 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
     })
 
     test('carries payloads of 0 bytes, 1 byte, 64 KiB and 9 MiB between small ones', async () => {
-      const [recorders, nodes] = await openPair(fabric)
+      const [recorders, transports] = await openPair(fabric)
       const sizes = [0, 1, 64 * KIBIBYTE, 0, 9 * MEBIBYTE, 1, 9 * MEBIBYTE, 64 * KIBIBYTE + 1]
       for (const [index, size] of sizes.entries())
-        expect(nodes[0].send('n2', patterned(size, index))).toBe(true)
+        expect(transports[0].send('n2', patterned(size, index))).toBe(true)
       await recorders[1].until('all payloads', () => recorders[1].payloads.length === sizes.length)
       for (const [index, size] of sizes.entries()) {
         const payload = recorders[1].payloads[index]?.payload ?? new Uint8Array()
@@ -64,17 +67,17 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
     })
 
     test('ignores a payload for an unknown peer', async () => {
-      const [recorders, nodes] = await openPair(fabric)
-      nodes[0].send('nobody', numbered(0))
-      nodes[0].send('n2', numbered(1))
+      const [recorders, transports] = await openPair(fabric)
+      transports[0].send('nobody', numbered(0))
+      transports[0].send('n2', numbered(1))
       await recorders[1].until('the other payload', () => recorders[1].payloads.length === 1)
       expect(recorders[1].payloads.map(({ payload }) => numberOf(payload))).toEqual([1])
     })
 
     test('a payload above the limit is refused, and the link goes on', async () => {
-      const [recorders, nodes] = await openPair(fabric, { frameBytesMax: 1000 })
-      expect(nodes[0].send('n2', new Uint8Array(1001))).toBe(false)
-      expect(nodes[0].send('n2', new Uint8Array(1000))).toBe(true)
+      const [recorders, transports] = await openPair(fabric, { frameBytesMax: 1000 })
+      expect(transports[0].send('n2', new Uint8Array(1001))).toBe(false)
+      expect(transports[0].send('n2', new Uint8Array(1000))).toBe(true)
       await recorders[1].until('the legal payload', () => recorders[1].payloads.length === 1)
       expect(recorders[1].payloads[0]?.payload.length).toBe(1000)
       expect(recorders[0].downs).toEqual([])
@@ -85,34 +88,35 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       const sender = await fabric.openServer('n1', new EventRecorder())
       await fabric.openServer('n2', {
         onPayload: (from, payload) => {
-          if (numberOf(payload) === 13) throw new FrameError('thirteen')
+          if (numberOf(payload) === MALFORMED) throw new FrameError('malformed')
           recorder.onPayload(from, payload)
         },
         onDown: (peer, reason) => recorder.onDown(peer, reason),
         onProtocolError: (remote, reason) => recorder.onProtocolError(remote, reason),
       })
-      for (let n = 0; n < 6000 && recorder.errors.length === 0; n++) {
-        sender.send('n2', numbered(13))
+      for (let n = 0; n < ATTEMPTS_MAX && recorder.errors.length === 0; n++) {
+        sender.send('n2', numbered(MALFORMED))
         await pause(10)
       }
-      expect(recorder.errors[0]?.reason).toMatch(/thirteen/)
+      expect(recorder.errors[0]?.reason).toMatch(/malformed/)
       await recorder.until('n2 hears of the break', () => recorder.downs.some(({ peer }) => peer === 'n1'))
-      await sendUntilHeard(sender, 'n2', recorder, 14)
+      await sendUntilHeard(sender, 'n2', recorder)
     })
 
     test('a full queue refuses payloads and reports the link as down, and the link recovers later', async () => {
-      const [recorders, nodes] = await openPair(fabric, { queueBytesMax: 100_000 })
+      const [recorders, transports] = await openPair(fabric, { queueBytesMax: 100_000 })
       let accepted = 0
-      while (accepted < 1000 && nodes[0].send('n2', new Uint8Array(1000))) accepted++
+      while (accepted < 1000 && transports[0].send('n2', new Uint8Array(1000))) accepted++
+      // The queue has room for 100 such payloads, less what their framing needs.
       expect(accepted).toBeGreaterThan(50)
       expect(accepted).toBeLessThanOrEqual(100)
       await recorders[0].until('the sender hears of it', () =>
         recorders[0].downs.some(({ peer }) => peer === 'n2'),
       )
-      await sendUntilHeard(nodes[0], 'n2', recorders[1])
+      await sendUntilHeard(transports[0], 'n2', recorders[1])
     })
 
-    test('when a peer restarts, frames may be lost, but none is reordered or repeated', async () => {
+    test('when a peer restarts, payloads may be lost, but none is reordered or repeated', async () => {
       const heard: number[] = []
       const recorder = new EventRecorder()
       const sender = await fabric.openServer('n1', recorder)
@@ -144,25 +148,25 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
         for (let n = 0; n < 1000; n++) sender.send('n2', numbered(next++))
         await peer.close()
         // The transport notices a lost link at the latest when it sends on that link.
-        for (let n = 0; n < 6000 && recorder.downs.length === downs; n++) {
+        for (let n = 0; n < ATTEMPTS_MAX && recorder.downs.length === downs; n++) {
           sender.send('n2', numbered(next++))
           await pause(10)
         }
         expect(recorder.downs.length).toBeGreaterThan(downs)
         incarnation = listen()
       }
-      expect(heard.every((n, index) => index === 0 || n > (heard[index - 1] ?? 0))).toBe(true)
+      expect(isIncreasing(heard)).toBe(true)
       expect(recorder.downs.every(({ peer }) => peer === 'n2')).toBe(true)
     })
 
-    test('when the network breaks, both ends are notified, nothing is reordered or repeated, and frames flow again', async () => {
-      const [recorders, nodes] = await openPair(fabric)
-      await sendUntilHeard(nodes[0], 'n2', recorders[1])
-      await sendUntilHeard(nodes[1], 'n1', recorders[0])
+    test('a broken network is reported at both ends, and delivery resumes without reordering or repeats', async () => {
+      const [recorders, transports] = await openPair(fabric)
+      await sendUntilHeard(transports[0], 'n2', recorders[1])
+      await sendUntilHeard(transports[1], 'n1', recorders[0])
       const start = 1_000_000
       let next = start
       const burst = () => {
-        for (let n = 0; n < 500; n++) nodes[0].send('n2', numbered(next++))
+        for (let n = 0; n < 500; n++) transports[0].send('n2', numbered(next++))
       }
       burst()
       const broken = fabric.breakAll()
@@ -179,32 +183,32 @@ export function testTransport(name: string, create: () => Promise<Fabric>): void
       )
       const last = () => numberOf(recorders[1].payloads.at(-1)?.payload ?? numbered(0))
       const healed = next
-      for (let n = 0; n < 6000 && last() < healed; n++) {
-        nodes[0].send('n2', numbered(next++))
+      for (let n = 0; n < ATTEMPTS_MAX && last() < healed; n++) {
+        transports[0].send('n2', numbered(next++))
         await pause(10)
       }
       expect(last()).toBeGreaterThanOrEqual(healed)
       const heard = recorders[1].payloads.map(({ payload }) => numberOf(payload)).filter((n) => n >= start)
-      expect(heard.every((n, index) => index === 0 || n > (heard[index - 1] ?? 0))).toBe(true)
+      expect(isIncreasing(heard)).toBe(true)
     })
 
     test('close leaves no handle open', async () => {
-      const before = handles()
-      const [recorders, nodes] = await openPair(fabric)
-      await sendUntilHeard(nodes[0], 'n2', recorders[1])
-      await sendUntilHeard(nodes[1], 'n1', recorders[0])
-      await Promise.all(nodes.map((node) => node.close()))
-      for (let n = 0; n < 1000 && handles() > before; n++) await nextIteration()
-      expect(handles()).toBeLessThanOrEqual(before)
+      const before = countHandles()
+      const [recorders, transports] = await openPair(fabric)
+      await sendUntilHeard(transports[0], 'n2', recorders[1])
+      await sendUntilHeard(transports[1], 'n1', recorders[0])
+      await Promise.all(transports.map((transport) => transport.close()))
+      for (let n = 0; n < 1000 && countHandles() > before; n++) await nextIteration()
+      expect(countHandles()).toBeLessThanOrEqual(before)
     })
 
     test('nothing is heard after close, and send refuses', async () => {
-      const [recorders, nodes] = await openPair(fabric)
-      await sendUntilHeard(nodes[0], 'n2', recorders[1])
-      await nodes[1].close()
+      const [recorders, transports] = await openPair(fabric)
+      await sendUntilHeard(transports[0], 'n2', recorders[1])
+      await transports[1].close()
       const heard = recorders[1].payloads.length
-      expect(nodes[1].send('n1', numbered(0))).toBe(false)
-      nodes[0].send('n2', numbered(1))
+      expect(transports[1].send('n1', numbered(0))).toBe(false)
+      transports[0].send('n2', numbered(1))
       await nextIteration()
       await pause(20)
       expect(recorders[1].payloads.length).toBe(heard)
@@ -224,22 +228,20 @@ async function openPair(
 }
 
 /** Sends until a payload arrives, because the first payloads after a broken link may be lost. */
-async function sendUntilHeard(
-  transport: Transport,
-  to: string,
-  recorder: EventRecorder,
-  number = 0,
-): Promise<void> {
+async function sendUntilHeard(transport: Transport, to: string, recorder: EventRecorder): Promise<void> {
   const before = recorder.payloads.length
-  for (let n = 0; n < 6000 && recorder.payloads.length === before; n++) {
-    transport.send(to, numbered(number))
+  for (let n = 0; n < ATTEMPTS_MAX && recorder.payloads.length === before; n++) {
+    transport.send(to, numbered(0))
     await pause(10)
   }
   expect(recorder.payloads.length).toBeGreaterThan(before)
 }
 
-/** Sockets, listeners and timers of this process that keep it alive. */
-const handles = () =>
+const isIncreasing = (numbers: readonly number[]) =>
+  numbers.every((n, index) => index === 0 || n > (numbers[index - 1] ?? 0))
+
+/** Counts the sockets, listeners and timers that keep this process alive. */
+const countHandles = () =>
   process.getActiveResourcesInfo().filter((name) => /^(TCP|Timeout|Pipe)/.test(name)).length
 
 const nextIteration = () => new Promise((resolve) => setImmediate(resolve))

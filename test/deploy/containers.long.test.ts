@@ -17,12 +17,12 @@ const missingPrograms = ['podman', 'podman-compose'].filter(
 )
 if (missingPrograms.length > 0)
   console.warn(
-    `the compose file is not tried, because ${missingPrograms.join(' and ')} are missing: apt-get install`,
+    'the compose file is not tested, because programs are missing: apt-get install',
     ...missingPrograms,
   )
 
-/** Process limits that a container can set without root on the host. */
-const SETTINGS = `
+/** Podman's configuration. Its process limits are low enough to be set without root on the host. */
+const PODMAN_CONFIG = `
 [engine]
 runtime = "runc"
 [network]
@@ -40,7 +40,7 @@ const compose = (...words: string[]) =>
 const catenary = async (...words: string[]) => podman('exec', 'catenary-test_n1_1', 'catenary', ...words)
 
 beforeAll(async () => {
-  writeFileSync(env.CONTAINERS_CONF, SETTINGS)
+  writeFileSync(env.CONTAINERS_CONF, PODMAN_CONFIG)
   if (missingPrograms.length > 0) return
   const findLocally = () => podman('image', 'exists', BASE_IMAGE)
   const pull = () => podman('pull', '--quiet', BASE_IMAGE)
@@ -82,7 +82,7 @@ test.skipIf(missingPrograms.length > 0)(
     expect(await catenary('get', 'greeting')).toBe('good day\n')
 
     // The first node loses its disk. It must not found a second cluster. The deletion may report an error,
-    // because the node still runs. The log line below shows that it has worked.
+    // because the node still runs. The log line below shows that the files are gone.
     await podman('exec', 'catenary-test_n1_1', 'find', '/data', '-mindepth', '1', '-delete').catch(() => {})
     await podman('restart', '--time=0', 'catenary-test_n1_1')
     const logs = async () => (await run('podman', ['logs', 'catenary-test_n1_1'], options)).stderr

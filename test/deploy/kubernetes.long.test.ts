@@ -96,7 +96,7 @@ async function startDeployment() {
    * Waits until these pods are new, the cluster is healthy, and both clients of the application have written
    * again. `kubelet.pods` lists every pod ever started; a pod is new if its index is at least `since`.
    */
-  const settle = async (pods: readonly string[], { since = 0 } = {}) => {
+  const untilRecovered = async (pods: readonly string[], { since = 0 } = {}) => {
     const isNew = (name: string) =>
       kubelet.pods.indexOf(kubelet.pod(name)) >= since && kubelet.isReady(kubelet.pod(name))
     await expect.poll(() => pods.filter(isNew), POLL_OPTIONS).toEqual(pods)
@@ -116,13 +116,13 @@ async function startDeployment() {
     expectFoundingRefused,
     applicationOutput,
     untilApplicationWrites,
-    settle,
+    untilRecovered,
   }
 }
 
 type Deployment = Awaited<ReturnType<typeof startDeployment>>
 
-/** The pods wait, and do not create a cluster by themselves. */
+/** Starts the pods, checks that they wait for the operator, and then founds the cluster. */
 async function foundCluster({ kubelet, run, runCommandsBelow, expectFoundingRefused }: Deployment) {
   await runCommandsBelow('**Start the pods.**')
   await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(FIRST_PODS.length)
@@ -141,7 +141,7 @@ async function foundCluster({ kubelet, run, runCommandsBelow, expectFoundingRefu
 }
 
 /** Starts a pod that keeps writing with a native client and a Redis client. */
-async function startApplication({ plane, kubelet, run, settle }: Deployment) {
+async function startApplication({ plane, kubelet, run, untilRecovered }: Deployment) {
   const [password, ca] = await Promise.all(commandsBelow('**Connect applications**').map(run))
   const { spec } = kubelet.pod('catenary-0').pod
   const servers = FIRST_PODS.map((pod) => `${pod}.catenary.catenary.svc.cluster.local`).join()
@@ -163,7 +163,7 @@ async function startApplication({ plane, kubelet, run, settle }: Deployment) {
     },
   })
   await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(FIRST_PODS.length + 1)
-  await settle(FIRST_PODS)
+  await untilRecovered(FIRST_PODS)
 }
 
 /** A pod of the CronJob takes a backup, and another one restores a deleted key from it. */
@@ -180,50 +180,50 @@ async function backUpAndRestore({ kubelet, run, runCommandsBelow }: Deployment) 
 }
 
 /** All pods stop at once, and return at new addresses. Then everything is applied again. */
-async function restartAllPods({ kubelet, run, expectFoundingRefused, settle }: Deployment) {
+async function restartAllPods({ kubelet, run, expectFoundingRefused, untilRecovered }: Deployment) {
   const since = kubelet.pods.length
   await run(
     'kubectl scale statefulset catenary --replicas 0 && kubectl wait --for=delete pod -l app.kubernetes.io/name=catenary --timeout=2m',
   )
   await run('kubectl apply -k deploy/kubernetes')
-  await settle(FIRST_PODS, { since })
+  await untilRecovered(FIRST_PODS, { since })
   await expectFoundingRefused('catenary-1', /has a node already/)
 }
 
-/** The pod that has founded the cluster loses its volume. Nobody runs a command of ours. */
+/** The pod that has founded the cluster loses its volume, and joins the cluster again by itself. */
 async function loseFoundersVolume({
   kubelet,
   runCommandsBelow,
   nodeIn,
   expectFoundingRefused,
-  settle,
+  untilRecovered,
 }: Deployment) {
   const since = kubelet.pods.length
   await runCommandsBelow('**A volume is lost.**')
   await expect.poll(() => kubelet.pods.length, POLL_OPTIONS).toBe(since + 1)
   await expect.poll(() => kubelet.pod('catenary-0').pid, POLL_OPTIONS).not.toBeNull()
   await expectFoundingRefused('catenary-0', /no cluster was founded|no node waits/)
-  await settle(['catenary-0'], { since })
+  await untilRecovered(['catenary-0'], { since })
   // The pod has joined as a new node, after n1 to n3.
   expect(await nodeIn('catenary-0')).toBe('n4')
 }
 
-async function growAndShrink({ kubelet, run, runCommandsBelow, nodes, nodeIn, settle }: Deployment) {
+async function growAndShrink({ kubelet, run, runCommandsBelow, nodes, nodeIn, untilRecovered }: Deployment) {
   await runCommandsBelow('**Grow.**')
-  await settle(['catenary-3', 'catenary-4'])
+  await untilRecovered(['catenary-3', 'catenary-4'])
   expect((await nodes()).filter(({ coordinator }) => /leader|follower/.test(coordinator))).toHaveLength(5)
   // The page calls the two new nodes n5 and n6, but they may have joined in either order.
   const names = { n6: await nodeIn('catenary-4'), n5: await nodeIn('catenary-3') }
   for (const line of commandsBelow('**Shrink.**'))
     await run(line.replace(/\bn[56]\b/, (name) => names[name as keyof typeof names] ?? ''))
-  await settle(FIRST_PODS)
+  await untilRecovered(FIRST_PODS)
   expect(await nodes()).toHaveLength(3)
   // Only the two pods that were removed may have restarted.
   expect(kubelet.restarts.filter((pod) => !/-[34]$/.test(pod))).toEqual([])
 }
 
-/** In a rolling update, a pod that says that it is ready has a coordinator that takes part. */
-async function rollOutUpdate({ kubelet, runCommandsBelow, settle }: Deployment) {
+/** In a rolling update, the server of a pod must not report that it is ready before its coordinator does. */
+async function rollOutUpdate({ kubelet, runCommandsBelow, untilRecovered }: Deployment) {
   const since = kubelet.pods.length
   const { spec } = kubelet.pod('catenary-0').pod
   const readyTooEarly: string[] = []
@@ -239,7 +239,7 @@ async function rollOutUpdate({ kubelet, runCommandsBelow, settle }: Deployment) 
     if ((await probe(COORDINATOR_HTTP_PORT)) !== 'ok\n') readyTooEarly.push(pod)
   }
   await Promise.all([runCommandsBelow('**Update.**'), ...FIRST_PODS.map(watchProbes)])
-  await settle(FIRST_PODS, { since })
+  await untilRecovered(FIRST_PODS, { since })
   expect(readyTooEarly).toEqual([])
 }
 
@@ -247,7 +247,7 @@ async function rollOutUpdate({ kubelet, runCommandsBelow, settle }: Deployment) 
  * One coordinator hangs, which uses up the disruption budget. When a second one hangs, all pods count
  * as ready, so that they stay in the Service.
  */
-async function hangCoordinators({ kubelet, run, untilApplicationWrites, settle }: Deployment) {
+async function hangCoordinators({ kubelet, run, untilApplicationWrites, untilRecovered }: Deployment) {
   const signalCoordinator = async (pod: string, signal: string) => {
     const { pid } = JSON.parse(await run(`kubectl exec ${pod} -- cat /data/coordinator/lock`))
     await run(`kubectl exec ${pod} -- kill -${signal} ${pid}`)
@@ -262,16 +262,16 @@ async function hangCoordinators({ kubelet, run, untilApplicationWrites, settle }
     .toEqual(FIRST_PODS)
   await untilApplicationWrites()
   for (const pod of FIRST_PODS.slice(1)) await signalCoordinator(pod, 'CONT')
-  await settle(FIRST_PODS)
+  await untilRecovered(FIRST_PODS)
 }
 
-/** Two machines die with their volumes, so their nodes cannot leave the chain in good order. */
-async function loseTwoVolumes({ kubelet, run, runCommandsBelow, nodes, settle }: Deployment) {
+/** Two machines die with their volumes, so their nodes cannot leave the chain gracefully. */
+async function loseTwoVolumes({ kubelet, run, runCommandsBelow, nodes, untilRecovered }: Deployment) {
   const since = kubelet.pods.length
   for (const pod of FIRST_PODS.slice(0, 2)) await run(`kubectl exec ${pod} -- rm /data/node.json`)
   for (const pod of FIRST_PODS.slice(0, 2)) kubelet.pod(pod).signal('SIGKILL')
   await runCommandsBelow('**Two volumes are lost.**')
-  await settle(['catenary-0', 'catenary-1'], { since })
+  await untilRecovered(['catenary-0', 'catenary-1'], { since })
   expect(await nodes()).toHaveLength(3)
 }
 
@@ -289,7 +289,7 @@ async function stopApplicationAndCheckWrites({ run, applicationOutput }: Deploym
 }
 
 test.runIf(canRun)(
-  'a cluster of pods is founded once, and loses nothing in its runbooks',
+  'a cluster of pods is founded once, and loses no acknowledged write in any of the runbooks',
   { timeout: 1_200_000 },
   async () => {
     const deployment = await startDeployment()

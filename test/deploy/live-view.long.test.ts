@@ -107,17 +107,18 @@ test('the client port of one server is enough to see the whole chain and its hea
     await page.getByText('All is well.').waitFor()
   }))
 
-test('idle nodes are drawn with their names, and are shown as needing no lease', async () => {
+test('the live view shows idle nodes by their names, and says that they need no lease', async () => {
   const a = await found('a')
   for (const name of ['b', 'c']) await node(name, { join: await tokenOf('a') }).says('is ready')
   await a.says(REDUNDANT)
   const url = `catenary://${addressOf('a')}`
   const page = await openLiveView(['--connect', url, '--secret-file', directory('a').secretFile])
   await page.getByRole('button', { name: 'Details' }).click()
-  const count = (label: string) => () => page.getByRole('group', { name: new RegExp(`^${label}$`) }).count()
+  const groupCount = (label: string) => () =>
+    page.getByRole('group', { name: new RegExp(`^${label}$`) }).count()
   for (const name of ['n1', 'n2', 'n3']) {
-    await expect.poll(count(`server ${name}, (head|middle|tail)`)).toBe(1)
-    await expect.poll(count(`coordinator ${name}, (leader|follower)`)).toBe(1)
+    await expect.poll(groupCount(`server ${name}, (head|middle|tail)`)).toBe(1)
+    await expect.poll(groupCount(`coordinator ${name}, (leader|follower)`)).toBe(1)
   }
   const leases = () => page.locator('svg title', { hasText: 'lease' }).allTextContents()
   await expect.poll(leases).toEqual(Array(3).fill('idle: needs no lease'))

@@ -134,7 +134,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
     )
     expect(await run(['node', fileNameOf(first)], clientOnlyProject, withStore)).toBe(promisedOutputOf(first))
 
-    // Each entry point of that package can also be loaded from CommonJS.
+    // Each entry point of the client package can also be loaded from CommonJS.
     const requires = ['', '/coordinator', '/recipes'].map((entry) => `require('catenary-client${entry}')`)
     expect(await run(['node', '-e', requires.join(';')], clientOnlyProject, env)).toBe('')
   })
@@ -154,7 +154,7 @@ describe.each(NODE_VERSIONS)('on Node.js %s, in an empty project', (version) => 
   })
 })
 
-// The package has only some files of dist/. Each of these commands needs another one of them.
+// The package leaves out parts of dist/. Each of these commands needs different files from it.
 test.each([
   ['--help', 'Start a store'],
   ['compare --list', 'read-scaling'],
@@ -245,7 +245,7 @@ test.each([
 )
 
 const TRACED = `
-import { trace } from '@opentelemetry/api'
+import { SpanStatusCode, trace } from '@opentelemetry/api'
 import { InMemorySpanExporter, NodeTracerProvider, SimpleSpanProcessor } from '@opentelemetry/sdk-trace-node'
 import { startStore } from 'catenary/testing'
 
@@ -261,7 +261,8 @@ await trace.getTracer('application').startActiveSpan('request', async (request) 
   await client.increment('k').catch(() => {})
   for (const { name, attributes, parentSpanContext, status } of exporter.getFinishedSpans()) {
     const isChild = parentSpanContext?.spanId === request.spanContext().spanId
-    console.log(name, isChild, status.code, Object.values(attributes).slice(2).join())
+    const lastAttributes = Object.values(attributes).slice(2).join()
+    console.log(name, isChild ? 'child' : 'detached', SpanStatusCode[status.code], lastAttributes)
   }
 })
 await store.stop()
@@ -272,10 +273,10 @@ test('the example for OpenTelemetry makes a child span of each operation', async
   write('tracing.mjs', /```js\n(.*?)```/s.exec(page)?.[1] ?? '')
   write('traced.mjs', TRACED)
   expect((await run([process.execPath, 'traced.mjs'])).trim().split('\n')).toEqual([
-    // Each line has a span's name, whether it is a child, its status (0 unset, 2 error), and attributes.
-    'put true 0 k,ok',
-    'get true 0 k,ok',
-    'get true 0 k,ok',
-    'increment true 2 k,NOT_A_NUMBER,failed',
+    // Each line has a span's name, its relation to the request's span, its status, and attributes.
+    'put child UNSET k,ok',
+    'get child UNSET k,ok',
+    'get child UNSET k,ok',
+    'increment child ERROR k,NOT_A_NUMBER,failed',
   ])
 })

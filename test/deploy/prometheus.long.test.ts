@@ -95,7 +95,7 @@ const seriesOf = (alerts: readonly string[], state: keyof Values): Series =>
 
 /**
  * Returns 71 samples. In promtool's notation, `5+0x70` is the value 5, followed by 70 more samples that each
- * add 0. A counter with labels grows by the value in every minute, and one without labels does so once.
+ * add 0. A counter with labels grows by `value` in every minute. A counter without labels grows only once.
  */
 function samplesOf(series: string, value: number | null): string {
   if (/_(total|count|bucket)\{/.test(series)) return `0+${value}x70`
@@ -139,6 +139,7 @@ test('every alert has a test in this file', () => {
 test('a healthy cluster has no alerts', () => expectAlerts([]))
 
 test.each([
+  // Without a backup, the age counts from 1970.
   ['there never was a backup', Date.UTC(2030, 0) / 1000],
   ['the last backup is dated far ahead', -7 * DAY_SECONDS],
 ])('BackupOverdue fires if %s', (_, age) =>

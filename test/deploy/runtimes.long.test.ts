@@ -49,7 +49,7 @@ function runWith(...command: string[]): Application {
   return (target) => run([...command, JSON.stringify(target)])
 }
 
-/** Puts the bundle outside the project, where it finds no installed package. */
+/** Bundles the application into `file`. Unless that is in project/, the bundle finds no installed package. */
 async function bundle(bundler: readonly string[], file: string, ...runtime: string[]): Promise<Application> {
   const path = join(folder, file)
   expect(await run([...bundler, 'main.mjs', `--outfile=${path}`])).not.toMatch(/warn/i)
@@ -105,7 +105,7 @@ describe('without the package nats', () => {
     const url = `catenarys://app:${passwordOf('app')}@${addressOf('a')}`
     expect(await application(`${url}?ca=${directory('a').caFile}`)).toBe('works')
     expect(await application(`${url}?fingerprint=${clusterCaFingerprint(caOf('a').ca)}`)).toBe('works')
-    // Without a CA or a fingerprint, only Deno refuses the login. Its error says what to add to the URL.
+    // Without a CA or a fingerprint, the login fails only under Deno. The error says what to add to the URL.
     expect(await application(url)).toMatch(
       name === 'Deno' ? /^UNAUTHENTICATED: .*Deno.*\?ca=FILE/ : /^works$/,
     )
@@ -129,19 +129,19 @@ describe.each(['Bun', 'Deno'] as const)('under %s', (name) => {
     return application({ servers: [`${HOST}:${port}`], user: 'app', password, tls })
   }
 
-  test('a man in the middle cannot pass on a login that names no CA', async () => {
+  test('a man in the middle cannot relay the login of a client that was given no CA', async () => {
     await found('a')
     const node = { host: HOST, port: directory('a').state.ports.port }
     const { address } = await openImpostor({ host: HOST, port: 0 }, node)
     expect(await logIn(address, {}, passwordOf('app'))).toMatch(/^UNAUTHENTICATED: .*(Deno|intercepts)/)
-    // The relay itself works: a client that also trusts its CA lets it in.
+    // The relay itself works: the login succeeds if the client also trusts the impostor's CA.
     expect(await logIn(address, { ca: FOREIGN_CA.pem + caOf('a').ca }, passwordOf('app'))).toBe('works')
   })
 
   test.for([
     ['a certificate of another CA', FOREIGN_CA.issue('db.example')],
     ['the right certificate without its key', withWrongKey(ca.issue('db.example'))],
-  ] as const)('an impostor that shows %s gets no byte', async ([, shown]) => {
+  ] as const)('an impostor that shows %s receives no data', async ([, shown]) => {
     const { address, seen } = await openImpostor({ host: HOST, port: 0 }, undefined, shown)
     for (const pin of [{ ca: ca.pem }, { fingerprint: clusterCaFingerprint(ca.pem) }])
       expect(await logIn(address, { servername: 'db.example', ...pin })).toMatch(/^UNAUTHENTICATED: /)

@@ -20,7 +20,7 @@ const read = (path: string): string => readFileSync(join(import.meta.dirname, '.
 const normalize = (text: string): string =>
   text.replace(/(?<=\d),(?=\d{3}(?!\.?\d))/g, '').replace(/\s+/g, ' ')
 
-/** The commands by the names that the tables give them. */
+/** Maps the name of a command in the tables to its definition. */
 const COMMANDS: Readonly<Record<string, CommandModule>> = {
   coordinator: runCoordinatorCommand,
   server: serverCommand,
@@ -50,7 +50,7 @@ function optionRows(page: string): Record<string, string>[] {
   })
 }
 
-/** Expands a row. It lists one default in all, or one for each flag, or one for each command. */
+/** Pairs each command and flag of a row with its default. A row has one, or one per flag or command. */
 function documentedDefaults(row: Record<string, string>) {
   const commands = (row['command'] ?? 'coordinator').split(', ')
   const flags = (row['flags'] ?? '').replace(BACKTICKS_AND_LEADING_DASHES, '').split(', ')

@@ -119,7 +119,7 @@ test('a value that is not a rule is reported, and the other rules still hold', a
   }
 })
 
-test('a deny rule that becomes malformed does not permit its request', async () => {
+test('a deny rule that becomes malformed still refuses its request', async () => {
   const model = MODEL.replace('p = sub, obj', 'p = sub, obj, eft').replace(
     'some(where (p.eft == allow))',
     '!some(where (p.eft == deny))',
@@ -136,7 +136,7 @@ test('a deny rule that becomes malformed does not permit its request', async () 
   expect(await allows('42')).toBe(true)
 })
 
-test('a ban by a role that becomes malformed does not permit its request', async () => {
+test('a malformed rule that bans a user through a role still refuses that user', async () => {
   const rules = await writeRules('ban/')
   const { allows } = await startInstance('ban/', `${MODEL} && !g(r.sub, "banned")`)
   expect(await allows('alice')).toBe(true)
@@ -159,7 +159,7 @@ test('all requests are refused while the rules are too large to mirror, and a de
 })
 
 test.each(examplesOf('docs/using/FLAGS-AND-PERMISSIONS.md'))(
-  'the program of $section prints what its comments say',
+  'the program in the section $section prints what its comments say',
   async (example) => {
     const args = ['--input-type=module', '-e', example.code]
     const { stdout } = await promisify(execFile)(process.execPath, args, {

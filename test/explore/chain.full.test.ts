@@ -2,7 +2,7 @@
  * Runs the model checker on a chain. `traceOf` is empty if no invariant was violated, and a `frontier` of 0
  * means that no state is left to explore.
  *
- * In a scope, `flips` counts damaged values, `holds` delayed events, and `hasty` early retries.
+ * In a scope, `flips` counts damaged values, `holds` delayed components, and `hasty` early retries.
  */
 import { describe, expect, test } from 'vitest'
 import { Rng } from '../../workbench/sim/kernel/rng.ts'
@@ -20,7 +20,7 @@ interface Case {
 
 /**
  * The model checker tries every order of events in these scopes. A scope says how many writes, reads, crashes
- * and so on may happen. A kind of event that it does not name never happens.
+ * and so on may happen. A kind of event that the scope does not name never happens.
  */
 test.each<[what: string, Case]>([
   ['two writes and a read (CRAQ §2.3)', { scope: { writes: 2, reads: 1 }, statesMin: 5_000 }],
@@ -64,11 +64,11 @@ test.each<[what: string, Case]>([
     { scope: { members: 2, writes: 1, reads: 1, crashes: 1, joins: 1, holds: 0 }, statesMin: 15_000 },
   ],
   [
-    'a write and a join by snapshot, one event delayed',
+    'a write and a join by snapshot, one component delayed',
     { scope: { writes: 1, joins: 1, snapshots: true, holds: 1 }, statesMin: 10_000 },
   ],
   [
-    'a put, a deletion and two damaged values, one event delayed',
+    'a put, a deletion and two damaged values, one component delayed',
     { scope: { writes: 2, flips: 2, holds: 1 }, statesMin: 1_000 },
   ],
   [

@@ -12,10 +12,10 @@ const ONE_MEMBER_EACH = { members: 1, targets: 1 }
  * messages are still in flight.
  */
 test.each<[string, Partial<MoveScope>]>([
-  ['a write is tried twice', ONE_MEMBER_EACH],
+  ['a client retries a write', ONE_MEMBER_EACH],
   ['a read at the old chain races with a write at the new one', { ...ONE_MEMBER_EACH, reads: 1, retries: 0 }],
   ['a member of either chain crashes', { writes: 0 }],
-  ['the manager takes the move back at any moment', { ...ONE_MEMBER_EACH, writes: 0, cancels: 1 }],
+  ['the manager cancels the move at any moment', { ...ONE_MEMBER_EACH, writes: 0, cancels: 1 }],
   ['a cut between the chains stalls the move', { ...ONE_MEMBER_EACH, writes: 0, cuts: 1 }],
   // This case once found a bug. A head restarted, and then accepted a page of moved keys that answered a
   // request from before its restart.

@@ -13,7 +13,7 @@ interface Case {
 
 /**
  * The model checker tries every order of events in these scopes. A scope says how many events of each kind
- * may happen. It extends `ONE_ELECTION`.
+ * may happen, where that differs from `ONE_ELECTION`.
  */
 test.each<[what: string, Case]>([
   ['two entries (Raft §5.3)', { scope: { entries: 2 }, statesMin: 20_000 }],

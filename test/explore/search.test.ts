@@ -9,7 +9,7 @@ import { VisitedStates } from './visited.ts'
 const SMALL_JUG_LITRES = 3
 const LARGE_JUG_LITRES = 5
 const UNREACHABLE_LITRES = 9
-/** Of the 4 × 6 pairs of levels, those 2 × 4 are unreachable in which neither jug is empty or full. */
+/** There are 4 × 6 pairs of levels. One jug is always empty or full, which rules out 2 × 4 of them. */
 const REACHABLE_STATES = 16
 const ACTIONS = [0, 1, 2, 3, 4, 5]
 
@@ -67,17 +67,21 @@ describe('the search', () => {
     expect(search.states).toBeLessThan(REACHABLE_STATES)
   })
 
-  test('reports a step that throws a violation, with the path to it', () => {
-    // Action 1 fills the small jug. After that, only action 7 is possible, and it throws.
+  test('reports a violation that a step throws, with the path to it', () => {
+    // The first action fills the small jug. After that, the only possible action throws.
+    const [filling, throwing] = [1, 7]
     const model: ExplorableModel = {
       ...jugs(UNREACHABLE_LITRES),
-      actions: ([small]) => (small === SMALL_JUG_LITRES ? [7] : [1]),
+      actions: ([small]) => (small === SMALL_JUG_LITRES ? [throwing] : [filling]),
       act(_, action) {
-        if (action === 7) throw new GuaranteeViolationError('it breaks')
+        if (action === throwing) throw new GuaranteeViolationError('it breaks')
         this.after.set([SMALL_JUG_LITRES, 0])
       },
     }
-    expect(explored(model).violation).toEqual({ message: 'it breaks', steps: [['action 1'], ['action 7']] })
+    expect(explored(model).violation).toEqual({
+      message: 'it breaks',
+      steps: [[`action ${filling}`], [`action ${throwing}`]],
+    })
   })
 })
 

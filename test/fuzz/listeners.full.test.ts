@@ -3,17 +3,17 @@ import { startSoloTarget } from '../support/solo-target.ts'
 import { fuzz } from './fuzz.ts'
 import type { Target } from './target.ts'
 
-// `fuzz` sends `mutated` corrupt inputs. It throws if a server crashes, hangs, leaks or answers wrongly. The
-// lower bounds below only prove that the attack took place. In the result, `refused` counts the connections
-// that the server rightly closed, and `explained` those of them whose reason was logged. `witnessCalls` counts
-// the requests that a well-behaved client made meanwhile.
+// `fuzz` sends corrupt inputs, whose number is `mutated`. It throws if a server crashes, hangs, leaks or
+// answers wrongly. The lower bounds below only prove that the attack took place. In the result, `refused`
+// counts the connections that the server rightly closed, and `explained` those of them whose reason was
+// logged. `witnessCalls` counts the requests that a well-behaved client made meanwhile.
 // `npm run fuzz native`, `fuzz redis` and `fuzz zookeeper` run longer versions of these tests against real
 // processes.
 
 let target: Target | null = null
 afterEach(() => target?.close())
 
-test('hostile connections harm neither the native port, the peer port, the http listener nor another client', async () => {
+test('hostile connections harm neither the native port, the peer port, the HTTP listener nor another client', async () => {
   target = await startSoloTarget({ secret: null })
   const native = await fuzz(target, { seed: 7, listeners: 'native', mutated: 1500 })
   expect(native.refused).toBeGreaterThan(100)

@@ -85,10 +85,10 @@ describe('SCRAM-SHA-256', () => {
 
   test('authenticates both sides when it is bound to their hellos', () => {
     const { client, verdict } = prove()
-    const found = verdict()
-    if (found.type === 'refused') throw new Error(found.reason)
-    expect(found.principal).toBe(CLUSTER_MEMBER_PRINCIPAL)
-    expect(() => client.onVerdict(found.text)).not.toThrow()
+    const result = verdict()
+    if (result.type === 'refused') throw new Error(result.reason)
+    expect(result.principal).toBe(CLUSTER_MEMBER_PRINCIPAL)
+    expect(() => client.onVerdict(result.text)).not.toThrow()
   })
 
   test('a wrong password and an unknown user look the same', () => {
@@ -138,7 +138,7 @@ describe('SCRAM-SHA-256', () => {
     expect(() => prove().server.onFinal(before.proof)).toThrow(/nonce does not match/)
   })
 
-  test('an impostor without the user’s record cannot produce the server’s proof', () => {
+  test('a server with a wrong password record refuses the client, and the client refuses a wrong verdict', () => {
     const impostor = prove({ users: directory('user', 'guessed') })
     expect(impostor.verdict().type).toBe('refused')
     const { client } = prove()
@@ -161,9 +161,9 @@ describe('SCRAM-SHA-256', () => {
     expect(() => client.onChallenge(challenge)).toThrow(reason)
   })
 
-  test('names may contain the separators of attributes', () => {
-    const odd = 'a=2C,=3Db'
-    expect(prove({ user: odd, users: directory(odd, 'pencil') }).verdict().type).toBe('proved')
+  test('a user name may contain the characters that separate SCRAM’s attributes', () => {
+    const user = 'a=2C,=3Db'
+    expect(prove({ user, users: directory(user, 'pencil') }).verdict().type).toBe('proved')
   })
 
   test('malformed messages of an unauthenticated client are refused', () => {
@@ -179,7 +179,7 @@ describe('SCRAM-SHA-256', () => {
   })
 })
 
-test('base64 is encoded as by Node.js, and only that canonical form is decoded', () => {
+test('toBase64 agrees with Node.js, and fromBase64 accepts only that canonical form', () => {
   fc.assert(
     fc.property(fc.uint8Array({ maxLength: 70 }), (bytes) => {
       const text = toBase64(bytes)

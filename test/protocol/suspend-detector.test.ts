@@ -16,7 +16,7 @@ function createDetector() {
       return Math.floor(state.monotonicMs + state.leadMs)
     },
   })
-  /** Lets a little time pass, in which the wall clock gains `gainMs`. @returns whether that is noticed. */
+  /** Lets a little time pass, in which the wall clock gains `gainMs`. Returns whether that is noticed. */
   const noticesGain = (gainMs: number) => {
     state.monotonicMs += 0.37
     state.leadMs += gainMs
@@ -51,7 +51,7 @@ test('a suspension is noticed once, also after the wall clock was set back', () 
   expect(noticesGain(0)).toBe(false)
 })
 
-test('a wall clock that is set forward does not shorten any wait', () => {
+test('a wall clock that is set forward counts as a suspension, but does not advance nowMs', () => {
   const { state, detector, noticesGain } = createDetector()
   expect(noticesGain(86_400_000)).toBe(true)
   expect(detector.nowMs()).toBe(state.monotonicMs)

@@ -8,7 +8,7 @@ test.each([0.003, 0.05, 1, 777, 3_600_000])('a median of %f ms is accurate to 1.
 })
 
 test.each([1, 10, 100])(
-  'a bound of %d ms counts the samples that are 4 percent below it, and none above it',
+  'countsAtMost with a bound of %d ms includes a sample 4 percent below the bound, but none above it',
   (boundMs) => {
     const histogram = new LatencyHistogram()
     histogram.add(boundMs * 1.0001)
@@ -19,7 +19,7 @@ test.each([1, 10, 100])(
   },
 )
 
-test('a histogram takes over the samples of another one', () => {
+test('addAll adds the samples of another histogram', () => {
   const [all, other] = [new LatencyHistogram(), new LatencyHistogram()]
   all.add(5)
   const repeatCount = 3

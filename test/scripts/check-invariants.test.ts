@@ -35,7 +35,7 @@ function offencesOf(
   return lines.slice(0, -1)
 }
 
-test('table, page, code and tests that agree pass', () => {
+test('the check passes if the table, the page, the code and the tests agree', () => {
   expect(offencesOf({})).toEqual([])
 })
 

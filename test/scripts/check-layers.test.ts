@@ -46,7 +46,7 @@ describe('import edges', () => {
     expect(offence).toContain(`${from}/a.ts:2: imports '${path}', but ${from}/ may import only `)
   })
 
-  test('the core of chain/ imports no extension, not even a type; one file composes them', async () => {
+  test('the core of chain/ may import no extension, not even a type, but extensions may import the core and each other', async () => {
     const found = await offencesOf({
       'chain/step.ts':
         "import './store/a.ts'\nimport type { A } from './extensions/slots/a.ts'\nimport './extensions/b.ts'",
@@ -129,7 +129,7 @@ describe('import edges', () => {
     "const b = await import('../workbench/sim/b.ts')",
     "let b: import('../workbench/sim/b.ts').B",
     "const half = a / 2; import '../workbench/sim/b.ts' // half / 2",
-  ])('sees %s', async (line) => {
+  ])('the forbidden import is found in: %s', async (line) => {
     expect(await offencesOf({ 'runtime/a.ts': line })).toEqual([
       expect.stringContaining("runtime/a.ts:1: imports '../workbench/sim/b.ts', but"),
     ])
@@ -142,7 +142,7 @@ describe('import edges', () => {
     "const text = `import '../workbench/sim/b.ts' ${`import '../workbench/sim/c.ts'`}`",
     "export const from = 1\nexport type From = '../workbench/sim/b.ts'",
     'const own = import.meta.url',
-  ])('is not misled by %s', async (line) => {
+  ])('no import is found in: %s', async (line) => {
     expect(await offencesOf({ 'runtime/a.ts': line })).toEqual([])
   })
 
@@ -158,7 +158,7 @@ describe('pure cores', () => {
   const IMPURE_IMPORTED_FILE = expect.stringMatching(
     /^runtime\/a\.ts:1: .* inside code that portable code runs/,
   )
-  const offences = [
+  const impureLines = [
     ['Date', 'const now = Date.now()'],
     ['Date', 'const now = cold ? 0 : new Date()'],
     ['Date', 'const now = cold ? Date : 0'],
@@ -181,7 +181,7 @@ describe('pure cores', () => {
     ['Buffer', 'const b = `${Buffer.alloc(1)}`'],
     ['Date', 'const ratio = text.replace(/[/"]/g, "") / 2 + Date.now()'],
   ] as const
-  test.each(offences)('%s is caught in: %s', async (word, line) => {
+  test.each(impureLines)('%s is caught in: %s', async (word, line) => {
     const found = await offencesOf({ 'chain/a.ts': `// one\n/* two\n three */ ${line}` })
     expect(found).toHaveLength(1)
     expect(found[0]).toMatch(new RegExp(`^chain/a\\.ts:3: ${word} \\(.+\\) inside a core \\(chain/\\)$`))
@@ -311,7 +311,7 @@ describe('shape of files', () => {
     },
   )
 
-  test('built files, packages and documents are not looked at', async () => {
+  test('built files, packages and documents are not checked', async () => {
     const text = "import '../workbench/sim/b.ts'"
     const files = {
       'dist/runtime/A.ts': text,

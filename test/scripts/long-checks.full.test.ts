@@ -31,15 +31,15 @@ function createProject() {
     'dist/test/mutants/main.js': CHECK,
     'node_modules/vitest/vitest.mjs': CHECK,
   })
-  const git = (words: string) => execFileSync('git', words.split(' '), { cwd, encoding: 'utf8' }).trim()
+  const git = (args: string) => execFileSync('git', args.split(' '), { cwd, encoding: 'utf8' }).trim()
   const commit = () => {
     git('add --all')
     git('-c user.name=test -c user.email=test@example.org commit --no-gpg-sign --allow-empty -m test')
     return git('rev-parse --short=8 HEAD')
   }
-  const run = (words: readonly string[] = [], env = {}) => {
+  const run = (args: readonly string[] = [], env = {}) => {
     const options = { cwd, env: { ...process.env, ...env }, encoding: 'utf8' } as const
-    const { status, stdout, stderr } = spawnSync(process.execPath, [SCRIPT, ...words], options)
+    const { status, stdout, stderr } = spawnSync(process.execPath, [SCRIPT, ...args], options)
     return { status, output: stdout + stderr, begun: stdout.match(/^\S+(?= begins)/gm) ?? [] }
   }
   git('init --quiet')
@@ -59,7 +59,7 @@ test('a second run repeats what has failed, and goes on where the first was inte
   expect(second.output).toContain(`5 of all 5 long checks have passed on ${firstCommit}.`)
 })
 
-test('a result counts only for the code on which it was found', () => {
+test('a result is reused only until the code changes', () => {
   const { cwd, run, commit } = createProject()
   expect(run(['redis']).begun).toEqual(['redis/a'])
   // The result is reused while the code stays the same, also if the check is named by its path.
@@ -76,12 +76,13 @@ test('a result counts only for the code on which it was found', () => {
   }
 })
 
-test('a short search of seeds does not count as the search of full length', () => {
+test('a seed search that --minutes has shortened does not count as the full search', () => {
   const { run } = createProject()
   expect(run(['seeds/large', '--minutes', '10'])).toMatchObject({ status: 0, begun: ['seeds/large'] })
   expect(run(['seeds/large']).begun).toEqual(['seeds/large'])
 })
 
-test.each(['redis red', '--minutes 0', '--quick'])('"%s" is refused, and nothing runs', (words) => {
-  expect(createProject().run(words.split(' '))).toMatchObject({ status: 2, begun: [] })
+// `red` is the name of no check, although `redis` begins with it.
+test.each(['redis red', '--minutes 0', '--quick'])('"%s" is refused, and nothing runs', (args) => {
+  expect(createProject().run(args.split(' '))).toMatchObject({ status: 2, begun: [] })
 })

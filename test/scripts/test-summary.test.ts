@@ -11,7 +11,7 @@ const GREEN = {
   testResults: [],
 }
 
-/** Runs the script on a report of Vitest, or on none. `exitStatus` is the one with which Vitest has ended. */
+/** Runs the script on a Vitest report, or without a report file if that is null. `exitStatus` is Vitest's. */
 function summary(report: object | string | null, { exitStatus }: { exitStatus: number }): Outcome {
   const text = typeof report === 'string' ? report : JSON.stringify(report)
   const root = tree(report === null ? {} : { 'report.json': text })

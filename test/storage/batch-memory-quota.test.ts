@@ -18,10 +18,10 @@ function createQuotas(count: number): BatchMemoryQuota[] {
 }
 
 /** Lets these stores write equally fast. @returns the sizes of the batches that they complete. */
-function writeBatches(busy: readonly BatchMemoryQuota[], count: number): number[] {
+function writeBatches(busy: readonly BatchMemoryQuota[], batchCount: number): number[] {
   const stores = busy.map((quota) => ({ quota, size: 0 }))
   const batches: number[] = []
-  while (batches.length < count)
+  while (batches.length < batchCount)
     for (const store of stores) {
       store.size += WRITE_SIZE
       if (store.quota.mayGrow(store.size)) continue
@@ -44,7 +44,7 @@ test.each([
 ])('$busyCount busy stores of $count have batches of $size', ({ busyCount, count, size }) => {
   for (const batch of writeBatches(createQuotas(count).slice(0, busyCount), 3 * busyCount)) {
     expect(batch).toBeGreaterThanOrEqual(size)
-    expect(batch).toBeLessThan(size + 1 / 48) // a store looks at the others in steps of this size
+    expect(batch).toBeLessThan(size + 1 / 48) // a store computes its limit again after each 1 / 48
   }
 })
 
@@ -68,6 +68,6 @@ test('stores that are busy one after another do not all get the page buffers of 
     return writeBatches([quota], 1)
   })
   expect(largest.slice(0, 2)).toEqual([1, 1])
-  // Each of the 8 stores has its even share of 1 / 29. Together they may exceed that by 2 full batches.
+  // Each of the 8 stores has an even share of 1 / 29. Together they may have 2 full batches more.
   expect(largest.reduce((sum, size) => sum + size)).toBeCloseTo(2 + 8 / 29, 1)
 })

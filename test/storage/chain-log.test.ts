@@ -11,11 +11,11 @@ import type { ServerWal } from '../../storage/chain-log/chain-log.ts'
 import { ChainLog } from '../../storage/chain-log/chain-log.ts'
 import type { ChainWalRecord } from '../../storage/chain-log/chain-records.ts'
 
-/** A log in memory that records up to where it was truncated. */
+/** A log in memory. It notes which records may be dropped, but keeps them all in `records`. */
 class MemoryWal implements ServerWal {
   lastPosition = 0
   durablePosition = 0
-  /** All records before this position are deleted. */
+  /** The records before this position count as dropped. */
   firstKept = 1
   readonly records: ChainWalRecord[] = []
 
@@ -94,7 +94,7 @@ test('a restart remembers which records a store may lack', () => {
   expect(wal.firstKept).toBe(wal.lastPosition)
 })
 
-test('a snapshot cancels the record that a replica was a member, because its store will never have it', () => {
+test('a snapshot cancels the record that a replica was a member, because no store will have that record', () => {
   const reset = { type: 'reset', to: entry(5).entries.lastPosition } as const
   const { wal, log } = logWith([B, { type: 'member', epoch: asEpoch(4) }], [B, reset], [A, entry(1)])
   reportFlush(log, B, { seq: 5, memberEpoch: 0 })
@@ -114,19 +114,19 @@ test('records of a removed chain that were held back do not stay in the log', ()
 })
 
 /**
- * Chain b has flushed its entry 1, and is stuck with the entries 2 and 3, while chain a keeps writing. The two
- * entries are copied to the end of the log, between two markers, so the copy has four records.
+ * Returns a log in which chain b has flushed its entry 1, and is stuck with the entries 2 and 3, while
+ * chain a keeps writing. The copy at the end of the log has four records: these entries between two markers.
  */
 function logWithCopiedRecords() {
   const wal = new MemoryWal()
-  const asked: ChainId[] = []
-  const log = new ChainLog(wal, wal, { lagBytes: 100, askFlush: (chain) => asked.push(chain) })
+  const askedToFlush: ChainId[] = []
+  const log = new ChainLog(wal, wal, { lagBytes: 100, askFlush: (chain) => askedToFlush.push(chain) })
   for (const seq of [1, 2, 3]) log.append(B, entry(seq))
   for (let seq = 1; seq <= 50; seq++) log.append(A, entry(seq))
   log.write()
   log.takeDurable(() => true)
   reportFlush(log, A, { seq: 50, memberEpoch: 1 })
-  expect(asked).toEqual([B])
+  expect(askedToFlush).toEqual([B])
   reportFlush(log, B, { seq: 1, memberEpoch: 1 })
   log.copyForward(B, () => [entry(2), entry(3)])
   return { wal, log }
@@ -166,10 +166,10 @@ test.each([0, 1, 2, 3, 4])('a power cut that takes the last %i records of a copy
   log.write()
   expect(restart(wal.records).found).toEqual([...kept, entry(4)])
 
-  // The log may later be trimmed in the middle of the copy, here before the last two records that survived.
-  // Those of a complete copy are entry 3 and the end marker. No gap may appear.
-  const trimmed = wal.records.slice(lastBeforeAppend - 2)
-  expect(restart(trimmed).found).toEqual(lost === 0 ? [entry(3), entry(4)] : [entry(4)])
+  // The log may later drop a part of the copy, here all but the last two records that survived the cut.
+  // In a complete copy, these are entry 3 and the end marker. No gap may appear.
+  const remaining = wal.records.slice(lastBeforeAppend - 2)
+  expect(restart(remaining).found).toEqual(lost === 0 ? [entry(3), entry(4)] : [entry(4)])
 })
 
 test('a forgotten chain leaves neither a commit point nor a hold behind', () => {

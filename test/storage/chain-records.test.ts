@@ -23,19 +23,19 @@ beforeEach(() => {
 })
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
-const [c0, c1] = [asChainId('c0'), asChainId('c1')]
+const [C0, C1] = [asChainId('c0'), asChainId('c1')]
 
 /** Each chain packs its entries into a buffer of its own. */
 const packers = { c0: new EntryPacker(), c1: new EntryPacker() }
 
-function entry(seq: number, { bytes = 10, packer = packers.c0 } = {}): WriteAheadLogRecord {
+function entryRecord(seq: number, { bytes = 10, packer = packers.c0 } = {}): WriteAheadLogRecord {
   const write = {
     key: asKey(`k${seq}`),
     value: new Uint8Array(bytes).fill(seq),
     expiresAtWallMs: asMillis(0),
   }
-  const made: Entry = { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [write], sessions: null }
-  return { type: 'entries', entries: packer.encode(made) }
+  const entry: Entry = { epoch: asEpoch(1), seq: asSeq(seq), origin: null, writes: [write], sessions: null }
+  return { type: 'entries', entries: packer.encode(entry) }
 }
 
 function open() {
@@ -54,36 +54,36 @@ describe('records', () => {
     const truncate: WriteAheadLogRecord = { type: 'truncate', to: { epoch: asEpoch(1), seq: asSeq(2) } }
     const commit: WriteAheadLogRecord = { type: 'commit', position: { epoch: asEpoch(1), seq: asSeq(1) } }
     const appended: [ChainId, WriteAheadLogRecord][] = [
-      [c0, entry(1)],
-      [c0, entry(2)],
-      [c0, entry(3)],
-      [c1, entry(1, { packer: packers.c1 })],
-      [c0, truncate],
-      [c0, entry(3, { bytes: 200_000 })],
-      [c0, entry(4, { bytes: 200_000 })],
-      [c0, entry(5, { bytes: 200_000 })],
-      [c0, commit],
+      [C0, entryRecord(1)],
+      [C0, entryRecord(2)],
+      [C0, entryRecord(3)],
+      [C1, entryRecord(1, { packer: packers.c1 })],
+      [C0, truncate],
+      [C0, entryRecord(3, { bytes: 200_000 })],
+      [C0, entryRecord(4, { bytes: 200_000 })],
+      [C0, entryRecord(5, { bytes: 200_000 })],
+      [C0, commit],
     ]
     const log = new ChainLog(wal, createChainRecordWriter(wal))
     for (const [chain, record] of appended) log.append(chain, record)
     log.write()
     await wal.close()
 
-    const again = open()
-    const stored = again.records.flatMap((record) => [...decodeWalRecord(record)])
+    const reopened = open()
+    const stored = reopened.records.flatMap((record) => [...decodeWalRecord(record)])
     expect(stored.flatMap(({ chain, record }) => unpack(chain, record))).toEqual(
       appended.flatMap(([chain, record]) => unpack(chain, record)),
     )
     // Nine appends make seven records. The first three entries share one, but the large entries do not.
     expect(stored.map(({ walPosition }) => walPosition)).toEqual([1, 2, 3, 4, 5, 6, 7])
-    await again.wal.close()
+    await reopened.wal.close()
   })
 
   test('the end of an iteration ends a record', async () => {
     const { wal } = open()
     const log = new ChainLog(wal, createChainRecordWriter(wal))
     for (const seq of [1, 2]) {
-      log.append(c0, entry(seq))
+      log.append(C0, entryRecord(seq))
       log.write()
       expect(wal.lastPosition).toBe(seq)
     }

@@ -63,11 +63,11 @@ async function storeWithDeletions(): Promise<LmdbStore> {
 
 const EVERYTHING = { prefix: asKey(''), after: null, limit: 1e6 }
 /** Summarizes each item in a short line. The end of a key is enough to identify it. */
-const rowsOf = (items: ReturnType<LmdbStore['scan']>) =>
+const summarize = (items: ReturnType<LmdbStore['scan']>) =>
   items.map(({ key, value, version }) => `${key.slice(-8)} ${version} ${value.length} ${value[0]}`)
 const contentOf = (store: LmdbStore | MemoryStore) => ({
-  items: rowsOf(store.scan(EVERYTHING)),
-  due: store.expired(asMillis(1e9), 1e6).map(({ key, at }) => `${key.slice(-8)} ${at}`),
+  items: summarize(store.scan(EVERYTHING)),
+  expired: store.expired(asMillis(1e9), 1e6).map(({ key, at }) => `${key.slice(-8)} ${at}`),
   keyCount: store.keyCount,
   applied: store.meta.applied,
 })
@@ -120,7 +120,7 @@ test('a snapshot keeps its state through two compactions', async () => {
     await store.flush()
     await store.file.compact(() => {})
   }
-  expect(rowsOf([...snapshot.items()].filter((item) => item !== null))).toEqual(expected)
+  expect(summarize([...snapshot.items()].filter((item) => item !== null))).toEqual(expected)
   expect(contentOf(store)).toEqual(contentOf(model))
 })
 
@@ -157,11 +157,11 @@ test('an abandoned compaction leaves no copy, and the next one works', async () 
 
 test('closing the store ends a compaction, and deletes the copy', async () => {
   const store = await storeWithDeletions()
-  const ended = expect(store.file.compact(() => {}, 1)).rejects.toThrow('the store was closed')
+  const rejected = expect(store.file.compact(() => {}, 1)).rejects.toThrow('the store was closed')
   write(store, 0, 10)
   await store.close()
   expect(filesOf()).toEqual(ONLY_THE_STORE)
-  await ended
+  await rejected
   expect(contentOf(start())).toEqual(contentOf(model))
 })
 

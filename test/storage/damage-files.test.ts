@@ -49,7 +49,7 @@ async function createDataDirectory({ freeBytes = 2 ** 40, isOpen = true } = {}) 
   return { path, storePath, store, files, onDamage }
 }
 
-test('an open store goes on empty in a new file, and the old one has everything from before', async () => {
+test('an open store that is set aside continues with an empty file, and the old file has all earlier writes', async () => {
   const { store, storePath, files } = await createDataDirectory()
   store.apply(entry(2, 'unflushed'))
   const aside = files.setAside(C0, 'diverged', [entry(2, 'unflushed')])
@@ -79,7 +79,7 @@ test('a store that is set aside reports the damage of its new file, and not that
   expect(onDamage).toHaveBeenCalled()
 })
 
-test('the next start sets the store aside if the process has died before it could', async () => {
+test('a store that is not open can be set aside, as at a start after a crash', async () => {
   const { storePath, files } = await createDataDirectory({ isOpen: false })
   const aside = files.setAside(C0, 'damaged', [])
   expect(await keysIn(storePath)).toEqual([])
@@ -97,7 +97,7 @@ test.each([
   expect(await keysIn(storePath)).toEqual(keysInPlace)
 })
 
-test('a rebuild that begins again keeps the first store aside, and no part of a snapshot', async () => {
+test('a rebuild that begins again keeps the first store aside, and discards the partial snapshot', async () => {
   const { store, files } = await createDataDirectory()
   const aside = files.setAside(C0, 'damaged', [])
   store.apply(entry(1, 'part'))

@@ -26,7 +26,7 @@ import { type LmdbStore, openLmdbStore } from '../../storage/lmdb/lmdb-store.ts'
 
 const directory = fs.mkdtempSync(join(os.tmpdir(), 'catenary-damaged-rows-'))
 const original = join(directory, 'original')
-/** The rows have short and very long keys, four sizes of values, and some an expiry, to fill every table. */
+/** These writes fill every table: keys are short or very long, values have four sizes, and some expire. */
 const WRITES = Array.from({ length: 60 }, (_, i) => ({
   key: asKey(`${i % 10 === 0 ? 'k'.repeat(2500) : 'key'} ${i}`),
   value: new Uint8Array([0, 10, 300, 9000][i % 4] ?? 0).fill(i),
@@ -126,8 +126,8 @@ test('each of 100 random damaged rows is refused or read correctly, and its stor
       continue
     }
 
-    // A single read cannot see that a row has left its place, as one does here if its key changes. The next
-    // test flips keys where they are.
+    // A changed key moves its row here, and a single read cannot notice that a row is missing. The next test
+    // flips the bits of keys in place.
     if (how.kind === 'remove') expect([...reportedRows], name).not.toEqual([])
     else if (how.kind !== 'flip-key') expectRightOrRefused(store, name)
 
@@ -139,7 +139,7 @@ test('each of 100 random damaged rows is refused or read correctly, and its stor
     const needsRebuild =
       isRowMissing || resultOrDamageError(() => checkAllRows(store)) instanceof DamagedRowError
     if (needsRebuild) await expectWholeStoreDamaged(store, reportedRows, name)
-    else await expectRepairedAlone(store, path, reportedRows, name)
+    else await expectRowRepaired(store, path, reportedRows, name)
     outcomes.add(needsRebuild ? 'needs a rebuild' : 'repaired')
     await store.close()
   }
@@ -162,14 +162,12 @@ async function expectWholeStoreDamaged(store: LmdbStore, rows: Set<RowId | null>
   expect(rows, name).toContain(null)
 }
 
-/**
- * Checks a store in which only a value is damaged. It stays damaged through a compaction, until its repair.
- */
-async function expectRepairedAlone(store: LmdbStore, path: string, rows: Set<RowId | null>, name: string) {
+/** Checks that a damaged value stays damaged through a compaction, and that one row's repair mends it. */
+async function expectRowRepaired(store: LmdbStore, path: string, rows: Set<RowId | null>, name: string) {
   await store.file.compact(() => {})
   expectRightOrRefused(store, name)
   expect([...rows], name).not.toContain(null)
-  // The row of a long key's marker holds nothing that its key checksum does not cover.
+  // No row is reported if the damage is in the marker row of a long key, whose value holds no data.
   expect(rows.size, name).toBeLessThanOrEqual(1)
 
   for (const row of rows) {
@@ -188,7 +186,7 @@ async function expectRepairedAlone(store: LmdbStore, path: string, rows: Set<Row
   await repaired.close()
 }
 
-/** Flips a bit of a text in place, as a bad disk would. A page that was split may have stale copies of it. */
+/** Flips a bit of a text in place, as a bad disk would. It also flips stale copies in old pages. */
 function flipText(path: string, text: string, offset = 0): void {
   const file = join(path, 'data.mdb')
   const [bytes, handle] = [fs.readFileSync(file), fs.openSync(file, 'r+')]
@@ -239,7 +237,7 @@ test.each(['owner 2', '"memberEpoch"'])('a scrub finds a flip in %s of an open s
   await store.close()
 })
 
-test('a damaged session stays damaged through its entries and a restart, until it expires', async () => {
+test('a damaged session stays damaged after its next entry and a restart, until it expires', async () => {
   const path = copyOfOriginal()
   const session = asSessionId(2)
   flipText(path, 'owner 2')
@@ -272,7 +270,7 @@ test.each([
     store.apply(emptyEntry(asEpoch(1), asSeq(seq)))
     return store.flush()
   }
-  await store.file.compact(() => {}) // it replaces the file, which is no damage
+  await store.file.compact(() => {}) // a compaction replaces the file, and that is not damage
   await writeBatch(2)
   const file = join(path, 'data.mdb')
   const old = fs.readFileSync(file)

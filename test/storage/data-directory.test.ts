@@ -29,7 +29,7 @@ const identity = (): Record<string, unknown> => ({
   checksum: undefined,
 })
 
-/** Changes fields of the identity file by hand. */
+/** Changes fields of the identity file, as an operator would in an editor. */
 const editIdentity = (fields: Record<string, unknown>) =>
   fs.writeFileSync(join(path, 'identity.json'), JSON.stringify({ ...identity(), ...fields }))
 
@@ -86,9 +86,9 @@ describe('identity', () => {
   test('incarnations only grow, are at least the clock, and survive a clock that went back', () => {
     const first = openAsN1()
     const before = Date.now()
-    const one = first.nextIncarnation()
-    expect(one).toBeGreaterThanOrEqual(before)
-    expect(first.nextIncarnation()).toBeGreaterThan(one)
+    const incarnation = first.nextIncarnation()
+    expect(incarnation).toBeGreaterThanOrEqual(before)
+    expect(first.nextIncarnation()).toBeGreaterThan(incarnation)
     first.close()
 
     // An incarnation far in the future has the same effect as a clock that went back.
@@ -128,7 +128,7 @@ describe('identity', () => {
     expect(() => openAsN1()).toThrow(/that file is lost. Keep the directory/)
   })
 
-  test('the format rises with the version of the cluster, also beside another write, and never falls', async () => {
+  test('the format rises with the version of the cluster, also during another write, and never falls', async () => {
     const data = openAsN1()
     // Release 0.4 has the protocol version 10 and the format 7. The next version needs the format 8.
     data.raiseFormatFor({ protocolVersion: 10 })
@@ -180,7 +180,7 @@ describe('lock', () => {
     expect(fs.readdirSync(path)).toEqual(['identity.json'])
   })
 
-  test('a first token takes only a held lock for a running node, and reports any other failure', () => {
+  test('adding a first token returns false if the directory is locked, and throws if it is missing', () => {
     const addToken = (to: string) => new NodeDirectory(to).addFirstToken(newTokenRecord())
     const holder = openAsN1()
     expect(addToken(path)).toBe(false)
@@ -188,7 +188,7 @@ describe('lock', () => {
     expect(() => addToken(join(path, 'missing'))).toThrow('cannot be used: ENOENT')
   })
 
-  test('a frozen holder keeps it, even without the file that names it; its death frees it', async () => {
+  test('a frozen process keeps the lock until it dies, even if the lock file is deleted', async () => {
     const holder = await startLockHolder(path)
     try {
       holder.kill('SIGSTOP')

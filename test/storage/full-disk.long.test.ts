@@ -35,8 +35,8 @@ const entry = (seq: number): Entry => ({
 
 test('a full disk is reported once, reads stay right, and a restart finds a prefix of the writes', async (context) => {
   const options = { path: join(mountSmallDisk('2m', context), 'store'), batchKeys: 10 }
-  const quiet = vi.spyOn(console, 'error').mockImplementation(() => {}) // hides errors of the library
-  context.onTestFinished(() => quiet.mockRestore())
+  const consoleError = vi.spyOn(console, 'error').mockImplementation(() => {}) // hides errors of the library
+  context.onTestFinished(() => consoleError.mockRestore())
   const failures: Error[] = []
   const flushed: number[] = []
   const store = openLmdbStore({
@@ -71,7 +71,7 @@ test('a full disk is reported once, reads stay right, and a restart finds a pref
   await reopened.close()
 })
 
-test('a short write is blamed on the full disk, even if room is made before the store hears of it', async (context) => {
+test('a short write is blamed on the full disk, even if room is made before the store sees the error', async (context) => {
   const disk = mountSmallDisk('2m', context)
   const store = openLmdbStore({ path: join(disk, 'c0') })
   context.onTestFinished(() => store.close())
@@ -87,11 +87,11 @@ test('a short write is blamed on the full disk, even if room is made before the 
   await expect(store.flush()).rejects.toThrow('cannot be written: ENOSPC')
 })
 
-test('a store is not created on a disk that is full: LMDB would end the process by a signal', (context) => {
-  const store = new URL('../storage/lmdb/lmdb-store.js', `file://${builtEntry()}`).href
+test('a store is not created on a full disk, where LMDB would kill the process with a signal', (context) => {
+  const storeModule = new URL('../storage/lmdb/lmdb-store.js', `file://${builtEntry()}`).href
   const path = mountSmallDisk('1m', context)
   expect(() => writeFileSync(join(path, 'filler'), Buffer.alloc(2 * 1024 * 1024))).toThrow('ENOSPC')
-  const script = `import { openLmdbStore } from '${store}'; openLmdbStore({ path: '${path}/c0' })`
+  const script = `import { openLmdbStore } from '${storeModule}'; openLmdbStore({ path: '${path}/c0' })`
   const { status, signal, stderr } = spawnSync(process.execPath, ['--input-type=module', '-e', script])
   expect({ status, signal }).toEqual({ status: 1, signal: null })
   expect(String(stderr)).toContain('cannot be created: ENOSPC')
@@ -126,7 +126,7 @@ test('without free inodes, a process neither starts nor says that the disk has r
   const fillers = Array.from({ length: 64 }, (_, i) => join(path, `filler${i}`))
   const useUpInodes = () => expect(() => fillers.map((file) => writeFileSync(file, ''))).toThrow('ENOSPC')
   const lines: string[] = []
-  /** Each start adds its handler. */
+  /** Each start adds one handler, so their number is the number of starts. */
   const failureHandlers: ((error: Error) => void)[] = []
   useUpInodes()
   const restarts = new RestartWithRoom({

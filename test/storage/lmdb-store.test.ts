@@ -3,6 +3,7 @@ import { spawnSync } from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import { join } from 'node:path'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import { pathToFileURL } from 'node:url'
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest'
 import { EntryPacker } from '../../protocol/codec/entry-batch.ts'
@@ -15,22 +16,22 @@ import { PHYSICAL_KEY_ENCODER } from '../../storage/lmdb/physical-keys.ts'
 import { builtEntry } from '../support/cluster.ts'
 
 let path: string
-let open: LmdbStore[]
+let openStores: LmdbStore[]
 
 beforeEach(() => {
   path = fs.mkdtempSync(join(os.tmpdir(), 'catenary-lmdb-'))
-  open = []
+  openStores = []
 })
 
 afterEach(async () => {
   vi.restoreAllMocks()
-  for (const store of open) await store.close().catch(() => {})
+  for (const store of openStores) await store.close().catch(() => {})
   fs.rmSync(path, { recursive: true, force: true })
 })
 
 function start(options: Partial<LmdbStoreOptions> = {}): LmdbStore {
   const store = openLmdbStore({ path: join(path, 'store'), ...options })
-  open.push(store)
+  openStores.push(store)
   return store
 }
 
@@ -41,7 +42,6 @@ const entry = (seq: number, name: string, value: Uint8Array): Entry => ({
   writes: [{ key: asKey(name), value, expiresAtWallMs: asMillis(0) }],
   sessions: null,
 })
-const nextIteration = () => new Promise((resolve) => setImmediate(resolve))
 
 test('a value that was read from the file shares no buffer with the values of requests', async () => {
   const store = start()
@@ -113,13 +113,13 @@ test('the metadata is copied only after it has changed', () => {
 
 test('a value in the overlay does not keep its batch in memory while other keys are rewritten', async () => {
   const store = start()
-  const encoder = new EntryPacker()
-  const first = encoder.encode(entry(1, 'cold', Uint8Array.of(1, 2, 3)))
+  const packer = new EntryPacker()
+  const first = packer.encode(entry(1, 'cold', Uint8Array.of(1, 2, 3)))
   store.applyBatch(first)
   const batch = first.bytes.buffer
   expect(store.get(asKey('cold'))?.value.buffer).toBe(batch)
   for (let seq = 2; seq <= 3000; seq++)
-    store.applyBatch(encoder.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
+    store.applyBatch(packer.encode(entry(seq, 'hot', new Uint8Array(1000).fill(seq))))
   expect(store.get(asKey('cold'))?.value.buffer === batch, 'the value is still in its batch').toBe(false)
   const values = () => ['cold', 'hot'].map((key) => store.get(asKey(key))?.value)
   const expected = [Uint8Array.of(1, 2, 3), new Uint8Array(1000).fill(3000)]
@@ -145,7 +145,7 @@ describe('reaching the disk', () => {
     expect(store.overlayBytes).toBe(0)
   })
 
-  test('unflushed writes reach the disk after a time', async () => {
+  test('unflushed writes reach the disk after the batch delay', async () => {
     const store = start({ batchDelayMs: 5 })
     store.apply(entry(1, 'a', new Uint8Array(1)))
     await expect.poll(() => store.flushedPosition.seq).toBe(1)
@@ -219,9 +219,9 @@ describe('reaching the disk', () => {
     expect(sizes.at(-1)).toBeLessThan(1.5 * (sizes[4] ?? 0))
   })
 
-  test('a process that exits ends the batch that it has begun, and keeps its status', () => {
+  test('a process that exits finishes the batch that it is writing, and keeps its exit status', () => {
     const module = pathToFileURL(join(builtEntry(), '../../storage/lmdb/lmdb-store.js'))
-    const program = `
+    const script = `
       const store = (await import('${module}')).openLmdbStore({ path: process.argv[1] })
       await store.flush()
       const value = new Uint8Array(20_000)
@@ -232,22 +232,21 @@ describe('reaching the disk', () => {
       store.setMeta({})
       store.flush()
       setImmediate(() => process.exit(3))`
-    const nodeArguments = ['--input-type=module', '--eval', program, join(path, 'store')]
+    const nodeArguments = ['--input-type=module', '--eval', script, join(path, 'store')]
     expect(
       spawnSync(process.execPath, nodeArguments, { timeout: 60_000, killSignal: 'SIGKILL' }).status,
     ).toBe(3)
     expect(start().keyCount).toBe(1000)
   })
 
-  test('a large store keeps its count', async () => {
+  test('a store of 30,000 keys has the same key count after a restart', async () => {
     const store = start()
     for (let seq = 1; seq <= 30_000; seq++) {
       store.apply(entry(seq, `key:${seq}`, new Uint8Array(100)))
       if (seq % 1000 === 0) await nextIteration()
     }
     await store.close()
-    const again = start()
-    expect(again.keyCount).toBe(30_000)
+    expect(start().keyCount).toBe(30_000)
   })
 })
 

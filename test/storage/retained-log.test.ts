@@ -44,11 +44,11 @@ function entries({ epoch, from, to }: EntryRange, bytes = 100): WriteAheadLogRec
 
 /** Opens a write-ahead log whose dropped segments go to a retained log in the folder `old`. */
 function start(segmentBytesMax = 1000) {
-  const read: string[] = []
+  const filesRead: string[] = []
   const files = {
     ...nodeFiles,
     read: (path: string) => {
-      read.push(path)
+      filesRead.push(path)
       return nodeFiles.read(path)
     },
   }
@@ -59,7 +59,7 @@ function start(segmentBytesMax = 1000) {
     ...options,
     directory,
     segmentBytesMax,
-    onDropped: (some) => log.retain(some),
+    onDropped: (segments) => log.retain(segments),
   })
   log.open(
     wal,
@@ -70,7 +70,7 @@ function start(segmentBytesMax = 1000) {
     log,
     wal,
     writer,
-    filesRead: read,
+    filesRead,
     async append(chain: ChainId, record: WriteAheadLogRecord) {
       log.note(chain, record, writer.append(chain, record))
       await wal.flush()
@@ -101,7 +101,7 @@ async function startWithRetainedSegments() {
   return server
 }
 
-test('each chain reads its own entries from any seq, also after a start, which reads no retained segment', async () => {
+test('each chain reads its own entries from any seq, also after a restart, which reads no retained segment', async () => {
   const first = await startWithRetainedSegments()
   await first.append(C0, entries({ epoch: 3, from: 41, to: 42 }))
   await first.wal.close()
@@ -127,10 +127,10 @@ test('records that are larger than a read, or lie across two reads, come back wh
   await server.wal.close()
 })
 
-test.each(['running', 'replayed'])('dropped entries and copies are never returned: %s', async (how) => {
+test.each(['running', 'replayed'])('replaced entries and copies are never returned: %s', async (how) => {
   let server = start()
-  // Entries replace all earlier ones from their first seq on. Epoch 2 replaces 4 and 5, and is itself
-  // replaced.
+  // Entries replace all earlier ones from their first seq on. The second append replaces the entries 4 and 5,
+  // and the third append replaces the whole second one.
   await server.append(C0, entries({ epoch: 1, from: 1, to: 5 }))
   await server.append(C0, entries({ epoch: 2, from: 4, to: 6 }))
   await server.append(C0, entries({ epoch: 1, from: 4, to: 7 }))
@@ -191,8 +191,8 @@ test.each(Object.entries(SEGMENT_DAMAGES))(
     expect(beforeDamage).not.toEqual([])
     expect(beforeDamage).toEqual(positions({ epoch: 1, from: 1, to: beforeDamage.length }))
 
-    // Each failed read moves the start of the log forward. A read may end in the next segment, so two may
-    // fail.
+    // Each failed read moves the start of the log forward. One read may span two segments, so a second read
+    // may fail too.
     await server.readAll(C0)
     const startSeq = server.log.indexOf(C0).start?.seq ?? 0
     expect(startSeq).toBeGreaterThan(beforeDamage.length)
@@ -219,7 +219,7 @@ test.each(['a damaged index', 'a deleted log'])(
 
 test('the oldest segments are deleted when the limit is lowered', async () => {
   const server = await startWithRetainedSegments()
-  // The segments have more than twice the new limit, so over half of the 40 entries must go.
+  // The segments have more than twice the new limit, so over half of the 40 entries are deleted.
   expect(server.log.bytes).toBeGreaterThan(2 * 3000)
   server.log.limitTo(3000)
   const startSeq = server.log.indexOf(C0).start?.seq ?? 0
@@ -232,7 +232,7 @@ test('the oldest segments are deleted when the limit is lowered', async () => {
   await server.wal.close()
 })
 
-test('the limit follows the stores, and leaves two reserves and half of the rest free', () => {
+test('the limit grows with the stores, and leaves two reserves and half of the remaining space free', () => {
   const limit = ({ freeBytes, storedBytes }: { freeBytes: number; storedBytes: number }) =>
     retainedLogBytesMax({ freeBytes, reserveBytes: 10 }, storedBytes)
   // The limit is the size of the stores, but at least 1 and at most 16 reserves of 10 bytes.

@@ -3,7 +3,7 @@ import { NON_USER_SESSION_OWNER } from '../../protocol/access.ts'
 import { beginPayload } from '../../protocol/codec/field-writer.ts'
 import { decodeClientSessionRecord } from '../../storage/lmdb/session-codec.ts'
 
-test('a session that was stored before sessions had owners belongs to the operators', () => {
+test('a session that was stored before sessions had owners belongs to no user', () => {
   // The old layout has the session id, the last seq and the list of origins, and no owner.
   const old = beginPayload()
   old.count(7)

@@ -41,18 +41,18 @@ test('a snapshot is unchanged while rows on the disk, in a batch or in memory ar
   store.apply(entry(3, write('c', null), write('e', 'active')))
 
   const snapshot = store.snapshot()
-  const wanted = ['a=disk@1', 'b=sealed@2', 'd=sealed@2', 'e=active@3', `${LONG_KEY}=long@1`]
+  const expected = ['a=disk@1', 'b=sealed@2', 'd=sealed@2', 'e=active@3', `${LONG_KEY}=long@1`]
   expect(snapshot.applied).toEqual({ epoch: 2, seq: 3 })
   expect(snapshot.keyCount).toBe(5)
-  expect(textOf(snapshot)).toEqual(wanted)
+  expect(textOf(snapshot)).toEqual(expected)
 
-  // Delete, overwrite and create keys, halfway also long ones. Every fifth entry is flushed.
+  // Delete, overwrite and create keys. Entry 21 also changes long keys. Every fifth entry is flushed.
   for (let seq = 4; seq < 40; seq++) {
     const writes = [write('a', null), write('b', `${seq}`), write('c', `${seq}`), write(`n${seq}`, '')]
     if (seq === 21) writes.push(write(LONG_KEY, null), write('m'.repeat(3000), 'new'))
     store.apply(entry(seq, ...writes))
     if (seq % 5 === 0) await store.flush()
-    expect(textOf(snapshot)).toEqual(wanted)
+    expect(textOf(snapshot)).toEqual(expected)
     await new Promise((resolve) => setImmediate(resolve))
   }
   await flushing
@@ -60,8 +60,8 @@ test('a snapshot is unchanged while rows on the disk, in a batch or in memory ar
 
   // A second snapshot has the new state, and keeps it when the first one is closed.
   const later = store.snapshot()
-  expect(textOf(later)).not.toEqual(wanted)
-  expect(textOf(snapshot)).toEqual(wanted)
+  expect(textOf(later)).not.toEqual(expected)
+  expect(textOf(snapshot)).toEqual(expected)
 
   snapshot.close()
   expect(later.get(asKey('a'))).toBeNull()
@@ -110,8 +110,8 @@ test('a snapshot pins no pages, and lets its reader pause among the keys that we
   for (let i = 0; i < 4; i++) await writeAll()
   const snapshot = store.snapshot()
   const { fileBytes } = store.file.size
-  const wanted = textOf(snapshot)
-  expect(wanted).toHaveLength(keys.length)
+  const expected = textOf(snapshot)
+  expect(expected).toHaveLength(keys.length)
 
   // If the snapshot pinned pages, each round would add a copy of all rows to the file.
   for (let i = 0; i < 20; i++) await writeAll()
@@ -119,7 +119,7 @@ test('a snapshot pins no pages, and lets its reader pause among the keys that we
 
   // The snapshot yields one null, a chance to pause, for each new key that it skips.
   await writeAll({ suffix: '+' })
-  expect(textOf(snapshot)).toEqual(wanted)
+  expect(textOf(snapshot)).toEqual(expected)
   expect([...snapshot.items()].filter((item) => item === null)).toHaveLength(keys.length)
   expect(snapshot.get(asKey('k1000+'))).toBeNull()
   await store.close()

@@ -47,7 +47,7 @@ interface History {
   required: number
 }
 
-/** Generates random bytes or zeros, so that missing and written data look alike. */
+/** Returns random digits, or sometimes zeros, which look like data that has not reached the disk. */
 function randomPayload(rng: Rng): Uint8Array {
   const bytes = Buffer.alloc(rng.below(rng.chance(0.25) ? 5000 : 200))
   return rng.chance(0.3) ? bytes : bytes.fill(String(rng.below(1e9)))
@@ -66,14 +66,15 @@ function expectRecovered(cut: Cut, wal: Wal, records: readonly { position: numbe
   expect(records.map(({ payload }) => Buffer.from(payload))).toEqual(
     cut.appended.slice(first - 1, wal.lastPosition),
   )
-  // Records are gone only where a `dropBefore` allowed it, and then all that came before that call is
-  // there.
+  // The first records may be missing only if a `dropBefore` allowed it. The log must then reach at least the
+  // record that was the newest at that call.
   if (first > 1)
     expect(cut.drops.some(({ before, last }) => first <= before && last <= wal.lastPosition)).toBe(true)
 }
 
 /**
- * Starts a log from what a cut has left, checks it, and uses it. Returns a cut at a random moment of that.
+ * Starts a log from what a cut has left, checks the replay, and makes random calls.
+ * @returns the next cut, which is taken at a random moment of this run.
  */
 async function runAfter(cut: Cut, rng: Rng): Promise<{ next: Cut; wasTorn: boolean }> {
   const directory = directoryWith(cut.image)
@@ -160,7 +161,7 @@ function appendSome(wal: Wal, appended: Uint8Array[], rng: Rng): void {
   }
 }
 
-test('a power cut is never damage, loses nothing that was promised, and keeps a prefix of the rest', async () => {
+test('a power cut is never reported as damage, loses nothing that was promised, and keeps a prefix of the rest', async () => {
   let tornCount = 0
   for (let seed = 1; seed <= SEEDS; seed++) {
     const rng = new Rng(seed)

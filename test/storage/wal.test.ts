@@ -1,6 +1,7 @@
 /**
  * Tests the write-ahead log on real files. In `append(type, payload)`, the type is an arbitrary byte.
- * A title that begins with `sync:`, `interval:` or `never:` names the fsync policy.
+ * A title that begins with `sync:`, `interval:` or `never:` names the fsync policy. A record is
+ * *reported* when the log announces that it is durable.
  */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
@@ -18,22 +19,22 @@ const RECORD_HEADER_BYTES = 13
 const ONE_HOUR_MS = 3_600_000
 
 let directory: string
-let open: Wal[]
+let openLogs: Wal[]
 
 beforeEach(() => {
   directory = fs.mkdtempSync(join(os.tmpdir(), 'catenary-wal-'))
-  open = []
+  openLogs = []
 })
 
 afterEach(async () => {
   vi.restoreAllMocks()
-  for (const wal of open) await wal.close().catch(() => {})
+  for (const wal of openLogs) await wal.close().catch(() => {})
   fs.rmSync(directory, { recursive: true, force: true })
 })
 
 function start(options: Partial<WalOptions> = {}) {
   const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0', ...options })
-  open.push(wal)
+  openLogs.push(wal)
   return { wal, records: [...replay()] }
 }
 
@@ -219,7 +220,7 @@ describe('durability', () => {
     expect(await reported).toBe(1)
   })
 
-  test('never: write reports before it returns', () => {
+  test('never: a record is reported before the call of write() returns', () => {
     const durable: number[] = []
     const { wal } = start({ fsync: 'never', onDurable: (position) => durable.push(position) })
     wal.append(1, bytes('x'))
@@ -242,7 +243,7 @@ describe('durability', () => {
     expect(wal.syncs).toBe(1)
   })
 
-  test('another policy applies once everything before it is synced', async () => {
+  test('a new policy applies once all earlier records are synced', async () => {
     const { wal } = start({ fsync: 'never' })
     wal.append(1, bytes('a'))
     wal.write()
@@ -273,7 +274,7 @@ describe('durability', () => {
     expect(textsOf(start().records)).toEqual(['a', 'b', 'c', 'd', 'e'])
   })
 
-  test('policies that change while records come lose none, and leave whole segments', async () => {
+  test('no record is lost if the policy changes while records are appended', async () => {
     const durable: number[] = []
     const policies = ['interval', 'sync', 'never', 'sync', 'interval', 'never'] as const
     const { wal } = start({ segmentBytesMax: 4096, onDurable: (position) => durable.push(position) })
@@ -294,7 +295,7 @@ describe('durability', () => {
     )
   })
 
-  test('a hint causes no write and no fdatasync of its own, and goes with what follows', async () => {
+  test('a hint causes no write and no fdatasync of its own, and is written with the next record', async () => {
     const writes = vi.spyOn(fs, 'writevSync')
     const syncs = vi.spyOn(fs, 'fdatasync')
 
@@ -330,7 +331,7 @@ describe('durability', () => {
     vi.spyOn(fs, 'fsyncSync').mockImplementation((fd) => void synced.push(fs.fstatSync(fd).ino))
 
     const { wal, replay } = openWal({ environment: nodeStorage, directory, owner: 'n1/c0' })
-    open.push(wal)
+    openLogs.push(wal)
     const duringReplay = Array.from(replay(), () => ({ durable: wal.durablePosition, syncs: synced.length }))
     expect(duringReplay).toEqual([{ durable: 0, syncs: 0 }])
     expect(wal.durablePosition).toBe(1)
@@ -359,7 +360,7 @@ describe('a torn tail', () => {
     }
   })
 
-  test('a last record whose bytes did not all arrive is cut, also if zeros did', async () => {
+  test('is cut if the last record ends in zeros instead of its last bytes', async () => {
     await writeClosedLog('first', 'second')
     const whole = fs.readFileSync(segment(1))
     whole.fill(0, whole.length - 3)
@@ -381,15 +382,15 @@ describe('a torn tail', () => {
   })
 })
 
-describe('zeros behind the records', () => {
+describe('zeros after the records', () => {
   /**
    * Waits until the log has reserved space by extending this segment file with zeros. That happens in the
    * background, so a flush does not wait for it.
    */
-  const untilReserved = (number: number, bytes = 110_000) =>
-    expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(bytes)
+  const untilReserved = (number: number, bytesMin = 110_000) =>
+    expect.poll(() => fs.statSync(segment(number)).size).toBeGreaterThan(bytesMin)
 
-  /** Writes a log without closing it, as after a kill. */
+  /** Writes a log. @returns its segment as a killed process would leave it, and its size after a close. */
   async function writeUnclosedLog(...writes: (readonly Uint8Array[])[]) {
     const { wal } = start()
     for (const payloads of writes) {
@@ -464,7 +465,7 @@ describe('corruption', () => {
     for (let offset = 0; offset < whole.length; offset++) {
       const flipped = Buffer.from(whole)
       flipped[offset] = (flipped[offset] ?? 0) ^ 0x40
-      const at = starts.findLast((one) => one <= offset)
+      const at = starts.findLast((startOffset) => startOffset <= offset)
       for (const damaged of [flipped, whole.subarray(0, offset)]) {
         fs.writeFileSync(segment(1), damaged)
         expect(() => start()).toThrow(
@@ -475,7 +476,7 @@ describe('corruption', () => {
   })
 
   /** Writes four segments with two records each, and closes the log. */
-  async function fourSegments() {
+  async function writeFourSegments() {
     const { wal } = start({ segmentBytesMax: 100 })
     for (let i = 1; i <= 8; i++) {
       wal.append(1, Buffer.alloc(100, i))
@@ -533,7 +534,7 @@ describe('corruption', () => {
   ])(
     'a log with $what fails to open; with onDamage, the files are kept and the earlier records are replayed',
     async ({ damage, kept, errorText }) => {
-      await fourSegments()
+      await writeFourSegments()
       damage()
       const contents = (folder: string, names: string[]) =>
         names.map((name) => fs.readFileSync(join(folder, name)))
@@ -639,15 +640,15 @@ describe('segments', () => {
 
   test('a segment whose creation was interrupted is forgotten', async () => {
     await writeClosedLog('first')
-    fs.writeFileSync(`${segment(2)}.tmp`, 'half a head')
+    fs.writeFileSync(`${segment(2)}.tmp`, 'half a header')
     expect(start().records.length).toBe(1)
     expect(segmentFiles()).toEqual(['00000001.wal'])
   })
 })
 
 describe('a failing disk', () => {
-  /** Mounts a file system of 1 MiB, so that the disk really gets full. */
-  function smallDisk(): string | null {
+  /** Mounts a file system of 1 MiB, which can really get full. @returns null if that is not allowed. */
+  function mountSmallDisk(): string | null {
     const path = join(directory, 'small')
     fs.mkdirSync(path)
     try {
@@ -659,12 +660,12 @@ describe('a failing disk', () => {
   }
 
   test('a full disk is reported once, nothing becomes durable afterwards, and durable records survive', async () => {
-    const disk = smallDisk()
+    const disk = mountSmallDisk()
     const path = disk ?? join(directory, 'limited')
     const failures: WalFailedError[] = []
     const durable: number[] = []
     // Without permission to mount, mock the system call so that it fails as on a full disk.
-    const refused = disk === null ? vi.spyOn(fs, 'writevSync') : null
+    const mockedWrite = disk === null ? vi.spyOn(fs, 'writevSync') : null
     try {
       const { wal } = start({
         directory: path,
@@ -673,7 +674,7 @@ describe('a failing disk', () => {
       })
       for (let i = 0; i < 40 && failures.length === 0; i++) {
         if (i === 10)
-          refused?.mockImplementation(() => {
+          mockedWrite?.mockImplementation(() => {
             throw new Error('ENOSPC: no space left on device')
           })
         wal.append(1, Buffer.alloc(100_000, i))
@@ -689,7 +690,7 @@ describe('a failing disk', () => {
       expect(failures.length).toBe(1)
       expect(durable.at(-1)).toBe(durableAtFailure)
       await wal.close()
-      refused?.mockRestore()
+      mockedWrite?.mockRestore()
 
       const { wal: reopened, replay } = openWal({ environment: nodeStorage, directory: path, owner: 'n1/c0' })
       let count = 0
@@ -697,7 +698,7 @@ describe('a failing disk', () => {
       expect(count).toBe(durableAtFailure)
       await reopened.close()
     } finally {
-      refused?.mockRestore()
+      mockedWrite?.mockRestore()
       if (disk !== null) execFileSync('umount', [disk])
     }
   })

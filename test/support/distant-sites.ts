@@ -22,7 +22,7 @@ export class DistantSites {
 
   /** Tells `LocalCluster` how to start a process in its site. */
   hostOf = (name: string): ProcessHost => {
-    const { host, launcher } = this.#links.siteOf(name)
+    const { host, launcher } = this.#links.hostOf(name)
     const setting = name.startsWith('n')
       ? `CATENARY_SITE=${this.siteOf(name)}`
       : `CATENARY_PLACEMENT=${this.#placement}`

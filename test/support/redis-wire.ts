@@ -23,6 +23,14 @@ export function replyEnd(text: string, start = 0): number {
   return end
 }
 
+/** Splits an array reply, such as that of EXEC, into the replies that it contains. */
+export function elementsOf(reply: string): string[] {
+  const elements: string[] = []
+  for (let at = reply.indexOf('\r\n') + 2; at < reply.length; at = replyEnd(reply, at))
+    elements.push(reply.slice(at, replyEnd(reply, at)))
+  return elements
+}
+
 export const encodeRequest = (words: readonly string[]): Buffer =>
   Buffer.from(
     `*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join('')}`,

@@ -12,8 +12,11 @@ import { openCoordinatorClient } from '../../client/coordinator/session-client.t
 const KINDS = ['recursive', 'persistent', 'data', 'child'] as const
 type Kind = (typeof KINDS)[number]
 
-/** The events that `change` causes for each kind of watch, in order. A one-shot watch gets only the first. */
-const TOLD: Readonly<Record<Kind, readonly string[]>> = {
+/**
+ * The events that `changeZnodes` causes for each kind of watch, in order: the type, a space, and the path
+ * below the watched znode. A one-shot watch gets only its first event.
+ */
+const EXPECTED_EVENTS: Readonly<Record<Kind, readonly string[]>> = {
   recursive: ['data-changed ', 'created /a', 'data-changed /a', 'data-changed ', 'created /b', 'deleted /a'],
   persistent: [
     'data-changed ',
@@ -26,7 +29,7 @@ const TOLD: Readonly<Record<Kind, readonly string[]>> = {
   child: ['children-changed '],
 }
 
-async function change(client: CoordinatorClient, path: string): Promise<void> {
+async function changeZnodes(client: CoordinatorClient, path: string): Promise<void> {
   await client.setData(path, '1')
   await client.create(`${path}/a`, null)
   await client.setData(`${path}/a`, '1')
@@ -35,16 +38,16 @@ async function change(client: CoordinatorClient, path: string): Promise<void> {
   await client.delete(`${path}/a`)
 }
 
-/** Returns every subset of the watch kinds, in every order. */
-function orders(kinds: readonly Kind[] = KINDS): Kind[][] {
+/** Returns every non-empty subset of the watch kinds, in every order. */
+function watchOrders(kinds: readonly Kind[] = KINDS): Kind[][] {
   return kinds.flatMap((first) => {
-    const others = orders(kinds.filter((kind) => kind !== first))
+    const others = watchOrders(kinds.filter((kind) => kind !== first))
     return [[first], ...others.map((rest) => [first, ...rest])]
   })
 }
 
-class Watched {
-  readonly heard: Record<Kind, string[]> = { recursive: [], persistent: [], data: [], child: [] }
+class WatchedZnode {
+  readonly received: Record<Kind, string[]> = { recursive: [], persistent: [], data: [], child: [] }
   readonly stops = new Map<Kind, Stop>()
   readonly #client: CoordinatorClient
   readonly #path: string
@@ -56,7 +59,7 @@ class Watched {
 
   async watch(kind: Kind): Promise<void> {
     const watch = ({ type, path }: { readonly type: string; readonly path: string }) => {
-      this.heard[kind].push(`${type} ${path.slice(this.#path.length)}`)
+      this.received[kind].push(`${type} ${path.slice(this.#path.length)}`)
     }
     if (kind === 'data') await this.#client.getData(this.#path, { watch })
     else if (kind === 'child') await this.#client.getChildren(this.#path, { watch })
@@ -69,65 +72,71 @@ class Watched {
 }
 
 /** Creates a client whose connection the test can cut. The client then reconnects. */
-function cuttable(servers: readonly string[]): { client: CoordinatorClient; cut(): Promise<void> } {
-  const links = new Set<CoordinatorSocket>()
+function openCuttableClient(servers: readonly string[]): { client: CoordinatorClient; cut(): Promise<void> } {
+  const sockets = new Set<CoordinatorSocket>()
   const client = openCoordinatorClient(
     { servers, sessionTimeoutMs: 10_000 },
     {
       ...createNodePlatform(null),
       dial: (address, events) => {
-        const link = createNodePlatform(null).dial(address, events)
-        links.add(link)
-        return link
+        const socket = createNodePlatform(null).dial(address, events)
+        sockets.add(socket)
+        return socket
       },
     },
   )
   return {
     client,
     async cut() {
-      const gone = new Promise<void>((resolve) => {
+      const disconnected = new Promise<void>((resolve) => {
         const stop = client.onState((state) => {
           if (state !== 'disconnected') return
           stop()
           resolve()
         })
       })
-      for (const link of links) link.destroy()
-      await gone
+      for (const socket of sockets) socket.destroy()
+      await disconnected
     },
   }
 }
 
-/** @param between - happens when all watches are set, before anything is changed. */
+/**
+ * Sets watches in every order, changes the znodes, and checks the events of each watch.
+ * @param interruption - happens when all watches are set, before anything is changed.
+ */
 export async function tellWatchStories(
   servers: readonly string[],
-  between: 'nothing' | 'a new connection' | 'one is stopped',
+  interruption: 'nothing' | 'a new connection' | 'one is stopped',
 ): Promise<void> {
-  const { client, cut } = cuttable(servers)
+  const { client, cut } = openCuttableClient(servers)
   const other = coordinator({ servers })
   try {
-    const stories = orders().map((order) => {
-      const path = `/${between.replaceAll(' ', '-')}-${order.join('-')}`
-      return { order, path, watched: new Watched(client, path) }
+    const stories = watchOrders().map((order) => {
+      const path = `/${interruption.replaceAll(' ', '-')}-${order.join('-')}`
+      return { order, path, watched: new WatchedZnode(client, path) }
     })
     await Promise.all(stories.map(({ path }) => other.create(path, null)))
     await client.sync()
     for (const [n, { order, watched }] of stories.entries()) {
+      // Half of the stories set their watches concurrently, and the others one after another.
       if (n % 2 === 0) await Promise.all(order.map((kind) => watched.watch(kind)))
       else for (const kind of order) await watched.watch(kind)
     }
-    if (between === 'a new connection') await cut()
-    const stopped = ([first]: readonly Kind[]) => (between === 'one is stopped' ? first : undefined)
-    for (const { order, watched } of stories) watched.stops.get(stopped(order) as Kind)?.()
+    if (interruption === 'a new connection') await cut()
+    const stoppedKind = ([first]: readonly Kind[]) => (interruption === 'one is stopped' ? first : undefined)
+    // One-shot watches cannot be stopped, so they have no entry in `stops`.
+    for (const { order, watched } of stories)
+      for (const [kind, stop] of watched.stops) if (kind === stoppedKind(order)) stop()
     await client.sync()
-    await Promise.all(stories.map(({ path }) => change(other, path)))
+    await Promise.all(stories.map(({ path }) => changeZnodes(other, path)))
     await client.sync()
     for (const { order, watched } of stories) {
       for (const kind of order) {
-        const expected = kind === stopped(order) && watched.stops.has(kind) ? [] : TOLD[kind]
-        const what = `${between}: ${order.join(', then ')}: ${kind}`
+        const expected = kind === stoppedKind(order) && watched.stops.has(kind) ? [] : EXPECTED_EVENTS[kind]
+        const what = `${interruption}: ${order.join(', then ')}: ${kind}`
         // ZooKeeper may answer a sync before it has sent the last events.
-        await vi.waitFor(() => expect(watched.heard[kind], what).toEqual(expected), 60_000)
+        await vi.waitFor(() => expect(watched.received[kind], what).toEqual(expected), 60_000)
       }
     }
   } finally {

@@ -7,7 +7,7 @@ import { ADMISSION_LIMITS, AdmissionQueue, type Caller } from '../../transport/a
 const { handshakesMax, oldestEvery, deferralsMax, timeShare } = ADMISSION_LIMITS
 const HANDSHAKE_MS = 3
 
-class Process {
+class FakeServer {
   /** The names of the callers whose handshakes have begun, in order. */
   readonly begun: string[] = []
   readonly queue: AdmissionQueue
@@ -54,28 +54,28 @@ class Process {
   }
 }
 
-test('members go first, then callers at their addresses, then the newest', async () => {
-  const server = new Process()
+test('members go first, then callers from the address of a member, then other callers from newest to oldest', async () => {
+  const server = new FakeServer()
   server.call('older client')
   server.call('member', { claimsToBeMember: true })
-  server.call('neighbour', { isAtMemberAddress: true })
+  server.call('at member address', { isAtMemberAddress: true })
   server.call('newer client')
   await server.runUntilIdle()
-  expect(server.begun).toEqual(['member', 'neighbour', 'newer client', 'older client'])
+  expect(server.begun).toEqual(['member', 'at member address', 'newer client', 'older client'])
 })
 
-test('a patient caller is reached although members keep arriving', async () => {
-  const server = new Process()
-  server.call('patient')
+test('the oldest caller gets its handshake although members keep arriving', async () => {
+  const server = new FakeServer()
+  server.call('oldest')
   while (server.begun.length < oldestEvery) {
     server.call('member', { claimsToBeMember: true })
     await server.iterate()
   }
-  expect(server.begun.at(-1)).toBe('patient')
+  expect(server.begun.at(-1)).toBe('oldest')
 })
 
 test('further handshakes begin only when others finish or stall', async () => {
-  const server = new Process()
+  const server = new FakeServer()
   server.callMany(3 * handshakesMax)
   const newest = server.call('newest')
   await server.runUntilIdle()
@@ -85,13 +85,14 @@ test('further handshakes begin only when others finish or stall', async () => {
   await server.runUntilIdle()
   expect(server.begun).toHaveLength(handshakesMax + 1)
 
+  // When their timers fire, all unfinished handshakes count as stalled.
   server.fireTimers()
   await server.runUntilIdle()
   expect(server.begun).toHaveLength(2 * handshakesMax + 1)
 })
 
-test('accepting goes ahead of handshakes, but not for ever', async () => {
-  const server = new Process()
+test('handshakes wait while new connections are accepted, but only for a limited number of iterations', async () => {
+  const server = new FakeServer()
   const acceptAndIterate = () => {
     server.queue.onAccepted()
     return server.iterate()
@@ -104,12 +105,13 @@ test('accepting goes ahead of handshakes, but not for ever', async () => {
 })
 
 test('an iteration begins one handshake, or more after other work has taken long', async () => {
-  const server = new Process()
+  const server = new FakeServer()
   server.callMany(handshakesMax)
   await server.iterate() // new callers wait for one iteration
   await server.iterate()
   expect(server.begun).toHaveLength(1)
 
+  // Handshakes may use `timeShare` of the time that other work takes.
   const earnedHandshakes = 5
   server.nowMs += (earnedHandshakes * HANDSHAKE_MS) / timeShare
   await server.iterate()

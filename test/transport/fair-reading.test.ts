@@ -8,9 +8,9 @@ import { SUPPORTED_PROTOCOL_VERSIONS } from '../../protocol/versions.ts'
 import { IterationFlusher } from '../../transport/iteration-flusher.ts'
 import { TcpConnection } from '../../transport/tcp-connection.ts'
 
-const CHUNK_BYTES = 64 * 1024
+const FRAME_BYTES = 64 * 1024
 const PAYLOAD_COUNT = 64
-const FAIR_PAYLOADS_PER_ITERATION = 4
+const PAYLOADS_PER_ITERATION_MAX = 4
 
 /** A fake socket whose data is all available at once, like a socket whose kernel buffer is full. */
 class FullSocket extends Duplex {
@@ -48,10 +48,10 @@ async function peakPayloadsPerIteration({
     }),
   )
   // The frame's header takes 4 bytes.
-  const payload = encodeFrame(new Uint8Array(CHUNK_BYTES - 4))
-  const socket = new FullSocket([hello, ...Array.from({ length: PAYLOAD_COUNT }, () => payload)])
+  const frame = encodeFrame(new Uint8Array(FRAME_BYTES - 4))
+  const socket = new FullSocket([hello, ...Array.from({ length: PAYLOAD_COUNT }, () => frame)])
 
-  let payloads = 0
+  let payloadCount = 0
   let peak = 0
   await new Promise<void>((resolve) => {
     const connection = new TcpConnection(socket as unknown as Socket, {
@@ -60,23 +60,23 @@ async function peakPayloadsPerIteration({
       flusher: new IterationFlusher(),
       receiver: {
         onPayload: () => {
-          payloads++
+          payloadCount++
           nowMs += handlingMs
         },
       },
       events: {
         onHello: () => connection.acceptAsListener('n1', UNRESTRICTED_PRINCIPAL),
-        onProof: () => {},
+        onLoginMessage: () => {},
         onProtocolError: (reason) => expect.unreachable(reason),
         onClosed: () => {},
       },
     })
 
-    let payloadsAtLastSample = 0
+    let countAtLastSample = 0
     const sampleIteration = () => {
-      peak = Math.max(peak, payloads - payloadsAtLastSample)
-      payloadsAtLastSample = payloads
-      if (payloads < PAYLOAD_COUNT) setImmediate(sampleIteration)
+      peak = Math.max(peak, payloadCount - countAtLastSample)
+      countAtLastSample = payloadCount
+      if (payloadCount < PAYLOAD_COUNT) setImmediate(sampleIteration)
       else {
         connection.drop()
         resolve()
@@ -89,10 +89,10 @@ async function peakPayloadsPerIteration({
 
 test('a connection with much to read lets timers and other connections run', async () => {
   expect(await peakPayloadsPerIteration({ sender: 'client', handlingMs: 0 })).toBeLessThanOrEqual(
-    FAIR_PAYLOADS_PER_ITERATION,
+    PAYLOADS_PER_ITERATION_MAX,
   )
   expect(await peakPayloadsPerIteration({ sender: 'server', handlingMs: 10 })).toBeLessThanOrEqual(
-    FAIR_PAYLOADS_PER_ITERATION,
+    PAYLOADS_PER_ITERATION_MAX,
   )
 })
 

@@ -101,9 +101,9 @@ describe('hello', () => {
   })
 
   test('fits into a handshake frame even with the longest names', () => {
-    expect(encodeHello({ ...hello, from: 'x'.repeat(64), to: 'y'.repeat(64) }).length).toBeLessThan(
-      HANDSHAKE_FRAME_BYTES_MAX,
-    )
+    const longestName = 'x'.repeat(64)
+    const encoded = encodeHello({ ...hello, from: longestName, to: longestName, cluster: longestName })
+    expect(encoded.length).toBeLessThan(HANDSHAKE_FRAME_BYTES_MAX)
   })
 
   test('is refused if it is malformed', () => {
@@ -116,7 +116,7 @@ describe('hello', () => {
     expect(() => decodeHello(good.with(0, 0))).toThrow(/not a hello/)
   })
 
-  test('without a version range names one version, so that an old release is told why it is refused', () => {
+  test('from an old release, which names only one version, is decoded as a range of that version', () => {
     // Remove the last byte, which is the oldest version. Set byte 4, the newest version, to 4.
     const old = encodeHello(hello).subarray(0, -1).with(4, 4)
     expect(decodeHello(old).versions).toEqual({ oldest: 4, newest: 4 })

@@ -1,4 +1,4 @@
-/** Connections that go silent are dialled again. Those whose peer is only slow are not. */
+/** A connection that goes silent is dialled again. A connection whose peer is only slow stays open. */
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'
 import { test } from 'vitest'
@@ -6,11 +6,11 @@ import { openTcpServerTransport } from '../../transport/tcp.ts'
 import { openTcpClientTransport } from '../../transport/tcp-outbound.ts'
 import { EventRecorder, numbered, PATIENT_HANDSHAKE } from './fabrics.ts'
 
-/** Longer than a connection on loopback may stay silent. */
+/** This is longer than the silence limit of a connection on loopback, which is about 3 s. */
 const BEYOND_SILENCE_LIMIT_MS = 5000
 
 /** Connects a dialler to a server that never sends a payload, through a firewall. */
-async function openLinkFrom(role: 'client' | 'server') {
+async function openConnectionFrom(role: 'client' | 'server') {
   const [diallerEvents, serverEvents] = [new EventRecorder(), new EventRecorder()]
   const options = { cluster: 'test', host: '127.0.0.1', port: 0, ...PATIENT_HANDSHAKE }
   const server = await openTcpServerTransport({ self: 'n1', events: serverEvents, ...options })
@@ -41,13 +41,13 @@ async function openLinkFrom(role: 'client' | 'server') {
 test.concurrent.for(['client', 'server'] as const)(
   'a %s dials again after a firewall has forgotten its connection',
   async (role, { expect }) => {
-    await using link = await openLinkFrom(role)
-    const { diallerEvents, serverEvents, dialler, firewallSockets } = link
+    await using connection = await openConnectionFrom(role)
+    const { diallerEvents, serverEvents, dialler, firewallSockets } = connection
 
     // The firewall now discards all bytes, and closes nothing.
     for (const socket of firewallSockets.flat()) socket.unpipe().resume()
     dialler.send('n1', numbered(1))
-    await diallerEvents.until('the link is reported as broken', () => diallerEvents.downs.length > 0)
+    await diallerEvents.until('the break is reported', () => diallerEvents.downs.length > 0)
     expect(diallerEvents.downs[0]?.reason).toMatch(/silent for \d+ ms/)
 
     dialler.send('n1', numbered(2))
@@ -59,34 +59,34 @@ test.concurrent.for(['client', 'server'] as const)(
 )
 
 test.concurrent('a connection stays open while it is idle', async ({ expect }) => {
-  await using link = await openLinkFrom('client')
+  await using connection = await openConnectionFrom('client')
   await sleep(BEYOND_SILENCE_LIMIT_MS)
-  expect(link.diallerEvents.downs).toEqual([])
+  expect(connection.diallerEvents.downs).toEqual([])
 })
 
-test.concurrent('a connection stays open while the listener does not read', async ({ expect }) => {
-  await using link = await openLinkFrom('client')
-  link.server.setPaused?.('n2', true)
-  // Wait until the listener has answered the first payload with a sign of life, which takes 250 ms. Otherwise
+test.concurrent('a connection stays open while the server does not read', async ({ expect }) => {
+  await using connection = await openConnectionFrom('client')
+  connection.server.setPaused?.('n2', true)
+  // Wait until the server has answered the first payload with a sign of life, which takes 250 ms. Otherwise
   // that answer would count for the second payload too.
   await sleep(1000)
-  link.dialler.send('n1', numbered(1))
+  connection.dialler.send('n1', numbered(1))
   await sleep(BEYOND_SILENCE_LIMIT_MS)
-  expect(link.diallerEvents.downs).toEqual([])
-  expect(link.serverEvents.payloads, 'only the first payload has arrived').toHaveLength(1)
+  expect(connection.diallerEvents.downs).toEqual([])
+  expect(connection.serverEvents.payloads, 'only the first payload has arrived').toHaveLength(1)
 })
 
 test.concurrent('a connection stays open while a large payload trickles through', async ({ expect }) => {
-  await using link = await openLinkFrom('client')
-  const [diallerSide, serverSide] = link.firewallSockets[0] ?? expect.fail('the firewall has no connection')
+  await using connection = await openConnectionFrom('client')
+  const [diallerSide, serverSide] = connection.firewallSockets[0] ?? expect.fail('nobody has dialled')
   diallerSide.unpipe()
   const forwardedBytesBefore = serverSide.bytesWritten
   // The firewall passes on 1 kB a second, so the payload is still incomplete when the test ends.
   const trickle = setInterval(() => serverSide.write(diallerSide.read(100) ?? ''), 100)
-  link.dialler.send('n1', new Uint8Array(1_000_000))
+  connection.dialler.send('n1', new Uint8Array(1_000_000))
   await sleep(BEYOND_SILENCE_LIMIT_MS)
   clearInterval(trickle)
   expect(serverSide.bytesWritten).toBeGreaterThan(forwardedBytesBefore)
-  expect(link.diallerEvents.downs).toEqual([])
-  expect(link.serverEvents.payloads, 'only the first payload has arrived').toHaveLength(1)
+  expect(connection.diallerEvents.downs).toEqual([])
+  expect(connection.serverEvents.payloads, 'only the first payload has arrived').toHaveLength(1)
 })

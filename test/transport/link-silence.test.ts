@@ -3,18 +3,17 @@ import type { Timers } from '../../protocol/timers.ts'
 import { SilenceDetector } from '../../transport/link-silence.ts'
 
 const SILENCE_LIMIT_MS = 3000
+const LIMIT_SECONDS = SILENCE_LIMIT_MS / 1000
+/** A busy peer may be silent for at most this much longer. */
+const EXCUSED_SECONDS_MAX = 30
 
 const after: Timers['after'] = (ms, run) => {
   const timer = setTimeout(run, ms)
   return { cancel: () => clearTimeout(timer) }
 }
-const FAKE_TIMERS: Timers = { nowMs: () => Date.now(), after, every: after }
+const FAKE_TIMERS: Timers = { nowMs: () => Date.now(), after, every: () => expect.fail('unused') }
 
 afterEach(() => void vi.useRealTimers())
-
-const LIMIT_SECONDS = SILENCE_LIMIT_MS / 1000
-/** A busy peer may be silent for at most this much longer. */
-const EXCUSED_SECONDS_MAX = 30
 
 test.each([
   { busySeconds: 0, silentAfterSeconds: LIMIT_SECONDS },

@@ -11,7 +11,7 @@ function openPair() {
   return { network, recorders, a: network.open('a', recorders.a), b: network.open('b', recorders.b) }
 }
 
-test('a pump delivers what is queued, not what the handlers send meanwhile', () => {
+test('`pump` delivers the queued payloads, but not those that the handlers send meanwhile', () => {
   const network = createMemoryNetwork({ delivery: 'manual' })
   const echo = network.open('echo', {
     onPayload: (from, payload) => echo.send(from, payload),
@@ -61,7 +61,7 @@ test('a received payload does not change with the sender’s buffer', () => {
   expect(numbersAt(recorders.b)).toEqual([1])
 })
 
-test('two nodes that answer each other for ever leave the event loop alive', async () => {
+test('two nodes that answer each other for ever do not block the event loop', async () => {
   const network = createMemoryNetwork()
   let answers = 0
   const a = network.open('a', {
@@ -72,7 +72,7 @@ test('two nodes that answer each other for ever leave the event loop alive', asy
   })
   const b = network.open('b', { onPayload: (from, payload) => b.send(from, payload), onDown: () => {} })
   a.send('b', numbered(0))
-  // Polling needs timers, which fire only if the event loop is alive.
+  // Polling needs timers, which fire only if the event loop is not blocked.
   await expect.poll(() => answers, { interval: 5 }).toBeGreaterThan(100)
   await Promise.all([a.close(), b.close()])
 })

@@ -3,7 +3,7 @@ import dns, { type LookupAddress } from 'node:dns'
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { isAddressOfHost, lookUpName } from '../../transport/name-lookup.ts'
 
-/** The lookups of this process that have not ended. A test ends them. */
+/** The calls of `dns.lookup` that have not ended. A test ends them with `answer` or `fail`. */
 let pending: { readonly host: string; readonly end: (error: Error | null, found?: LookupAddress[]) => void }[]
 
 beforeEach(() => {
@@ -54,8 +54,8 @@ test('a member with a host name is recognised by the address of its last lookup'
 
 test('a name that no longer exists loses its address', async () => {
   await resolveOnce('b.test', '10.0.0.1')
-  // ENOTFOUND says that the name does not exist. EAI_AGAIN is a failure of the name server, which would
-  // return the last good address if that were still known.
+  // ENOTFOUND says that the name does not exist. EAI_AGAIN says that the name server has failed. The second
+  // lookup would therefore return the last good address, if that were still known.
   for (const code of ['ENOTFOUND', 'EAI_AGAIN']) {
     const lookup = lookUpName('b.test')
     fail(code)
@@ -63,7 +63,7 @@ test('a name that no longer exists loses its address', async () => {
   }
 })
 
-test('while one lookup hangs, another name is found without a further thread of this process', async () => {
+test('while one lookup hangs, another name is found without a second call of `dns.lookup`', async () => {
   const dead = lookUpName('dead.test')
   // This lookup runs in a child process, so it does not reach the mock of `dns.lookup`.
   expect(await lookUpName('localhost')).toContainEqual(ipv4Result('127.0.0.1')[0])

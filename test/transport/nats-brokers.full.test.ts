@@ -26,15 +26,15 @@ function writeTempFile(name: string, text: string): string {
 }
 
 async function startBroker(name: string, config: string, args: readonly string[] = []) {
-  const server = await startNatsServer({ args: ['-c', writeTempFile(`${name}.conf`, config), ...args] })
-  onTestFinished(() => server.dispose())
-  return server
+  const broker = await startNatsServer({ args: ['-c', writeTempFile(`${name}.conf`, config), ...args] })
+  onTestFinished(() => broker.dispose())
+  return broker
 }
 
-async function openNode(url: string, self: string, events = new EventRecorder()) {
-  const transport = await openNatsTransport({ url, self, cluster: 'test', events })
+async function openNode(url: string, self: string, recorder = new EventRecorder()) {
+  const transport = await openNatsTransport({ url, self, cluster: 'test', events: recorder })
   onTestFinished(() => transport.close() as Promise<void>)
-  return { transport, recorder: events }
+  return { transport, recorder }
 }
 
 type NatsNode = Awaited<ReturnType<typeof openNode>>
@@ -77,34 +77,30 @@ describe('the login at a broker', () => {
   const operator = makeOperator()
   const cases = [
     [
-      'a user and the file of a password',
+      'a user and a password file',
       `authorization { user: u, password: ${secret} }`,
       () => `user=u&password=${writeTempFile('password', `${secret}\n`)}`,
     ],
+    ['a token file', `authorization { token: ${secret} }`, () => `token=${writeTempFile('token', secret)}`],
     [
-      'the file of a token',
-      `authorization { token: ${secret} }`,
-      () => `token=${writeTempFile('token', secret)}`,
-    ],
-    [
-      'the file of an nkey',
+      'an nkey file',
       `authorization { users: [{ nkey: ${nkey.publicKey} }] }`,
       () => `nkey=${writeTempFile('nkey', nkey.seed)}`,
     ],
-    ['a file of credentials', operator.config, () => `creds=${writeTempFile('user.creds', operator.creds)}`],
+    ['a credentials file', operator.config, () => `creds=${writeTempFile('user.creds', operator.creds)}`],
   ] as const
 
-  test.each(cases)('works with %s, and a refusal does not show the secret', async (name, config, query) => {
-    const server = await startBroker(name.replaceAll(' ', '-'), config)
-    const url = `${server.url}?${query()}`
+  test.each(cases)('works with %s, and a refusal shows no password', async (name, config, query) => {
+    const broker = await startBroker(name.replaceAll(' ', '-'), config)
+    const url = `${broker.url}?${query()}`
     await exchangePayloads(await openNode(url, 'n1'), await openNode(url, 'n2'))
 
-    await expect(openNode(server.url, 'n3')).rejects.toMatchObject({
+    await expect(openNode(broker.url, 'n3')).rejects.toMatchObject({
       code: 'CONNECTION_LOST',
       message: expect.stringMatching(/does it accept our credentials/),
     })
 
-    const urlWithWrongPassword = server.url.replace('//', `//u:${secret}x@`)
+    const urlWithWrongPassword = broker.url.replace('//', `//u:${secret}x@`)
     await expect(openNode(urlWithWrongPassword, 'n4')).rejects.toMatchObject({
       message: expect.not.stringContaining(secret),
     })
@@ -116,16 +112,16 @@ describe('the login at a broker', () => {
   })
 })
 
-test('with TLS both certificates are checked, and nothing is sent without TLS', async () => {
+test('with TLS both certificates are checked, and a broker without TLS is refused', async () => {
   const { folder: certificateFolder, ca, cert, key } = makeCertificates()
   onTestFinished(() => rmSync(certificateFolder, { recursive: true, force: true }))
   const tls = `tls { cert_file: "${cert}", key_file: "${key}", ca_file: "${ca}", verify: true }`
-  const server = await startBroker('tls', tls)
-  const url = `${server.url}?ca=${ca}&cert=${cert}&key=${key}`
+  const broker = await startBroker('tls', tls)
+  const url = `${broker.url}?ca=${ca}&cert=${cert}&key=${key}`
   await exchangePayloads(await openNode(url, 'n1'), await openNode(url, 'n2'))
 
-  await expect(openNode(`${server.url}?ca=${ca}`, 'n3')).rejects.toThrow(/does it accept our credentials/)
-  await expect(openNode(`${server.url}?tls=true`, 'n4')).rejects.toThrow(/certificate/)
+  await expect(openNode(`${broker.url}?ca=${ca}`, 'n3')).rejects.toThrow(/does it accept our credentials/)
+  await expect(openNode(`${broker.url}?tls=true`, 'n4')).rejects.toThrow(/certificate/)
 
   const withoutTls = await startBroker('open', '')
   await expect(openNode(`${withoutTls.url}?ca=${ca}`, 'n5')).rejects.toThrow(/TLS is required/)
@@ -149,7 +145,7 @@ test('nodes at a leaf node and at its hub reach each other', async () => {
   await exchangePayloads(atHub, atLeaf)
 })
 
-test('a cluster of three brokers: the one that a node uses dies, and the node goes on at another', async () => {
+test('a node whose broker dies goes on at another broker of the same cluster', async () => {
   const ports = await findFreePorts(3)
   const routes = ports.map((port) => `nats://127.0.0.1:${port}`).join(',')
   const brokers = await Promise.all(
@@ -177,10 +173,10 @@ test('a cluster of three brokers: the one that a node uses dies, and the node go
 })
 
 test('a slow consumer is cut off by the broker, is told of the gap, and then receives again', async () => {
-  const server = await startBroker('slow', 'max_pending: 1048576\nwrite_deadline: "500ms"')
-  const proxy = await startNatsProxy(server.url)
+  const broker = await startBroker('slow', 'max_pending: 1048576\nwrite_deadline: "500ms"')
+  const proxy = await startNatsProxy(broker.url)
   onTestFinished(() => proxy.close())
-  const [fast, slow] = [await openNode(server.url, 'n1'), await openNode(proxy.url, 'n2')]
+  const [fast, slow] = [await openNode(broker.url, 'n1'), await openNode(proxy.url, 'n2')]
   await exchangePayloads(fast, slow)
   const receivedNumbers = () =>
     slow.recorder.payloads
@@ -191,7 +187,7 @@ test('a slow consumer is cut off by the broker, is told of the gap, and then rec
   proxy.deaf = true
   const floodCount = 64
   for (let n = 0; n < floodCount; n++) await sendLargePayload(fast, slow, n)
-  // The broker drops the slow node, and then tells every sender that there is no listener.
+  // The broker drops the slow node, and then tells every sender that nobody is subscribed.
   await probeUntil(fast, slow, waitForLinkDown(fast))
   expect(slow.recorder.downs).toEqual([])
 
@@ -209,18 +205,18 @@ test('a slow consumer is cut off by the broker, is told of the gap, and then rec
   expect(new Set(numbers).size).toBe(numbers.length)
 })
 
-test('a connection that goes silent is dialled again, also if it only listens or has a full buffer', async () => {
-  const server = await startBroker('silent', '')
-  const proxy = await startNatsProxy(server.url)
+test('a silent connection is dialled again, whether its node is idle or has a full send buffer', async () => {
+  const broker = await startBroker('silent', '')
+  const proxy = await startNatsProxy(broker.url)
   onTestFinished(() => proxy.close())
-  const direct = await openNode(server.url, 'n1')
+  const direct = await openNode(broker.url, 'n1')
   const [idle, busy] = [await openNode(proxy.url, 'n2'), await openNode(proxy.url, 'n3')]
   await exchangePayloads(direct, idle)
   await exchangePayloads(direct, busy)
 
   // Like a firewall, the proxy stops passing bytes on the open connections, and closes none of them.
   proxy.forget()
-  await sleep(1500) // a ping is in flight before the buffer fills
+  await sleep(1500) // lets each node send a ping before the buffer of n3 fills
   for (let n = 0; n < 32; n++) busy.transport.send('n1', new Uint8Array(LARGE_PAYLOAD_BYTES))
 
   for (const node of [idle, busy]) {
@@ -257,11 +253,11 @@ function expectAscendingWithGapsReported(arrivals: readonly Arrival[]): void {
 }
 
 test('on a lossy network, payloads arrive in order and once, and every gap is reported first', async () => {
-  const server = await startBroker('lossy', '')
+  const broker = await startBroker('lossy', '')
   const rng = new Rng(7)
-  const proxy = await startNatsProxy(server.url, () => rng.fraction())
+  const proxy = await startNatsProxy(broker.url, () => rng.fraction())
   onTestFinished(() => proxy.close())
-  const { transport: sender } = await openNode(server.url, 'n1')
+  const { transport: sender } = await openNode(broker.url, 'n1')
   const receiver = new ArrivalRecorder()
   const { arrivals } = receiver
   await openNode(proxy.url, 'n2', receiver)

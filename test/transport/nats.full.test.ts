@@ -95,7 +95,7 @@ describe('NatsInbox', () => {
     ])
   })
 
-  test('a message above the limit is given up while it grows', () => {
+  test('a message above the size limit is dropped and reported, and the next one arrives', () => {
     const { accept } = createInbox({ frameBytesMax: 10 })
     const eventLines = accept(
       ...envelopesOf('x'.repeat(50), { id: 0, fragmentBytes: 3 }),
@@ -104,10 +104,10 @@ describe('NatsInbox', () => {
     expect(eventLines).toEqual(['a up', 'a down: a message was too large', 'a up', 'a payload ok'])
   })
 
-  test('a sender without a common version is not heard, and each of its messages is reported once', () => {
+  test('a message without a common version is dropped, and reported once for all its fragments', () => {
     const { accept } = createInbox()
-    const head = { from: 'a', versions: { oldest: 200, newest: 201 }, incarnation: 1, id: 0 }
-    expect(accept(...splitIntoEnvelopes(head, Buffer.from('abcdef'), HEADER_BYTES + 2))).toEqual([
+    const header = { from: 'a', versions: { oldest: 200, newest: 201 }, incarnation: 1, id: 0 }
+    expect(accept(...splitIntoEnvelopes(header, Buffer.from('abcdef'), HEADER_BYTES + 2))).toEqual([
       'a is incompatible',
     ])
   })
@@ -151,7 +151,7 @@ describe('NatsInbox', () => {
   })
 })
 
-test('a NATS URL gives servers and credentials', () => {
+test('a NATS URL is parsed into servers and credentials', () => {
   expect(parseNatsUrl('nats://h')).toEqual({ servers: ['h:4222'] })
   expect(parseNatsUrl('nats://u:p%40@h:1,[::1]:2')).toEqual({
     servers: ['h:1', '[::1]:2'],
@@ -184,7 +184,7 @@ test('the error for a malformed NATS URL does not show its password', () => {
   expect(parse).not.toThrow('secret')
 })
 
-describe('with a broker of small payloads', () => {
+describe('with a broker that carries at most 2 KiB in a message', () => {
   let broker: NatsServer
   let folder: string
   beforeAll(async () => {
@@ -199,7 +199,7 @@ describe('with a broker of small payloads', () => {
   const openNode = (self: string, recorder: EventRecorder, cluster: string) =>
     openNatsTransport({ url: broker.url, self, cluster, events: recorder })
 
-  test('long payloads are cut to what the broker carries', async () => {
+  test('a payload of 1 MB arrives intact', async () => {
     const recorder = new EventRecorder()
     const n1 = await openNode('n1', new EventRecorder(), 'cut')
     const n2 = await openNode('n2', recorder, 'cut')
@@ -210,7 +210,7 @@ describe('with a broker of small payloads', () => {
     await Promise.all([n1.close(), n2.close()])
   })
 
-  test('a peer that is not there is reported, because the broker says so', async () => {
+  test('a peer that is not subscribed is reported as absent', async () => {
     const recorder = new EventRecorder()
     const n1 = await openNode('n1', recorder, 'alone')
     expect(n1.send('n2', numbered(1))).toBe(true)
@@ -226,7 +226,7 @@ describe('with a broker of small payloads', () => {
     await n1.close()
   })
 
-  test('noise on our subject is reported once, and the next payload arrives', async () => {
+  test('garbage on a node’s subject is reported once, and the next payload arrives', async () => {
     const recorder = new EventRecorder()
     const n1 = await openNode('n1', recorder, 'noise')
     const n2 = await openNode('n2', new EventRecorder(), 'noise')
@@ -239,13 +239,13 @@ describe('with a broker of small payloads', () => {
     await Promise.all([outsider.close(), n1.close(), n2.close()])
   })
 
-  test('while the broker is away, each peer is reported down, and close does not hang', async () => {
+  test('while the broker is stopped, a peer is reported down, and `close` does not hang', async () => {
     const recorder = new EventRecorder()
     const n1 = await openNode('n1', recorder, 'away')
     const n2 = await openNode('n2', new EventRecorder(), 'away')
     n1.send('n2', numbered(0))
     await broker.stop()
-    await recorder.until('the broker is missed', () => recorder.downs.length === 1)
+    await recorder.until('the link is reported down', () => recorder.downs.length === 1)
     n1.send('n2', numbered(1))
     await recorder.until('what is sent is reported lost', () => recorder.downs.length === 2)
     await Promise.all([n1.close(), n2.close()])

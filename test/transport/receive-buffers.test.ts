@@ -42,8 +42,8 @@ function encodeReply(bytes: number): Uint8Array {
 }
 
 // A receiver that sets `borrowsPayloads` promises not to use a payload after `onPayload` has returned.
-describe.each([{ hasTls: false }, { hasTls: true }])('with a login, and TLS: $hasTls', ({ hasTls }) => {
-  /** Sends one payload at a time to a new echo server. Returns what `keep` has made of each answer. */
+describe.each([{ hasTls: false }, { hasTls: true }])('a connection with hasTls = $hasTls', ({ hasTls }) => {
+  /** Sends one payload at a time to a new echo server. Returns the result of `keep` for each answer. */
   async function echo<Kept>(
     payloads: readonly Uint8Array[],
     { keep, ...borrowing }: { keep(payload: Uint8Array): Kept; borrowsPayloads?: boolean },

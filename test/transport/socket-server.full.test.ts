@@ -55,7 +55,7 @@ async function recordClientHello(options: TlsSource): Promise<Buffer> {
   return hello
 }
 
-test('a member names itself in its first bytes, and a client does not', async () => {
+test('a member offers the ALPN protocol of members in its TLS hello, and a client does not', async () => {
   expect(String(await recordClientHello(tls.dial))).toContain(MEMBER_ALPN_PROTOCOL)
   expect(String(await recordClientHello(CLIENT_TLS))).not.toContain(MEMBER_ALPN_PROTOCOL)
 })
@@ -63,14 +63,14 @@ test('a member names itself in its first bytes, and a client does not', async ()
 test("a caller at the address of a member's host name is marked for priority in the admission queue", async () => {
   const add = vi.spyOn(AdmissionQueue.prototype, 'add')
   onTestFinished(() => add.mockRestore())
-  const callerAtPortWithMember = async (host: string) => {
+  const callerIfMemberIsAt = async (host: string) => {
     await readGreeting(await openGreetingPort({ memberHosts: () => [host] }))
     return add.mock.lastCall?.[0]
   }
   // A listener knows the address of a host name only from an earlier lookup.
   await lookUpName('localhost')
-  expect(await callerAtPortWithMember('elsewhere.test')).toMatchObject({ isAtMemberAddress: false })
-  expect(await callerAtPortWithMember('localhost')).toMatchObject({ isAtMemberAddress: true })
+  expect(await callerIfMemberIsAt('elsewhere.test')).toMatchObject({ isAtMemberAddress: false })
+  expect(await callerIfMemberIsAt('localhost')).toMatchObject({ isAtMemberAddress: true })
 })
 
 test('a caller that has left gets no handshake', async () => {
@@ -82,7 +82,7 @@ test('a caller that has left gets no handshake', async () => {
   expect(counts.refused.left).toBe(leftBefore + 1)
 })
 
-test('a burst of callers is served beside others that stall in their handshakes', async () => {
+test('a burst of callers is served although other callers stall in their handshakes', async () => {
   const hello = await recordClientHello(CLIENT_TLS)
   const address = await openGreetingPort()
   const count = 2 * ADMISSION_LIMITS.handshakesMax

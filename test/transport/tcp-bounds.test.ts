@@ -71,13 +71,13 @@ test('a frame must end in time, however many bytes of it trickle in', async () =
   const { socket, closed } = dial(n1)
   socket.write(hello('slow'))
   socket.write(frameHeader(256))
-  const drip = setInterval(() => socket.write(Uint8Array.of(1)), 10)
+  const trickle = setInterval(() => socket.write(Uint8Array.of(1)), 10)
   await closed
-  clearInterval(drip)
+  clearInterval(trickle)
   expect(reasons(recorder)).toEqual(['a frame did not end within 80 ms'])
 })
 
-test('at the shared memory limit, only the connection that holds the most is closed', async () => {
+test('at the shared memory limit, only the connection with the largest buffer is closed', async () => {
   const { n1, recorder } = await listen({ heldBytesMax: 3 * MIB })
   // Both frames stay incomplete, so the listener buffers them.
   const small = dial(n1)
@@ -93,7 +93,7 @@ test('at the shared memory limit, only the connection that holds the most is clo
   await recorder.until('the small frame arrives', () => recorder.payloads.length === 1)
 })
 
-test('one address cannot take all connections; those that leave make room', async () => {
+test('an address at its connection limit is refused, until one of its connections closes', async () => {
   const { n1, recorder } = await listen({ connectionsPerAddressMax: 2 })
   const first = dial(n1)
   dial(n1)
@@ -114,7 +114,7 @@ test('one address cannot take all connections; those that leave make room', asyn
   expect(isAccepted).toBe(true)
 })
 
-test('at the connection limit, the oldest unidentified connection is closed', async () => {
+test('if too many connections have not sent a hello, the oldest is closed', async () => {
   const { n1, recorder } = await listen({ unauthenticatedMax: 2 })
   const oldest = dial(n1)
   await new Promise<void>((resolve) => oldest.socket.once('connect', () => resolve()))

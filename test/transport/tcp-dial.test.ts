@@ -32,11 +32,11 @@ test('over tcp one address is enough: the client discovers the other servers, an
   await client.put('k', 'v')
   const values = await Promise.all(Array.from({ length: 9 }, () => client.get('k')))
   expect(values.map((value) => value?.text())).toEqual(new Array(9).fill('v'))
-  const readers = cluster.received.filter((item) => item.message.type === 'read').map((item) => item.server)
-  expect(new Set(readers)).toEqual(new Set(['n1', 'n2', 'n3']))
+  const reads = cluster.received.filter(({ message }) => message.type === 'read')
+  expect(new Set(reads.map(({ server }) => server))).toEqual(new Set(['n1', 'n2', 'n3']))
 })
 
-test('an address where nobody listens is passed over', async () => {
+test('a client skips the addresses at which nobody listens', async () => {
   const cluster = new FakeCluster(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]))
   const [address = ''] = await startServers(['n1'], cluster)
   const client = await connect({ servers: ['127.0.0.1:1', address, '127.0.0.1:2'] })

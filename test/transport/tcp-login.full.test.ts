@@ -38,7 +38,7 @@ const MEMBER_LOGIN = clusterMemberCredentials(SECRET)
 const REFUSAL_MS = 150
 /** How many wrong logins of one address may wait for their delayed refusal. */
 const WRONG_LOGINS_MAX = 16
-/** How many of them may name the same user. */
+/** How many of those logins may name the same user. */
 const WRONG_LOGINS_OF_NAME_MAX = 12
 const ANN_LOGIN = { user: 'ann', password: 'of ann' }
 const BOB_LOGIN = { user: 'bob', password: 'of bob' }
@@ -77,8 +77,8 @@ let recorder: EventRecorder
 let n1: ListeningTransport
 
 function linkAuthentication({ refusalMs = REFUSAL_MS } = {}): LinkAuthentication {
-  const proof = createLinkAuthentication(SECRET, userDirectory)
-  return { ...proof, authenticator: { ...proof.authenticator, refusalMs } }
+  const defaults = createLinkAuthentication(SECRET, userDirectory)
+  return { ...defaults, authenticator: { ...defaults.authenticator, refusalMs } }
 }
 
 async function listen(
@@ -165,7 +165,7 @@ describe('successful authentication', () => {
   })
 })
 
-test('users cannot take the connection slots of members, from whatever address', async () => {
+test('a member can connect although users have reached the connection limit of its address', async () => {
   const ownRecorder = new EventRecorder()
   const small = await listen('n1', ownRecorder, {
     ...linkAuthentication(),
@@ -205,11 +205,11 @@ test('one user cannot take the connection slots of others', async () => {
 describe('failed authentication', () => {
   const invalidLogins: Record<string, PasswordCredentials> = {
     'a wrong password': { user: 'ann', password: 'guessed-in-vain' },
-    'a user that is not there': { user: 'eve', password: 'guessed-in-vain' },
+    'an unknown user': { user: 'eve', password: 'guessed-in-vain' },
     'a wrong secret': clusterMemberCredentials(secretOf(2)),
   }
   for (const [what, credentials] of Object.entries(invalidLogins)) {
-    test(`${what} is refused after a delay, with one log line that has the name but not the proof`, async () => {
+    test(`${what} is refused after a delay, with one report that has the name but no password`, async () => {
       const begunMs = performance.now()
       const eve = dial('client-1', credentials)
       await eve.recorder.until('the client is refused', () => eve.recorder.refusals.length === 1)
@@ -223,7 +223,7 @@ describe('failed authentication', () => {
     })
   }
 
-  test('a client without credentials is refused at once, and both sides say why', async () => {
+  test('a client without credentials is refused, and both sides say why', async () => {
     const anonymous = dial('client-1', undefined)
     await anonymous.recorder.until('the client is refused', () => anonymous.recorder.refusals.length === 1)
     expect(anonymous.recorder.refusals[0]?.reason).toMatch(
@@ -256,7 +256,7 @@ describe('failed authentication', () => {
       const impostor = await listen('n1', impostorRecorder, { authenticator })
 
       const { transport, recorder: clientRecorder } = dial('client-1', ANN_LOGIN, impostor)
-      await clientRecorder.until('the link breaks', () => clientRecorder.downs.length === 1)
+      await clientRecorder.until('it is disconnected', () => clientRecorder.downs.length === 1)
       expect(clientRecorder.downs[0]?.reason).toContain(`asks for ${iterations} SCRAM iterations`)
       // The client has sent no proof of its password: the impostor would log an error for any proof, right
       // or wrong.
@@ -271,12 +271,12 @@ describe('failed authentication', () => {
   test('while users are still being loaded, an unknown user is told to retry', async () => {
     userDirectory.isLoaded = false
     const eve = dial('client-1', { user: 'eve', password: 'x' })
-    await eve.recorder.until('the link breaks', () => eve.recorder.downs.length === 1)
+    await eve.recorder.until('it is disconnected', () => eve.recorder.downs.length === 1)
     expect(eve.recorder.refusals).toEqual([])
     expect(eve.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
-  test('a user who was looked up before the users were loaded is told to retry, even if they are loaded by now', async () => {
+  test('a user is told to retry if the users finish loading only after the lookup', async () => {
     userDirectory.isLoaded = false
     userDirectory.find = () => {
       setImmediate(() => {
@@ -285,17 +285,17 @@ describe('failed authentication', () => {
       return null
     }
     const ann = dial('client-1', ANN_LOGIN)
-    await ann.recorder.until('the link breaks', () => ann.recorder.downs.length === 1)
+    await ann.recorder.until('it is disconnected', () => ann.recorder.downs.length === 1)
     expect(ann.recorder.refusals).toEqual([])
     expect(ann.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
   })
 
-  test('only a few wrong proofs of one address wait at a time, and servers can still connect', async () => {
+  test('wrong logins from one address are limited, and a server there can still log in', async () => {
     const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
 
     for (let n = 0; n < WRONG_LOGINS_MAX + 1; n++)
       dial(`eve-${n}`, { user: `user-${n}`, password: 'guess' }, slow)
-    await recorder.until('one too many', () =>
+    await recorder.until('the limit is exceeded', () =>
       reasons().some((reason) => /too many wrong logins/.test(reason)),
     )
     expect(reasons().filter((reason) => /failed to log in/.test(reason))).toHaveLength(WRONG_LOGINS_MAX)
@@ -304,7 +304,7 @@ describe('failed authentication', () => {
     await recorder.until('a server is heard', () => hasPayloadFrom('n7'))
   })
 
-  test('a fleet with an outdated password does not lock out another user at its address', async () => {
+  test('many clients with one outdated password do not lock out another user at their address', async () => {
     const slow = await listen('n1', recorder, linkAuthentication({ refusalMs: 60_000 }))
 
     for (let n = 0; n < WRONG_LOGINS_MAX; n++) dial(`shop-${n}`, { user: 'shop', password: 'outdated' }, slow)
@@ -318,8 +318,8 @@ describe('failed authentication', () => {
   })
 
   test('after too many wrong logins, a user can log in only with a correct generated password', async () => {
-    // This password looks generated, so it cannot be guessed. Ann's could be, so even her right one is
-    // refused.
+    // This password looks generated, so it cannot be guessed. Ann's password could be guessed, so she is
+    // refused even when she gives it correctly.
     const app = { user: 'app', password: '9f86d081884c7d659a2feaa0c55ad015' }
     const stored = userFromJson(userToJson({ grants: [], record: await newPasswordRecord(app.password) }))
     const found = stored && { ...stored.record, principal: { name: 'app', member: false, grants: [] } }
@@ -332,7 +332,7 @@ describe('failed authentication', () => {
 
     for (const [n, login] of [ANN_LOGIN, { ...app, password: 'wrong' }].entries()) {
       const client = dial(`client-${n}`, login, slow)
-      await client.recorder.until('the link breaks', () => client.recorder.downs.length === 1)
+      await client.recorder.until('it is disconnected', () => client.recorder.downs.length === 1)
       expect(client.recorder.downs[0]?.reason).toMatch(/takes no logins at the moment/)
     }
 
@@ -340,7 +340,7 @@ describe('failed authentication', () => {
     await recorder.until('the application is heard', () => hasPayloadFrom('client-7'))
   })
 
-  test('a payload in place of the login is refused, and a long one already for its length', async () => {
+  test('a payload in place of the login is refused as malformed, or as too long', async () => {
     await dialRaw({}, numbered(1)).closed
     await dialRaw({}, new Uint8Array(2000)).closed
     expect(reasons()[0]).toMatch(/^invalid login message: the first SCRAM message is malformed/)
@@ -348,14 +348,14 @@ describe('failed authentication', () => {
     expect(recorder.payloads).toEqual([])
   })
 
-  test('a connection whose proof does not come in time is closed', async () => {
+  test('a connection that does not log in within the timeout is closed', async () => {
     n1 = await listen('n1', recorder, { ...linkAuthentication(), helloTimeoutMs: 80 })
     await dialRaw({}).closed
     expect(recorder.ups).toEqual([])
   })
 })
 
-describe('names', () => {
+describe('client ids and user names', () => {
   test('a connection is replaced only by one of the same authenticated user', async () => {
     const first = dial('twin', ANN_LOGIN)
     await recorder.until('the first', () => recorder.ups.length === 1)
@@ -398,7 +398,7 @@ describe('names', () => {
   test('the removal of a user closes only that user’s connection', async () => {
     const ann = dial('client-1', ANN_LOGIN)
     const bob = dial('client-2', BOB_LOGIN)
-    await recorder.until('both', () => recorder.ups.length === 2)
+    await recorder.until('both are connected', () => recorder.ups.length === 2)
 
     userDirectory.remove('ann')
     await ann.recorder.until('ann is out', () => ann.recorder.downs.length === 1)

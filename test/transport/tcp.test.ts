@@ -56,13 +56,13 @@ function dial(
   return transport
 }
 
-/** Opens a raw connection. `ended` resolves when it closes. */
-function openRawSocket(to: ListeningTransport): { socket: Socket; ended: Promise<void> } {
+/** Opens a connection without a transport. */
+function openRawSocket(to: ListeningTransport): { socket: Socket; closed: Promise<void> } {
   const socket = connect({ ...to.address })
   open.push({ close: () => socket.destroy() })
   socket.on('error', () => {})
-  const ended = new Promise<void>((resolve) => socket.once('close', () => resolve()))
-  return { socket, ended }
+  const closed = new Promise<void>((resolve) => socket.once('close', () => resolve()))
+  return { socket, closed }
 }
 
 const helloFrame = (from: string, overrides: Partial<Hello> = {}) =>
@@ -78,8 +78,8 @@ const helloFrame = (from: string, overrides: Partial<Hello> = {}) =>
     }),
   )
 
-/** Starts a server that accepts connections and sends nothing. */
-async function silentServer(onSocket: (socket: Socket) => void = () => {}) {
+/** Starts a plain tcp server. It sends nothing, unless `onSocket` does. */
+async function startRawServer(onSocket: (socket: Socket) => void = () => {}) {
   const sockets = new Set<Socket>()
   const server: Server = createServer((socket) => {
     sockets.add(socket)
@@ -97,9 +97,9 @@ async function silentServer(onSocket: (socket: Socket) => void = () => {}) {
 }
 
 /** Starts a server that sends n1's hello, and counts the bytes that it receives. */
-async function countingServer() {
+async function startCountingServer() {
   const received = { bytes: 0 }
-  const address = await silentServer((socket) => {
+  const address = await startRawServer((socket) => {
     socket.write(helloFrame('n1', { to: '', listens: true }))
     socket.on('data', (chunk) => {
       received.bytes += chunk.length
@@ -137,7 +137,7 @@ function readPayloads(socket: Socket, count: number): Promise<Uint8Array[]> {
   })
 }
 
-describe('an unauthenticated client at the listener of tcp', () => {
+describe('a tcp listener with an unauthenticated client', () => {
   const HELLO_TIMEOUT_MS = 150
   let recorder: EventRecorder
   let n1: ListeningTransport
@@ -155,7 +155,7 @@ describe('an unauthenticated client at the listener of tcp', () => {
     client.send('n1', numbered(1))
     await recorder.until('the good client is heard', () => recorder.payloads.length === 1)
   })
-  /** Check that other clients are still served. */
+  // After each test, the well-behaved client must still be served.
   afterEach(async () => {
     vi.useRealTimers()
     copyGlobalTimersToModule()
@@ -182,19 +182,19 @@ describe('an unauthenticated client at the listener of tcp', () => {
   }
   for (const [name, { bytes, reason }] of Object.entries(cases)) {
     test(`${name} is reported once, and the connection is closed`, async () => {
-      const { socket, ended } = openRawSocket(n1)
+      const { socket, closed } = openRawSocket(n1)
       socket.resume()
       socket.write(bytes)
-      await ended
+      await closed
       expect(recorder.errors.length).toBe(1)
       expect(recorder.errors[0]?.reason).toMatch(reason)
       expect(recorder.payloads.length).toBe(1)
     })
   }
 
-  test('is disconnected after the timeout if it sends only half a hello', async () => {
+  test('a client that sends only half a hello is disconnected at the timeout', async () => {
     const accepted = nextAcceptedSocket()
-    const { socket, ended } = openRawSocket(n1)
+    const { socket, closed } = openRawSocket(n1)
     socket.write(helloFrame('x').subarray(0, 7))
     const socketAtListener = await accepted
 
@@ -206,12 +206,12 @@ describe('an unauthenticated client at the listener of tcp', () => {
     vi.advanceTimersByTime(1)
     await nextImmediate()
     expect(socketAtListener.destroyed, 'at the timeout').toBe(true)
-    await ended
+    await closed
     expect(recorder.payloads.length).toBe(1)
     expect(recorder.downs).toEqual([])
   })
 
-  test('a hello byte by byte, and a payload cut in its header, are understood', async () => {
+  test('a hello and a payload that are sent byte by byte are understood', async () => {
     const { socket } = openRawSocket(n1)
     socket.setNoDelay(true)
     const bytes = Buffer.concat([helloFrame('slow'), encodeFrame(numbered(5))])
@@ -224,8 +224,8 @@ describe('an unauthenticated client at the listener of tcp', () => {
   })
 })
 
-describe('tcp links', () => {
-  test('a client that does not read its replies is cut off at the bound', async () => {
+describe('tcp connections', () => {
+  test('a client that does not read its replies is cut off when its queue is full', async () => {
     const recorder = new EventRecorder()
     const n1 = await listen('n1', recorder, { limits: { queueBytesMax: 1_000_000 } })
     const { socket } = openRawSocket(n1)
@@ -239,7 +239,7 @@ describe('tcp links', () => {
       sentBytes += payload.length
       n1.flush()
     }
-    expect(sentBytes).toBeLessThan(100_000_000) // the link breaks once the kernel's buffers and ours are full
+    expect(sentBytes).toBeLessThan(100_000_000) // `send` fails once the kernel's buffers and ours are full
     await recorder.until('it is cut off', () => recorder.downs.some(({ peer }) => peer === 'lazy'))
     expect(recorder.downs[0]?.reason).toMatch(/reads too slowly/)
     expect(n1.send('lazy', payload)).toBe(false)
@@ -255,7 +255,7 @@ describe('tcp links', () => {
 
     const second = openRawSocket(n1)
     second.socket.write(helloFrame('twin'))
-    await first.ended
+    await first.closed
     await recorder.until('the second', () => recorder.ups.length === 2)
     expect(recorder.downs).toEqual([{ peer: 'twin', reason: 'replaced by a newer connection' }])
 
@@ -291,7 +291,7 @@ describe('tcp links', () => {
     expect(atServer.downs).toEqual([])
   })
 
-  test('a connection to an alias keeps the prefix of the client’s id, even of the longest', async () => {
+  test('a client id of the maximum length keeps its prefix on a connection to an alias', async () => {
     const atServer = new EventRecorder()
     const n1 = await listen('n1', atServer)
     const client = dial(TUNNEL_ID_PREFIX.padEnd(64, 'x'), new EventRecorder())
@@ -302,7 +302,7 @@ describe('tcp links', () => {
   })
 
   test('a server that does not answer: the dial times out, and what was queued is reported lost', async () => {
-    const silent = await silentServer()
+    const silent = await startRawServer()
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder, { connectTimeoutMs: 500 })
     client.setAddress('n1', silent)
@@ -316,7 +316,7 @@ describe('tcp links', () => {
   test('the timeout of a handshake doubles after each failure, up to four times its first value', async () => {
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder, { connectTimeoutMs: 50 })
-    client.setAddress('n1', await silentServer())
+    client.setAddress('n1', await startRawServer())
     for (const [attempt, timeoutMs] of [50, 100, 200, 200].entries()) {
       client.send('n1', numbered(attempt))
       await recorder.until('a timeout', () => recorder.downs.length > attempt)
@@ -325,41 +325,41 @@ describe('tcp links', () => {
   })
 
   test('each send to a closed port causes a dial, whose failure is reported', async () => {
-    const closed = await silentServer()
+    const closedPort = await startRawServer()
     await open.pop()?.close() // stops that server, and leaves its port unused
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder)
-    client.setAddress('n1', closed)
+    client.setAddress('n1', closedPort)
     client.send('n1', numbered(0))
     await recorder.until('the first failure', () => recorder.downs.length === 1)
     client.send('n1', numbered(1))
-    await recorder.until('the second failure, after a pause', () => recorder.downs.length === 2)
+    await recorder.until('the second failure', () => recorder.downs.length === 2)
     const refusal = { peer: 'n1', reason: expect.stringContaining('ECONNREFUSED') }
     expect(recorder.downs).toEqual([refusal, refusal])
     expect(recorder.absent).toEqual(['n1', 'n1'])
   })
 
-  test('forgetting an address closes the link and refuses what follows', async () => {
+  test('removing a peer’s address closes its connection, and later payloads are refused', async () => {
     const serverRecorder = new EventRecorder()
     const n1 = await listen('n1', serverRecorder)
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder)
     client.setAddress('n1', n1.address)
     client.send('n1', numbered(0))
-    await recorder.until('the link', () => recorder.ups.length === 1)
+    await recorder.until('the connection', () => recorder.ups.length === 1)
     client.setAddress('n1', null)
     expect(client.send('n1', numbered(1))).toBe(false)
     await recorder.until('the loss is reported', () => recorder.downs.length === 1)
     await serverRecorder.until('the other end, too', () => serverRecorder.downs.length === 1)
   })
 
-  test('names that some transport could not carry are refused at once', () => {
+  test('a node name or cluster name with a special character of NATS is refused', () => {
     expect(() => dial('a.b', new EventRecorder())).toThrow(/node name "a.b"/)
     expect(() => dial('n1', new EventRecorder(), { cluster: 'a>b' })).toThrow(/cluster name/)
   })
 
   test('the payloads of one iteration share one write to the socket', async () => {
-    const { address, received } = await countingServer()
+    const { address, received } = await startCountingServer()
     const helloBytes = helloFrame('client-1').length
     const recorder = new EventRecorder()
     const client = dial('client-1', recorder)

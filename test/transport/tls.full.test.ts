@@ -92,7 +92,7 @@ const TRUSTING = { ca: trustedCa.pem }
 const logged = () => logLines.map(({ text }) => text).join('\n')
 
 describe('links over TLS', () => {
-  test('carry payloads of many sizes unchanged', async () => {
+  test('payloads of many sizes arrive unchanged', async () => {
     const n1 = await listen(files(), recorder)
     const client = dial(n1, TRUSTING)
     await recorder.until('the first payload', () => recorder.payloads.length === 1)
@@ -117,8 +117,9 @@ describe('links over TLS', () => {
     expect(client.recorder.downs).toEqual([])
   })
 
-  test('two servers prove inside TLS that they are of the cluster', async () => {
-    const proof = createLinkAuthentication(new ClusterSecret(Buffer.from('a secret of sixteen bytes')), null)
+  test('two servers authenticate each other as members', async () => {
+    const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
+    const authentication = createLinkAuthentication(secret, null)
     const recorders = { n1: new EventRecorder(), n2: new EventRecorder() }
     const openMember = async (self: 'n1' | 'n2') => {
       const secure = new ProcessTlsCertificates(files({ mutual: true }), log)
@@ -129,7 +130,7 @@ describe('links over TLS', () => {
         port: 0,
         events: recorders[self],
         secure,
-        ...proof,
+        ...authentication,
       })
       open.push(secure, transport)
       return transport
@@ -164,8 +165,8 @@ describe('links over TLS', () => {
   })
 
   test('if only the server uses TLS, the error says so', async () => {
-    const secure = await listen(files(), recorder)
-    const plain = dial(secure, null)
+    const n1 = await listen(files(), recorder)
+    const plain = dial(n1, null)
     await plain.recorder.until('a refusal', () => plain.recorder.refusals.length > 0)
     expect(plain.recorder.refusals[0]?.reason).toMatch(/the server speaks TLS: .* give --tls-ca/)
     await expect.poll(logged).toMatch(/it does not speak TLS, but this port does/)
@@ -176,7 +177,7 @@ describe('links over TLS', () => {
     const client = dial(plainServer, TRUSTING)
     await client.recorder.until('the link breaks', () => client.recorder.downs.length > 0)
     expect(client.recorder.downs[0]?.reason).toMatch(/does not speak TLS/)
-    await recorder.until('a line about it', () =>
+    await recorder.until('the server reports it', () =>
       recorder.errors.some(({ reason }) => /uses TLS/.test(reason)),
     )
   })
@@ -193,7 +194,7 @@ describe('links over TLS', () => {
     await recorder.until('the payload', () => recorder.payloads.length === 1)
   })
 
-  test('a silent client does not keep a listener from closing for long', async () => {
+  test('a listener closes without waiting for the timeout of a silent client', async () => {
     // The test would time out long before the silent connection does.
     const n1 = await listen(files(), recorder, 3_600_000)
     const socket = connect({ ...n1.address })
@@ -205,15 +206,15 @@ describe('links over TLS', () => {
 
 describe('certificates', () => {
   test.each([
-    ['an expired one', EXPIRED, /has expired on/],
-    ['the key of another', { ...MEMBER, key: NEWER.key }, /does not belong to --tls-cert/],
-    ['no PEM', { cert: trustedCa.cert, key: trustedCa.cert }, /--tls-key .* is not a valid PEM/],
-    ['none', { ...MEMBER, cert: join(trustedCa.directory, 'none') }, /--tls-cert .* cannot be read/],
+    ['an expired certificate', EXPIRED, /has expired on/],
+    ['the key of another certificate', { ...MEMBER, key: NEWER.key }, /does not belong to --tls-cert/],
+    ['an invalid key', { cert: trustedCa.cert, key: trustedCa.cert }, /--tls-key .* is not a valid PEM/],
+    ['a wrong path', { ...MEMBER, cert: join(trustedCa.directory, 'none') }, /--tls-cert .* cannot be read/],
   ])('%s is refused at the start', (_, certificate, reason) => {
     expect(() => new ProcessTlsCertificates(files(certificate), log)).toThrow(reason)
   })
 
-  test('are replaced by reload for new connections; a broken file changes nothing', async () => {
+  test('a reload gives new connections the new certificate, unless its key does not match', async () => {
     const [cert, key] = [join(trustedCa.directory, 'live.pem'), join(trustedCa.directory, 'live.key')]
     const install = (from: { cert: string; key: string }) => {
       copyFileSync(from.cert, cert)

@@ -68,13 +68,13 @@ function dial(address: Address, options: Pick<TcpTransportOptions, 'tls' | 'cred
   })
 }
 
-test('a password is enough, also under another name than that of the certificate', async () => {
+test('a client with a password needs no CA, even if the certificate is for another name', async () => {
   const address = await openServer()
   expect(await dial(address, { credentials, tls: {} })).toBe('up')
   expect(await dial(address, { credentials, tls: { servername: 'alias.example' } })).toBe('up')
 })
 
-test('without a password, or with a CA, the certificate is verified, whatever the environment says', async () => {
+test('without a password, or with a CA, NODE_TLS_REJECT_UNAUTHORIZED=0 has no effect', async () => {
   const address = await openServer()
   vi.stubEnv('NODE_TLS_REJECT_UNAUTHORIZED', '0')
   onTestFinished(() => void vi.unstubAllEnvs())
@@ -82,18 +82,18 @@ test('without a password, or with a CA, the certificate is verified, whatever th
   expect(await dial(address, { credentials, tls: { ca: FOREIGN_CA.pem } })).toContain(
     'not signed by a trusted CA',
   )
-  // Another process has made this copy of the CA from the secret.
+  // Any process that has the secret can derive the cluster's CA from it.
   expect(await dial(address, { credentials, tls: { ca: new ClusterCa(secret).pem } })).toBe('up')
 })
 
-test('a man in the middle cannot relay a proof, made with TLS or without, and gets no payload', async () => {
+test('an impostor cannot relay the proof of a client with or without TLS, and gets no payload', async () => {
   const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer())
   expect(await dial(address, { credentials, tls: {} })).toContain('something intercepts the connection')
   expect(await dial(address, { credentials })).toContain('something intercepts the connection')
   // In SCRAM, `p=` carries the client's proof.
   expect(seen.text).toContain(',p=')
   expect(seen.text).not.toContain('a payload')
-  // The relay itself works: a client that trusts its CA lets it in.
+  // The relay itself works: a client that trusts the impostor's CA gets through.
   expect(await dial(address, { credentials, tls: { ca: FOREIGN_CA.pem } })).toBe('up')
 })
 
@@ -110,7 +110,7 @@ const fingerprintOf = (pem: string) => clusterCaFingerprint(pem) ?? expect.fail(
 const ownCa = new ClusterCa(secret).pem
 const fingerprint = fingerprintOf(ownCa)
 
-test('a fingerprint admits the servers of its CA, under any name', async () => {
+test('a fingerprint admits a server of its CA, even if the certificate is for another name', async () => {
   const tls = { fingerprint: fingerprint.toUpperCase(), servername: 'alias.example' }
   expect(await dial(await openServer(), { credentials, tls })).toBe('up')
 })
@@ -153,7 +153,7 @@ test('a pinned profile without its CA verifies the certificate, although it has 
   )
 })
 
-test('a login with a fingerprint is bound to the connection, if the runtime can do that', async () => {
+test('an impostor cannot relay a proof even if the client has the fingerprint of its CA', async () => {
   const { address } = await openImpostor({ host: HOST, port: 0 }, await openServer())
   const tls = { fingerprint: fingerprintOf(FOREIGN_CA.pem) }
   expect(await dial(address, { credentials, tls })).toContain('something intercepts the connection')
@@ -181,7 +181,7 @@ describe('in a runtime that cannot bind a login to TLS', () => {
     ],
     ['the right CA', { ca: ownCa }, 'not signed by a trusted CA'],
     ['the right fingerprint', { fingerprint }, 'not signed by the pinned CA'],
-  ] as const)('with %s, a man in the middle gets no part of the login', async ([, tls, reason]) => {
+  ] as const)('with %s, an impostor gets no part of the login', async ([, tls, reason]) => {
     const { address, seen } = await openImpostor({ host: HOST, port: 0 }, await openServer())
     expect(await dial(address, { credentials, tls })).toContain(reason)
     expect(seen.text).not.toContain('n=member')

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest'
 import { MAIN_CONNECTION_SHARE, UserQuotas } from '../../transport/user-quotas.ts'
 
-/** Takes connections for a user until one is refused. @returns how many were granted. */
+/** Takes connections for a user until one is refused, and returns how many were granted. */
 function takeAll(quotas: UserQuotas, user: string): number {
   let count = 0
   while (quotas.take(user)) count++
@@ -16,7 +16,7 @@ test('a lone user gets nine tenths of the connections, and others still get some
   expect(takeAll(quotas, 'cyd')).toBe(250)
 })
 
-test('one connection of another user does not halve the share of the main user', () => {
+test('a user still gets nine tenths of the connections if another user has taken one first', () => {
   const quotas = new UserQuotas(10_000, MAIN_CONNECTION_SHARE)
   expect(quotas.take('monitor')).toBe(true)
   // Ann gets nine tenths of the other 9,999 connections, rounded down.

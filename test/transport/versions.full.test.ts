@@ -77,7 +77,7 @@ describe.each(['tcp', 'nats'])('over %s', (kind) => {
     expect(b.recorder.payloads).toEqual([])
   })
 
-  test('a native client without a common version fails at once', async () => {
+  test('`connect` fails with INCOMPATIBLE_VERSION if there is no common version', async () => {
     const { address } = await openServer('n1', {
       oldest: SUPPORTED_PROTOCOL_VERSIONS.newest + 1,
       newest: SUPPORTED_PROTOCOL_VERSIONS.newest + 1,

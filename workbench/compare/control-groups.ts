@@ -21,7 +21,7 @@ const EXIT_POLL_MS = 10
 const sleepSync = (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms)
 
 /**
- * @param tryLimit - sets a limit in the group named `trial`, to see whether that is allowed.
+ * @param tryLimit - sets a limit in a temporary group of the given name, to see whether that is allowed.
  * @throws if nothing can be limited. The error gives the reason.
  */
 export function openControlGroups(
@@ -84,6 +84,7 @@ function findParentGroup(
   return version === 2 && controller === 'memory' ? dirname(folder) : folder
 }
 
+/** The number of sets that this process has made. It keeps the names of their folders apart. */
 let setCount = 0
 
 /** A set of control groups, each with a name. */
@@ -130,8 +131,8 @@ export class ControlGroups {
 }
 
 /**
- * A process that is exiting can no longer be moved, and keeps its group busy. The wait for it is synchronous,
- * because groups are also removed while this program exits.
+ * Removes a group once it is empty. A process that is exiting can no longer be moved, and keeps its group
+ * busy. The wait is synchronous, because groups are also removed while this program exits.
  */
 function removeGroup(group: string): void {
   const endMs = performance.now() + EXIT_TIMEOUT_MS
@@ -144,7 +145,7 @@ function removeGroup(group: string): void {
     }
 }
 
-/** In version 2, a parent group must enable a controller for its children. @throws if that is denied. */
+/** Enables a controller for the children of a group, as version 2 requires. @throws if that is denied. */
 function enableForChildren(folder: string, controller: Controller): void {
   const file = join(folder, 'cgroup.subtree_control')
   if (!isListed(file, controller)) writeFileSync(file, `+${controller}`)

@@ -6,18 +6,21 @@
 import { type ControlGroupLists, type ControlGroups, openControlGroups } from './control-groups.ts'
 
 /**
- * The period in which the kernel enforces a CPU quota, for all systems. A process that has used its quota
- * stands still until the next period, and so does every write that needs it. The kernel's default of 100 ms
- * would therefore measure these stalls, and not the cost of the writes. 20 ms is the shortest period that the
- * kernel accepts for 5 % of a core.
+ * The period in which the kernel enforces a CPU quota. A process that has used its quota stalls until the
+ * next period, and so does every write that needs this process. With the kernel's default of 100 ms, we would
+ * measure these stalls, and not the cost of the writes. 20 ms is the shortest period that the kernel accepts
+ * for 5 % of a core.
  */
 const PERIOD_US = 20_000
 /** The smallest quota that the kernel accepts. */
 const QUOTA_US_MIN = 1000
+const WHOLE_CORE_PERCENT = 100
 
 /** @throws if the CPU cannot be limited. The error gives the reason. */
 export const openCpuQuotaGroups = (lists: ControlGroupLists = {}): CpuQuotaGroups =>
-  new CpuQuotaGroups(openControlGroups('cpu', (groups, name) => writeQuota(groups, name, 100), lists))
+  new CpuQuotaGroups(
+    openControlGroups('cpu', (groups, name) => writeQuota(groups, name, WHOLE_CORE_PERCENT), lists),
+  )
 
 /** A set of control groups. Each limits its processes to a share of one core. */
 export class CpuQuotaGroups {
@@ -45,9 +48,9 @@ export class CpuQuotaGroups {
     this.#groups.write(name, 'tasks', threadId)
   }
 
-  /** Lets a process that has been killed exit at full speed, so that its connections close in time. */
+  /** Raises a group's quota to a whole core, so that a killed process closes its connections quickly. */
   raise(name: string): void {
-    writeQuota(this.#groups, name, 100)
+    writeQuota(this.#groups, name, WHOLE_CORE_PERCENT)
   }
 
   /** Moves all remaining processes back to the parent group and removes our groups. Never throws. */

@@ -45,8 +45,8 @@ export const busyShareBetween = (from: MachineCpuTimes, to: MachineCpuTimes): nu
   to.totalMs > from.totalMs ? 1 - (to.idleMs - from.idleMs) / (to.totalMs - from.totalMs) : null
 
 /**
- * Returns how many cores other programs use, or other guests of the same hypervisor. It takes a second. The
- * other guests show only while we want to run, so this process spins for half of that time.
+ * Returns how many cores are used by other programs or by other virtual machines on the same host. It takes a
+ * second. Other virtual machines show up only as CPU time that we lose, so this process spins half the time.
  */
 export async function measureBusyCores(): Promise<number> {
   const before = readMachineCpuTimes()
@@ -64,18 +64,18 @@ export async function measureBusyCores(): Promise<number> {
 
 function medianSyncUs(directory: string): number {
   const path = join(directory, 'fdatasync-probe')
-  const file = openSync(path, 'w')
+  const fd = openSync(path, 'w')
   try {
     const block = Buffer.alloc(BLOCK_BYTES, 7) // any byte but zero, which a file system might skip
     const durationsUs = Array.from({ length: SYNC_SAMPLE_COUNT }, () => {
       const startMs = performance.now()
-      writeSync(file, block)
-      fdatasyncSync(file)
+      writeSync(fd, block)
+      fdatasyncSync(fd)
       return (performance.now() - startMs) * 1000
     })
     return Math.round(medianOrZero(durationsUs))
   } finally {
-    closeSync(file)
+    closeSync(fd)
     rmSync(path, { force: true })
   }
 }
@@ -97,9 +97,7 @@ function fileSystemOf(directory: string): string {
   return FILE_SYSTEMS[magic] ?? `type 0x${magic.toString(16)}`
 }
 
-/**
- * The git commit of the checkout at `directory`, or `unknown` if there is none, as in an installed package.
- */
+/** Returns the git commit at `directory`, or `unknown` if there is none, as in an installed package. */
 export function readGitCommit(directory: string): string {
   const git = (...args: string[]) =>
     execFileSync('git', ['-C', directory, ...args], {

@@ -9,24 +9,24 @@ const USER_TIME_FIELD = 11
 const SYSTEM_TIME_FIELD = 12
 
 /**
- * CPU time that a process has used so far, in seconds: all its threads, in user and in kernel mode; not its
- * children.
+ * Returns the CPU time that a process has used so far, in seconds. It covers all threads, in user and in
+ * kernel mode, but not the child processes.
  *
- * @returns null where there is no such process, or no /proc.
+ * @returns null if there is no such process, or no /proc.
  */
 export function readCpuSeconds(pid: number): number | null {
   const stat = readFileOrEmpty(`/proc/${pid}/stat`)
   // The name is in parentheses and may contain any character, including parentheses and spaces.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+  const fields = stat.slice(stat.lastIndexOf(')') + ') '.length).split(' ')
   const ticks = Number(fields[USER_TIME_FIELD]) + Number(fields[SYSTEM_TIME_FIELD])
   return Number.isFinite(ticks) ? ticks / TICKS_PER_SECOND : null
 }
 
 /**
- * CPU time that the living threads of a process have used so far, in microseconds. It is far more exact than
- * `readCpuSeconds`, and takes longer to read.
+ * Returns the CPU time that the live threads of a process have used so far, in microseconds. It is far more
+ * exact than `readCpuSeconds`, and takes longer to read.
  *
- * @returns null where there is no such process, or no /proc.
+ * @returns null if there is no such process, or no /proc.
  */
 export function readLiveThreadsTotalCpuUs(pid: number): number | null {
   try {
@@ -40,8 +40,8 @@ export function readLiveThreadsTotalCpuUs(pid: number): number | null {
 }
 
 /**
- * Memory of a process in bytes. A page that several processes share is divided among them, so that the sum
- * over all processes counts it once.
+ * Returns the memory of a process in bytes. A page that several processes share is divided among them, so
+ * that the sum over all processes counts it once.
  *
  * @returns null if there is no such process, or no /proc.
  */

@@ -5,7 +5,7 @@ import { type ExperimentDescription, parseExperimentDescription } from './descri
 import { ExperimentError } from './description/experiment-error.ts'
 import { type ExperimentResults, RESULTS_FORMAT_VERSION } from './results.ts'
 
-/** Returns JSON with one line for each slice, and with five significant digits for each fraction. */
+/** Returns JSON with one line for each slice. Non-integer numbers in a slice keep five significant digits. */
 export function serializeResults({ slices, ...rest }: ExperimentResults): string {
   const shorten = (_: string, value: unknown) =>
     typeof value === 'number' && !Number.isInteger(value) ? Number(value.toPrecision(5)) : value

@@ -13,13 +13,14 @@ export interface ExperimentResults {
   readonly command: string
   /** When the run began, in ISO 8601 format. */
   readonly began: string
+  /** How long the run took. */
   readonly seconds: number
   readonly commit: string
   /** The machine of the load generator, or null for a simulation. */
   readonly machine: MachineDescription | null
   /** The addresses of a cluster that was running already, or null if the run started its own. */
   readonly servers: readonly string[] | null
-  /** The machines of the replicas, if those did not run beside the load generator. */
+  /** The machines of the replicas, if the replicas did not run on the load generator's machine. */
   readonly hosts?: readonly HostDescription[]
   readonly systems: readonly SystemDescription[]
   readonly slices: readonly TimeSliceResult[]
@@ -29,25 +30,26 @@ export interface ExperimentResults {
 
 /** Receives what a run finds out, as soon as it is known. */
 export interface ResultsRecorder {
-  /** Describes a contender. A later record of the same contender replaces the earlier one. */
-  system(record: SystemDescription): void
+  /** Describes a contender. A later description of the same contender replaces the earlier one. */
+  system(description: SystemDescription): void
   slice(slice: TimeSliceResult): void
   problem(problem: ContenderProblem): void
   /** @param share - how much of the run's time has probably passed, from 0 to 1. */
-  progress(share: number, doing: string): void
+  progress(share: number, activity: string): void
 }
 
 /** One short measurement of one contender at one point. */
 export interface TimeSliceResult {
   readonly contender: string
-  /** Whether this is the second copy of the first contender. */
+  /** Whether this is the control: a second copy of the first contender, which shows the noise. */
   readonly isControl: boolean
   /** An index into the points of the experiment. */
   readonly point: number
-  /** `start` and `round` count from 0. */
+  /** The index of the start. Each start of a contender has a new cluster. */
   readonly start: number
+  /** The index of the slice among those of the same contender, start and point. */
   readonly round: number
-  /** The requests that succeeded during the slice, in a second. */
+  /** The number of successful requests per second. */
   readonly perSecond: number
   readonly errors: number
   /**
@@ -59,9 +61,9 @@ export interface TimeSliceResult {
   readonly writes: LatencySummary | null
   /** The requests of the clients at each site. Absent if no client has a site. */
   readonly sites?: Readonly<Record<string, RequestStatistics>>
-  /** Set if the slice reached its longest time before it had enough reads and writes. */
+  /** Set if the slice reached its time limit before it had enough reads and writes. */
   readonly isCapped?: boolean
-  /** Set if the contender was still getting faster when its longest warm-up at this point ended. */
+  /** Set if the contender was still getting faster when the warm-up reached its time limit. */
   readonly isCold?: boolean
   /**
    * The share of the strong reads for which a replica had to ask the tail, the primary or the leader. Absent
@@ -88,19 +90,19 @@ export interface TimeSliceResult {
 
 export interface LatencySummary {
   readonly count: number
-  /** It is absent in files of version 2. */
+  /** The mean is absent in files of version 2. */
   readonly meanUs?: number
   readonly p50Us: number
   readonly p99Us: number
   readonly maxUs: number
 }
 
-/** Some of the requests of a slice. */
+/** The errors and latencies of a subset of the requests of a slice. */
 export type RequestStatistics = Pick<TimeSliceResult, 'errors' | 'all' | 'reads' | 'writes'>
 
 /** The requests that were due, or began, in one interval of a timeline. */
 export interface TimelineIntervalStatistics extends RequestStatistics {
-  /** The beginning of the interval, from the beginning of the slice. */
+  /** The time from the beginning of the slice to the beginning of the interval. */
   readonly atMs: number
 }
 

@@ -1,13 +1,13 @@
 /**
  * Makes the disk of a real server slow, without root. The server loads `delayLogSyncs` before its own code.
- * Each sync of its log then reads its delay from a file. Other writes to the disk
- * are not delayed, but no request waits for those.
+ * Each sync of its log then reads its delay from a file. Other writes to the disk are not delayed, but no
+ * request waits for those.
  */
 import fs from 'node:fs'
 import { join } from 'node:path'
 import { readFileOrEmpty } from './process-cpu.ts'
 
-/** The environment variable that names the folder with the delays. It has one file for each server process. */
+/** The environment variable that names the folder with the delays, one file for each server process. */
 export const SYNC_DELAY_FOLDER_VARIABLE = 'SYNC_DELAY_FOLDER'
 
 const fileOf = (folder: string, pid: number) => join(folder, `sync-delay-${pid}`)
@@ -16,7 +16,7 @@ export function setSyncDelay(folder: string, { pid, delayMs }: { pid: number; de
   fs.writeFileSync(fileOf(folder, pid), String(delayMs))
 }
 
-/** Patches `fs.fdatasync` in this process, so that it completes late by the delay that `setSyncDelay` has set. */
+/** Patches `fs.fdatasync` in this process, to add the delay that `setSyncDelay` has set. */
 export function delayLogSyncs(folder: string): void {
   const { fdatasync } = fs
   const delayed = (fd: number, done: fs.NoParamCallback) => {

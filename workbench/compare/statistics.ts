@@ -6,7 +6,7 @@ export interface MedianAndRange {
   readonly max: number
 }
 
-/** @returns null where nothing was measured. */
+/** @returns null if there are no values. */
 export function medianAndRange(values: readonly number[]): MedianAndRange | null {
   if (values.length === 0) return null
   const sorted = [...values].sort((a, b) => a - b)
@@ -16,7 +16,7 @@ export function medianAndRange(values: readonly number[]): MedianAndRange | null
   return { median: (low + high) / 2, min: sorted[0] ?? 0, max: sorted.at(-1) ?? 0 }
 }
 
-/** The median; 0 where nothing was measured. */
+/** Returns the median, or 0 if there are no values. */
 export const medianOrZero = (values: readonly number[]): number => medianAndRange(values)?.median ?? 0
 
 export function formatMedianAndRange(summary: MedianAndRange, format: (value: number) => string): string {
@@ -25,12 +25,12 @@ export function formatMedianAndRange(summary: MedianAndRange, format: (value: nu
     : `${format(summary.median)} (${format(summary.min)} … ${format(summary.max)})`
 }
 
-/** A rate that rises by less than this factor is level. */
-const CLIMB_MIN = 1.05
+/** A rate that rises by less than this factor counts as steady. */
+const CLIMB_FACTOR_MIN = 1.05
 
-/** Whether the later half of some rates, in the order of time, is clearly above the earlier half. */
+/** Whether the later half of the rates is clearly above the earlier half. The oldest rate comes first. */
 export function isClimbing(rates: readonly number[]): boolean {
   const half = Math.floor(rates.length / 2)
   const sum = (part: readonly number[]) => part.reduce((total, rate) => total + rate, 0)
-  return sum(rates.slice(rates.length - half)) > CLIMB_MIN * sum(rates.slice(0, half))
+  return sum(rates.slice(rates.length - half)) > CLIMB_FACTOR_MIN * sum(rates.slice(0, half))
 }

@@ -35,13 +35,13 @@ function describeFirstSnapshot({ chains, coordinators, servers, unidentified }: 
 
 function describeDifferences(before: LiveClusterSnapshot, after: LiveClusterSnapshot): Line[] {
   return [
-    ...pairByName(before.coordinators, after.coordinators).flatMap(([old, now]) => presenceChanges(old, now)),
-    ...pairByName(before.servers, after.servers).flatMap(([old, now]) => serverChanges(old, now)),
+    ...pairByName(before.coordinators, after.coordinators).flatMap((pair) => presenceChanges(...pair)),
+    ...pairByName(before.servers, after.servers).flatMap((pair) => serverChanges(...pair)),
     ...leaderChanges(before.coordinators, after.coordinators),
     ...newDemotions(before.coordinators, after.coordinators),
-    ...after.chains.flatMap((now) => {
-      const old = before.chains.find(({ chain }) => chain === now.chain)
-      return [...chainChanges(old, now, after.servers), ...slotChanges(old, now)]
+    ...after.chains.flatMap((current) => {
+      const old = before.chains.find(({ chain }) => chain === current.chain)
+      return [...chainChanges(old, current, after.servers), ...slotChanges(old, current)]
     }),
     ...before.chains
       .filter((old) => !after.chains.some(({ chain }) => chain === old.chain))
@@ -55,27 +55,29 @@ interface NamedProcess {
 }
 
 function pairByName<Process extends NamedProcess>(before: readonly Process[], after: readonly Process[]) {
-  return after.map((now) => [before.find(({ name }) => name === now.name), now] as const)
+  return after.map((current) => [before.find(({ name }) => name === current.name), current] as const)
 }
 
-function presenceChanges(old: NamedProcess | undefined, now: NamedProcess): Line[] {
-  if (old === undefined) return now.answers ? [good(`${now.name} answers`)] : []
-  if (old.answers === now.answers) return []
-  return [now.answers ? good(`${now.name} answers again`) : bad(`${now.name} no longer answers`)]
+function presenceChanges(old: NamedProcess | undefined, current: NamedProcess): Line[] {
+  if (old === undefined) return current.answers ? [good(`${current.name} answers`)] : []
+  if (old.answers === current.answers) return []
+  return [current.answers ? good(`${current.name} answers again`) : bad(`${current.name} no longer answers`)]
 }
 
-function serverChanges(old: LiveServerStatus | undefined, now: LiveServerStatus): Line[] {
-  const lines = presenceChanges(old, now)
-  if (old === undefined || !now.answers) return lines
-  if (now.incarnation > old.incarnation && old.incarnation > 0)
-    lines.push(plain(`${now.name} begins a new incarnation`))
+function serverChanges(old: LiveServerStatus | undefined, current: LiveServerStatus): Line[] {
+  const lines = presenceChanges(old, current)
+  if (old === undefined || !current.answers) return lines
+  if (current.incarnation > old.incarnation && old.incarnation > 0)
+    lines.push(plain(`${current.name} begins a new incarnation`))
   if (!old.answers) return lines
-  if (old.hearsCoordinators && !now.hearsCoordinators)
-    lines.push(bad(`${now.name} has lost the coordinators: its strong reads travel down the chain, or wait`))
-  if (!old.hearsCoordinators && now.hearsCoordinators)
-    lines.push(good(`${now.name} reaches the coordinators`))
-  if (old.storage === 'ok' && now.storage !== 'ok')
-    lines.push(bad(`the disk of ${now.name} failed: ${now.storage}`))
+  if (old.hearsCoordinators && !current.hearsCoordinators)
+    lines.push(
+      bad(`${current.name} has lost the coordinators: its strong reads travel down the chain, or wait`),
+    )
+  if (!old.hearsCoordinators && current.hearsCoordinators)
+    lines.push(good(`${current.name} reaches the coordinators`))
+  if (old.storage === 'ok' && current.storage !== 'ok')
+    lines.push(bad(`the disk of ${current.name} failed: ${current.storage}`))
   return lines
 }
 
@@ -91,10 +93,10 @@ function leaderChanges(
   after: readonly LiveCoordinatorStatus[],
 ): Line[] {
   const old = leaderOf(before)
-  const now = leaderOf(after)
-  if (old?.name === now?.name && old?.term === now?.term) return []
-  if (now === null) return [bad('no coordinator leads: membership cannot change until one is elected')]
-  return [good(`${now.name} leads the coordinators now, term ${now.term}`)]
+  const current = leaderOf(after)
+  if (old?.name === current?.name && old?.term === current?.term) return []
+  if (current === null) return [bad('no coordinator leads: membership cannot change until one is elected')]
+  return [good(`${current.name} leads the coordinators now, term ${current.term}`)]
 }
 
 /** Repeats what the manager says about each new demotion, with the numbers that decided it. */
@@ -124,24 +126,30 @@ function slotChanges(old: LiveChainConfig | undefined, { chain, slots, moving }:
 
 function chainChanges(
   old: LiveChainConfig | undefined,
-  now: LiveChainConfig,
+  current: LiveChainConfig,
   servers: readonly LiveServerStatus[],
 ): Line[] {
-  const summary = `${now.chain} is now ${formatLiveChainMembers(now)} at epoch ${now.epoch}`
+  const summary = `${current.chain} is now ${formatLiveChainMembers(current)} at epoch ${current.epoch}`
   if (old === undefined) return [plain(summary)]
-  if (now.epoch <= old.epoch) return []
-  const removed = old.members.filter(({ server }) => !now.members.some((member) => member.server === server))
-  const added = now.members.filter(({ server }) => !old.members.some((member) => member.server === server))
-  const newlyServing = now.members.filter(
+  if (current.epoch <= old.epoch) return []
+  const removed = old.members.filter(
+    ({ server }) => !current.members.some((member) => member.server === server),
+  )
+  const added = current.members.filter(
+    ({ server }) => !old.members.some((member) => member.server === server),
+  )
+  const newlyServing = current.members.filter(
     ({ server, serving }) =>
       serving && old.members.some((member) => member.server === server && !member.serving),
   )
-  // Every member is marked as leaving before it is dropped. Only one that still answers has left by itself.
+  // `leaving` is set before every removal. So a member counts as having left only if it still answers.
   const stillAnswers = (server: string) =>
     servers.some(({ name, answers, isLate }) => name === server && answers && !isLate)
   const causes = [
     ...removed.map(({ server }) => `${server} ${stillAnswers(server) ? 'has left' : 'was dropped'}`),
-    ...(now.joining !== null && now.joining !== old.joining ? [`${now.joining} begins to join`] : []),
+    ...(current.joining !== null && current.joining !== old.joining
+      ? [`${current.joining} begins to join`]
+      : []),
     ...added.map(
       ({ server, serving }) => `${server} ${serving ? 'has joined' : 'is a member, not serving yet'}`,
     ),
@@ -153,8 +161,8 @@ function chainChanges(
 
 export function formatLiveChainMembers({ members, joining }: LiveChainConfig): string {
   const names = members.map(({ server, serving }) => (serving ? server : `${server} (not serving yet)`))
-  const chain = names.length === 0 ? 'nobody' : names.join(', ')
-  return joining === null ? chain : `${chain} (${joining} is joining)`
+  const list = names.length === 0 ? 'nobody' : names.join(', ')
+  return joining === null ? list : `${list} (${joining} is joining)`
 }
 
 const plain = (text: string): Line => ({ kind: 'plain', text })

@@ -5,6 +5,7 @@ import { type KeyCall, sendJson } from '../../server/http/call.ts'
 import { QueryParameters } from '../../server/http/request.ts'
 
 const MEMBERS_MAX = 100
+/** Longer fields and values are cut to this length. */
 const BYTES_MAX = 500
 
 export async function sendFirstMembers(call: KeyCall): Promise<void> {
@@ -12,7 +13,7 @@ export async function sendFirstMembers(call: KeyCall): Promise<void> {
   const signal = call.signal()
   const parameters = new QueryParameters(query, ['key', 'type'])
   const key = parameters.bytes('key') ?? ''
-  const type = String(parameters.bytes('type')) as CollectionType
+  const type = String(parameters.bytes('type')) as CollectionType // `members` rejects an unknown type
   const members: object[] = []
   const store = await client()
   for await (const { fieldBytes, value } of store.members(key, type, { pageSize: MEMBERS_MAX, signal })) {

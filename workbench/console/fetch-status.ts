@@ -9,7 +9,7 @@ export type StatusFetchResult =
   | { readonly type: 'timed-out'; readonly error: string }
 
 const LOGIN_REQUIRED_MESSAGE = 'it requires a login: give --secret-file, or --user and --password-file'
-/** Maximum size of a response. No process of a cluster sends this much. */
+/** The maximum length of a response. No process of a cluster sends this much. */
 const RESPONSE_LENGTH_MAX = 4 * 1024 * 1024
 
 export interface StatusFetchOptions {

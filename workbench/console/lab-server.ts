@@ -8,6 +8,7 @@ import { crashOnBug } from '../../client/crash-on-bug.ts'
 import type { Client } from '../../client/index.ts'
 import { type Principal, UNRESTRICTED_PRINCIPAL } from '../../protocol/access.ts'
 import { StoreError } from '../../protocol/errors.ts'
+import { asError } from '../../runtime/as-error.ts'
 import { type HttpListener, openGuardedHttpServer, PLAIN_TEXT } from '../../runtime/http/guard.ts'
 import { type KeyCall, sendJson } from '../../server/http/call.ts'
 import { KeyApi } from '../../server/http/key-api.ts'
@@ -38,8 +39,8 @@ export interface LabServerOptions {
   /** Runs the checks of `catenary health`. It is called only while a viewer has the health page open. */
   readonly health?: (addresses: ClientListenerAddresses) => Promise<LiveHealthReport>
   /**
-   * Reads the clients and the mirrors of `catenary top`, and rejects if the command's user is not an admin. It
-   * needs `keys`, because the same secret protects both.
+   * Reads the clients and the mirrors of `catenary top`, and rejects if the command's user is not an admin.
+   * It needs `keys`, because the same secret protects both.
    */
   readonly activity?: (addresses: ClientListenerAddresses) => Promise<LiveActivity>
   /** Lets the page read and write keys, with the grants of the client that `connect` opens. */
@@ -68,6 +69,7 @@ const POLL_INTERVAL_MS = 500
 const IDLE_POLL_FACTOR = 2
 const CONTROL_REQUEST_CHARACTERS_MAX = 1024
 const STUDENT_REQUEST_CHARACTERS_MAX = 1024 * 1024
+/** A viewer is an open page that receives the event stream. */
 const VIEWERS_MAX = 32
 /** A viewer is disconnected when this many bytes are waiting to be sent to it. */
 const UNSENT_BYTES_MAX = 4 * 1024 * 1024
@@ -83,11 +85,11 @@ class LabServer implements RunningLabServer {
   readonly #options: LabServerOptions
   /** A request to kill or restart a process must carry this token. The page gets it in the event stream. */
   readonly #controlToken = randomBytes(16).toString('hex')
-  /** The secret for the keys and the clients, or null if none is needed. Only the fragment of `url` has it. */
+  /** The secret that protects the keys and the activity, or null if none is needed. Only `url` reveals it. */
   readonly #keysSecret: string | null
   readonly #poller: ClusterStatusPoller | null
   readonly #keyApi: KeyApi | null
-  #server: HttpListener | null = null
+  #listener: HttpListener | null = null
   readonly #viewers = new Set<ServerResponse>()
   readonly #closing = new AbortController()
   #polling: Promise<void> = Promise.resolve()
@@ -116,7 +118,7 @@ class LabServer implements RunningLabServer {
   }
 
   async open(): Promise<void> {
-    this.#server = await openGuardedHttpServer(
+    this.#listener = await openGuardedHttpServer(
       { host: HOST, port: this.#options.port, isProtected: () => false },
       (request, response, target) =>
         void (this.#keyApi?.serves(target.path)
@@ -129,7 +131,7 @@ class LabServer implements RunningLabServer {
   }
 
   get port(): number {
-    return this.#server?.port ?? 0
+    return this.#listener?.port ?? 0
   }
 
   get url(): string {
@@ -144,12 +146,12 @@ class LabServer implements RunningLabServer {
     this.#closing.abort()
     for (const viewer of this.#viewers) viewer.end()
     await this.#keyApi?.close()
-    await this.#server?.close()
+    await this.#listener?.close()
     await this.#polling
     await this.#poller?.close()
   }
 
-  /** The servers check the grants, because the client has logged in as the user of the command. */
+  /** Checks only the secret. The servers check the grants of the user who started the command. */
   async #logIn({ headers }: IncomingMessage): Promise<Principal> {
     if (
       this.#keysSecret === null ||
@@ -168,8 +170,8 @@ class LabServer implements RunningLabServer {
     while (!signal.aborted) {
       const { story } = await poller.poll()
       for (const viewer of this.#viewers) this.#sendEvent(viewer, story)
-      const pause = this.#viewers.size === 0 ? everyMs * IDLE_POLL_FACTOR : everyMs
-      await sleep(pause, undefined, { signal }).catch(() => {})
+      const pauseMs = this.#viewers.size === 0 ? everyMs * IDLE_POLL_FACTOR : everyMs
+      await sleep(pauseMs, undefined, { signal }).catch(() => {})
     }
   }
 
@@ -321,7 +323,7 @@ async function sendResult(response: ServerResponse, result: Promise<unknown>): P
     const body = JSON.stringify(await result)
     response.writeHead(200, { 'content-type': 'application/json', 'cache-control': 'no-store' }).end(body)
   } catch (error) {
-    response.writeHead(502, PLAIN_TEXT).end(`${(error as Error).message}\n`)
+    response.writeHead(502, PLAIN_TEXT).end(`${asError(error).message}\n`)
   }
 }
 

@@ -5,8 +5,7 @@ import { type CoordinatorStatus, coordinatorStatusSchema } from '../../coordinat
 import { formatAddress, parseHostPort } from '../../protocol/address.ts'
 import type { ChainConfig } from '../../protocol/chain-config.ts'
 import { parseJsonWithSchema } from '../../protocol/json.ts'
-import type { DataServerStatus, ReplicaStatus } from '../../protocol/status.ts'
-import { dataServerStatusSchema } from '../../protocol/status.ts'
+import { type DataServerStatus, dataServerStatusSchema, type ReplicaStatus } from '../../protocol/status.ts'
 import { extractRequestHistograms, type RequestLatencyHistograms } from './request-histograms.ts'
 import type {
   LiveChainConfig,

@@ -82,9 +82,10 @@ function percentileMs({ count, atMost }: Buckets, share: number): number | null 
   let below = 0
   let fromMs = 0
   for (const [i, boundMs] of LATENCY_BUCKET_BOUNDS_MS.entries()) {
-    const within = atMost[i] ?? 0
-    if (within >= rank) return fromMs + (boundMs - fromMs) * ((rank - below) / Math.max(1, within - below))
-    below = within
+    const upToBound = atMost[i] ?? 0
+    const inBucket = upToBound - below
+    if (upToBound >= rank) return fromMs + (boundMs - fromMs) * ((rank - below) / Math.max(1, inBucket))
+    below = upToBound
     fromMs = boundMs
   }
   return fromMs

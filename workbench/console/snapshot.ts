@@ -81,6 +81,7 @@ export interface LiveServerStatus
 }
 
 export interface LiveCoordinatorStatus extends LiveProcess, Omit<CoordinatorStatus, 'role'> {
+  /** The role is `silent` while the coordinator does not answer. */
   readonly role: CoordinatorStatus['role'] | 'silent'
 }
 
@@ -110,7 +111,7 @@ export interface LiveStreamEvent {
   readonly controls: LiveProcessControls | null
 }
 
-/** Lets viewers stop and start processes, if the page's web server started the cluster itself. */
+/** Lets viewers kill and restart processes, if the page's web server started the cluster itself. */
 export interface LiveProcessControls {
   readonly token: string
   readonly processes: readonly { readonly name: string; readonly runs: boolean }[]
@@ -134,6 +135,6 @@ export interface LiveHealthReport extends LiveTable {
 export interface LiveActivity {
   /** One sentence for each process that did not answer. */
   readonly unanswered: readonly string[]
-  /** A table is cut if there may be more rows than it has. */
+  /** `isCut` is set if a table has reached its limit of rows, so that some may be missing. */
   readonly tables: readonly (LiveTable & { readonly title: string; readonly isCut: boolean })[]
 }

@@ -40,7 +40,7 @@ export interface ClusterStatusPollerOptions {
   readonly authorization?: string | null
   /** The TLS options for all connections. Default: null, which means no TLS. */
   readonly tls?: TlsOptions | null
-  /** The credentials for the native ports of data servers. */
+  /** The credentials for the client ports of data servers. */
   readonly credentials?: Pick<ConnectOptions, 'user' | 'password'>
 }
 
@@ -57,9 +57,9 @@ export interface ClusterPollResult {
 }
 
 const STATUS_TIMEOUT_MS = 900
-const CONNECT_MS = 2_000
+const CONNECT_TIMEOUT_MS = 2_000
 const RECONNECT_PAUSE_MS = 1_000
-const STORY_MAX = 500
+const STORY_LINES_MAX = 500
 /** A process counts as silent after this many missed answers in a row. */
 const MISSES_MAX = 3
 
@@ -124,7 +124,7 @@ export class ClusterStatusPoller {
     return connect({
       servers,
       transport,
-      connectTimeoutMs: CONNECT_MS,
+      connectTimeoutMs: CONNECT_TIMEOUT_MS,
       timeoutMs: STATUS_TIMEOUT_MS,
       ...(cluster !== undefined && { cluster }),
       ...credentials,
@@ -180,7 +180,7 @@ export class ClusterStatusPoller {
     this.#last = snapshot
     this.#reconnectForNewMembers(snapshot)
     this.story.push(...story)
-    this.story.splice(0, this.story.length - STORY_MAX)
+    this.story.splice(0, this.story.length - STORY_LINES_MAX)
     return { snapshot, story }
   }
 
@@ -192,11 +192,11 @@ export class ClusterStatusPoller {
   }
 
   async #pollViaHttp(address: string): Promise<PolledProcess> {
-    const status = await this.#fetchStatus(address)
-    if (status.type === 'answered')
-      return this.#recordAnswer(address, parseProcessStatus(status.text, address), { error: null })
-    const hasTimedOut = status.type === 'timed-out'
-    return this.#recordAnswer(address, null, { error: status.error, hasTimedOut })
+    const result = await this.#fetchStatus(address)
+    if (result.type === 'answered')
+      return this.#recordAnswer(address, parseProcessStatus(result.text, address), { error: null })
+    const hasTimedOut = result.type === 'timed-out'
+    return this.#recordAnswer(address, null, { error: result.error, hasTimedOut })
   }
 
   /** Stores the status of a process, or counts a missed answer. */
@@ -212,8 +212,7 @@ export class ClusterStatusPoller {
     let misses = parsed === null ? MISSES_MAX : 0
     if (answer.hasTimedOut === true) misses = (this.#missCounts.get(address) ?? 0) + 1
     this.#missCounts.set(address, misses)
-    // Up to `MISSES_MAX - 1` timeouts in a row do not count as a failure, because the process may only be
-    // busy.
+    // The first timeouts in a row do not count as a failure, because the process may only be busy.
     const isLate = misses > 0 && misses < MISSES_MAX && lastStatus !== null
     return {
       address,
@@ -236,17 +235,17 @@ export class ClusterStatusPoller {
     const knownNames = [...this.#lastStatusByAddress.keys()].filter(
       (address) => !this.#httpAddresses.includes(address),
     )
-    const all = await this.#client.status({ timeoutMs: STATUS_TIMEOUT_MS }).catch(() => [])
-    const answered = all.map(({ server, status, error }): PolledProcess => {
+    const results = await this.#client.status({ timeoutMs: STATUS_TIMEOUT_MS }).catch(() => [])
+    const polled = results.map(({ server, status, error }): PolledProcess => {
       const hasTimedOut = error instanceof StoreError && error.code === 'TIMEOUT'
       return this.#recordAnswer(server, status && toParsedServerStatus(status, server), {
         error: error?.message ?? null,
         hasTimedOut,
       })
     })
-    const absent = knownNames.filter((name) => !all.some(({ server }) => server === name))
+    const absent = knownNames.filter((name) => !results.some(({ server }) => server === name))
     return [
-      ...answered,
+      ...polled,
       ...absent.map((name) => this.#recordAnswer(name, null, { error: 'its address is unknown' })),
     ]
   }
@@ -266,9 +265,9 @@ export class ClusterStatusPoller {
     this.#previousPoll = { atMs: performance.now(), histograms }
     const seconds = (this.#previousPoll.atMs - before.atMs) / 1000
     const increases = new Map<string, RequestLatencyHistograms>()
-    for (const [address, now] of histograms) {
+    for (const [address, current] of histograms) {
       const old = before.histograms.get(address)
-      const increase = old === undefined ? null : subtractRequestHistograms(old, now)
+      const increase = old === undefined ? null : subtractRequestHistograms(old, current)
       if (increase !== null) increases.set(address, increase)
     }
     return {

@@ -11,7 +11,7 @@ import { PrimaryBackupHost } from './primary-backup/host.ts'
 import type { LeaseHolders } from './quorum/limits.ts'
 import { QuorumHost } from './quorum/quorum-host.ts'
 
-/** Returns random numbers for one purpose. The simulator derives them from its seed and the label. */
+/** Returns an `Rng` for one purpose. The simulator derives it from its seed and the label. */
 type RngFor = (label: string) => Rng
 
 const quorumHost = (leases: LeaseHolders) => (options: ReplicaHostOptions, rngFor: RngFor) =>

@@ -27,7 +27,7 @@ export class AbdObserver extends GenericGroupObserver {
     if (abd === null || config === null) return
     const describeOperation = () =>
       `${isWrite ? 'a write' : 'a read'} of "${key}" with ${JSON.stringify(register.tag)}`
-    // The registers of a member that is down cannot be seen, so it counts as a holder.
+    // A member that is down is left out, because its registers cannot be seen. It counts as a holder below.
     const syncedRegisters = config.members.flatMap(
       ({ server }) => this.#hostAt(server, chain)?.registers.synced(key) ?? [],
     )

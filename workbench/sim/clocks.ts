@@ -6,12 +6,12 @@ import type { SimCluster } from './cluster.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** The time to replace such a head. It allows for a rotation that failed during the faults, and its backoff. */
+/** Time limit for replacing a head with a wrong clock. It includes the backoff after a failed rotation. */
 const HEAD_MOVES_WITHIN_S = 60
 
 /**
- * Waits until no chain of three or more members has a head whose clock is far from those of all other servers,
- * which agree. Fails the run if that takes too long. Call it when no chain lacks members.
+ * Waits until no chain of three or more members has a head with a wrong clock. A clock is wrong if all other
+ * servers agree on a very different time. Fails the run after a timeout. Call it when no chain lacks members.
  */
 export async function checkHeadsHaveRightClocks(cluster: SimCluster): Promise<void> {
   const { servers } = cluster

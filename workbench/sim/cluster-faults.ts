@@ -57,7 +57,7 @@ export function createClusterFaults(cluster: SimCluster) {
     wipe: (name: string) => {
       server(name)?.wipe()
       coordinator(name)?.wipe()
-      cluster.observer.wiped(name)
+      cluster.observer.onWiped(name)
     },
     /** Whether the ensemble has admitted all coordinators, and each of them has learnt of the ensemble. */
     areCoordinatorsAdmitted: (): boolean =>
@@ -84,7 +84,7 @@ export function createClusterFaults(cluster: SimCluster) {
       new SetBackNodeScenario(cluster, injector, fault, (except) =>
         backUpCoordinators(cluster, except),
       ).begin(),
-    /** Lets data servers that dial our coordinators' addresses reach the coordinator of another cluster. */
+    /** Gives our coordinators' addresses to another cluster, which then answers the data servers. */
     giveAddressesAway: (): void => {
       foreignCluster ??= new ForeignSimCluster(cluster)
       foreignCluster.takeAddresses()
@@ -131,7 +131,7 @@ function createOperatorCommands(cluster: SimCluster) {
      * Orders that a range of hash slots moves to the chain `to`. The range includes keys that clients are
      * using.
      *
-     * @param from - picks the key in the middle of the range among those in use, from 0 to 1.
+     * @param from - a number from 0 to 1 that picks one of the keys in use. The range is centred on its slot.
      * @param share - the share of all slots that the range has.
      * @returns a function that cancels the order.
      */
@@ -152,40 +152,40 @@ function createOperatorCommands(cluster: SimCluster) {
 }
 
 /**
- * Backs up the disks of all coordinators, but that of `except`.
+ * Backs up the disks of all coordinators other than `except`.
  *
- * @returns a function that restores the backup and repairs the tree. Call it while all coordinators are down.
+ * @returns a function that restores the backup and recovers the tree. It needs all coordinators to be down.
  */
 function backUpCoordinators(cluster: SimCluster, except?: string): () => void {
   const coordinators = cluster.coordinators.filter(({ name }) => name !== except)
-  const copies = coordinators.map((one) => one.copy())
+  const restoreFunctions = coordinators.map((one) => one.copy())
   const backupLogIndex = cluster.observer.raft.committed.length
   return () => {
     cluster.messageFaults.dropLate()
     for (const one of coordinators) one.wipe()
-    for (const restore of copies) restore()
-    // The coordinator that keeps its disk may have taken a snapshot since the copies were made.
+    for (const restore of restoreFunctions) restore()
+    // The coordinator that keeps its disk may have taken a snapshot since the backup.
     const knownLogIndex = Math.max(
       backupLogIndex,
       cluster.coordinators.find(({ name }) => name === except)?.snapshotIndex ?? 0,
     )
-    repairTree(cluster, knownLogIndex)
+    recoverTree(cluster, knownLogIndex)
   }
 }
 
 /**
- * Empties the disks of all coordinators, which then form a cluster with a new id, and repairs the tree. Call it
- * while all coordinators are down.
+ * Empties the disks of all coordinators, which then form a cluster with a new id, and recovers the tree. Call
+ * it while all coordinators are down.
  */
 function wipeCoordinators(cluster: SimCluster): void {
   cluster.messageFaults.dropLate()
   for (const one of cluster.coordinators) one.wipe()
   cluster.clusterId = 'founded-anew'
-  repairTree(cluster, 0)
+  recoverTree(cluster, 0)
 }
 
 /** Recovers the tree from the data servers, after the coordinators have lost all entries after this index. */
-function repairTree(cluster: SimCluster, knownLogIndex: number): void {
+function recoverTree(cluster: SimCluster, knownLogIndex: number): void {
   cluster.observer.coordinatorsSetBack(knownLogIndex, (chain) => newestConfigOnServers(cluster, chain))
   cluster.operator.recover(cluster.servers)
 }
@@ -203,7 +203,9 @@ function newestConfigOnServers({ servers }: SimCluster, chain: string): ChainCon
 
 /**
  * Forces a dead chain to restart from the running server that has the newest data. As with the real manager,
- * this is refused while a member of the chain is alive.
+ * this is refused while a serving member of the chain is alive.
+ *
+ * @returns whether the chain was reset.
  */
 function override(cluster: SimCluster, chain: string): boolean {
   const config = cluster.observer.tree.config(chain)
@@ -219,7 +221,7 @@ function override(cluster: SimCluster, chain: string): boolean {
     .sort((a, b) => b.last - a.last)
   const best = candidates[0]?.server
   if (best === undefined) return false
-  cluster.observer.overridden(chain)
+  cluster.observer.onResetOrdered(chain)
   cluster.operator.reset(config, best.name)
   return true
 }

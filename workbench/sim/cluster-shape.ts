@@ -16,15 +16,15 @@ export interface SimClusterShape {
   readonly serversMax: number
   readonly chains: number
   readonly replicationFactor: number
-  /** Absent: no server has a site, and all processes are near each other. */
+  /** Default: no server has a site, and all processes are near each other. */
   readonly sites?: SiteLayout
   readonly clients: number
   readonly durability: Durability
   readonly replication: ReplicationProtocolName
   readonly sessionTimeoutMs: number
-  /** If set, servers keep a lease of this length also without readers. Absent: as in production. */
+  /** If set, servers keep a lease of this length even without readers. Default: as in production. */
   readonly steadyLeaseMs?: number
-  /** If false, a server that is cut off goes on taking requests. Absent: as in production. */
+  /** If false, a server that is cut off goes on taking requests. Default: as in production. */
   readonly noticesCutOff?: boolean
   /** Range of a client's pause between an answer and its next request. */
   readonly thinkMs: readonly [number, number]
@@ -47,7 +47,7 @@ export interface SimClusterShape {
   readonly mirroringClients: number
   /** The prefix that these clients mirror. Default: the keys of the workload. */
   readonly mirroredPrefix?: Key
-  /** How long an unread mirror keeps its delegations. Default: it differs from client to client. */
+  /** How long an unread mirror keeps its delegations. Default: short for every other client. */
   readonly mirrorUnreadMs?: number
   /**
    * Whether caching clients have the cluster's secret, so that servers trust them. If an untrusted client
@@ -79,16 +79,16 @@ export interface SimClusterShape {
    * limit, a lagging replica needs a snapshot less often.
    */
   readonly retainedBytesMax: number
-  /** The size of the largest value. Default: a small one, which simulated clients reach. */
+  /** The limit on the size of a value. Default: a limit so low that simulated clients reach it. */
   readonly valueBytesMax?: number
   /**
-   * The size of a segment of each log. A chain may hold a server's log back by as much. Default: as in
-   * production.
+   * The size of a segment of each log. One chain may delay the truncation of a server's log by this many
+   * bytes. Default: as in production.
    */
   readonly segmentBytes?: number
   /** A server keeps old segments of its log up to this size. Default: 64 KiB. */
   readonly retainedLogBytesMax?: number
-  /** The rate of reads at which a chain counts as busy, so that its head collects writes. */
+  /** The rate of reads at which a chain counts as busy, so that its head batches writes. */
   readonly busyReadsPerSecond: number
   /** Entries of this size count as large, so that heads hold them back. Default: as in production. */
   readonly largeWriteBytes?: number
@@ -103,12 +103,13 @@ export interface SimClusterShape {
   readonly rests: boolean
   /** Whether clean reads take the fast paths of servers and clients, as real ones do. */
   readonly hasFastPath: boolean
-  /** When the clients listen for early answers. Real ones do so `if-sooner`. */
+  /** When the clients listen for early answers. Real clients use `if-sooner`. */
   readonly listens: NonNullable<EarlyAnswerOptions['listens']>
   /** Whether scrubs run all the time. If not, the first one begins after minutes, as in production. */
   readonly scrubsOften: boolean
-  /** Number of clients of the tree that `addZnodeClients` creates, and the range of their pauses. */
+  /** Number of clients that use the coordinators' znodes (see `addZnodeClients`). */
   readonly znodeClients: number
+  /** Range of such a client's pause between an answer and its next request. */
   readonly znodeThinkMs: readonly [number, number]
 }
 

@@ -62,10 +62,12 @@ import { DEFAULT_SIM_CLUSTER_ID, SimDataServer } from './server/sim-data-server.
 import { createSiteDelayFunction, isChainOrderedBySite, siteOfProcess } from './sites.ts'
 import type { ZnodeWorkload } from './znode-client/znode-workload.ts'
 
-/** The times after which a mirror counts as unread. The short one often ends between two reads. */
+/** The times after which a mirror counts as unread. The short one often passes between two reads. */
 const MIRROR_UNREAD_MS = { short: 80, long: DEFAULT_CLIENT_LIMITS.mirrorUnreadMs } as const
 
 const TICK_MS = 50
+const DIAL_TIMEOUT_US = 1_000_000
+const RETAINED_LOG_BYTES_MAX = 64 * 1024
 const ZOOKEEPER_TICK_MS = 500
 const MANAGER_ROUND_MS = 250
 /**
@@ -75,9 +77,9 @@ const MANAGER_ROUND_MS = 250
 const LINGER_MS = 300
 /** The longest probation. It is short, so that a run does not wait long for its chains to be whole again. */
 const PROBATION_MAX_MS = 16_000
-/** How long a member waits before it goes on alone. It is short, so that many outages outlast it. */
+/** How long a member waits before it serves its chain alone. It is short, so that many outages outlast it. */
 const ALONE_AFTER_MS = 8_000
-/** The manager's times for a stalled slot move. They are short, so that many faults outlast them. */
+/** The manager's timeouts for a stalled slot move. They are short, so that many faults outlast them. */
 export const slotMoveTimeouts = (pace: number) => ({
   moveStalledMs: 3_000 * pace,
   copyDeadlineMs: 6_000 * pace,
@@ -140,7 +142,7 @@ export interface SimClusterOptions {
    */
   readonly measured?: {
     readonly demoteSlow: boolean
-    /** Is called when a replica applies an entry to its store. */
+    /** Called when a replica applies an entry to its store. */
     onCommitted(server: SimDataServer, chain: ChainId, entry: Entry): void
   }
 }
@@ -168,9 +170,7 @@ const GROUP_OBSERVERS: {
   'primary-backup-local': PrimaryBackupObserver,
 }
 
-/**
- * How long `waitWithSmallCopies` keeps pages small. Small pages prolong a copy, so that faults can hit it.
- */
+/** How long `waitWithSmallCopies` keeps pages small. They prolong a copy, so that faults can hit it. */
 export const SMALL_COPIES_S = 30
 
 /**
@@ -214,13 +214,13 @@ export class SimCluster extends SimWorld {
   readonly #limits: ChainLimits
   /** Whether snapshots and slot moves still copy only a few rows at a time (see `waitWithSmallCopies`). */
   #hasSmallCopies = true
-  /** The committed history, against which weak reads are checked. */
-  readonly #committed = new CommittedWritesByKey((chain, seq) =>
+  /** The committed writes, against which weak reads are checked. */
+  readonly #committedWrites = new CommittedWritesByKey((chain, seq) =>
     (this.groupObserver ?? this.observer.chains).committed(chain).at(seq),
   )
   /**
-   * How long an entry stays dirty, in ms: from its arrival at the first server until the last server learns
-   * of its commit.
+   * The range of times after a write is sent in which its entry is likely to be dirty. It ends when the entry
+   * has gone down the chain and has been synced, and its ack has come back.
    */
   readonly #dirtyMs: readonly [number, number]
 
@@ -235,7 +235,7 @@ export class SimCluster extends SimWorld {
         latencyUs,
         slowShare: slowMessageShare,
         breakAfterUs,
-        dialTimeoutUs: 1_000_000,
+        dialTimeoutUs: DIAL_TIMEOUT_US,
         ...(shape.sites && { distanceUs: createSiteDelayFunction(shape.sites) }),
       },
     })
@@ -269,7 +269,7 @@ export class SimCluster extends SimWorld {
     return [...all].filter((chain) => !tree.config(chain)?.removed)
   }
 
-  /** The first coordinators. Servers and clients know only their addresses. */
+  /** The names of the initial coordinators. Servers and clients do not know those that are added later. */
   get coordinatorNames(): string[] {
     return Array.from({ length: this.shape.coordinators }, (_, i) => `coordinator-${i + 1}`)
   }
@@ -307,7 +307,7 @@ export class SimCluster extends SimWorld {
     return Observer === null ? null : new Observer(this.servers, this.chains, this.#options)
   }
 
-  /** Adds a coordinator with a new id that waits to be added to the ensemble, but does not start it. */
+  /** Adds a coordinator with a new id, but does not start it. Once started, it waits to join the ensemble. */
   addCoordinator(): SimCoordinator {
     const coordinator = this.#makeCoordinator(`coordinator-${this.coordinators.length + 1}`, { joins: true })
     this.coordinators.push(coordinator)
@@ -329,9 +329,9 @@ export class SimCluster extends SimWorld {
   }
 
   /**
-   * Waits `SMALL_COPIES_S` for a condition. After that time, the pages of snapshots and slot moves get
-   * their real size, and so do the batches of the stores. Small ones hold a few rows, so a copy over a slow
-   * network or to a slow disk can take longer than any time limit.
+   * Waits up to `SMALL_COPIES_S` for a condition. If it does not hold by then, the pages of snapshots and
+   * slot moves get their real size, and so do the batches of the stores. Small pages hold only a few rows, so
+   * a copy over a slow network or to a slow disk can take longer than any time limit.
    */
   async waitWithSmallCopies(holds: () => boolean): Promise<void> {
     if (await this.until(holds, SMALL_COPIES_S)) return
@@ -368,7 +368,7 @@ export class SimCluster extends SimWorld {
         tickMs: TICK_MS * pace,
         rests: this.shape.rests,
         hasFastPath: this.shape.hasFastPath,
-        retainedLogBytesMax: this.shape.retainedLogBytesMax ?? 64 * 1024,
+        retainedLogBytesMax: this.shape.retainedLogBytesMax ?? RETAINED_LOG_BYTES_MAX,
         limits: this.#limits,
       },
       hooks: {
@@ -432,7 +432,7 @@ export class SimCluster extends SimWorld {
         mirrorUnreadMs: this.shape.mirrorUnreadMs ?? MIRROR_UNREAD_MS[index % 2 === 0 ? 'short' : 'long'],
         ...(this.#clientPipelines(index) && { sessionWindowMax: 2 * SESSION_RESULTS_MAX }),
       },
-      mayLoseMessages: index % 3 === 2,
+      mayLoseMessages: index % 3 === 2, // every third client expects losses, as over NATS
       caches: this.#clientHasCache(index),
       mirrors: this.#mirroredPrefix(index),
       lostRecalls,
@@ -455,7 +455,7 @@ export class SimCluster extends SimWorld {
       echoes: { share: echoShare, afterMs: this.#dirtyMs },
       edgeShare,
       protocol: REPLICATION_PROTOCOLS[replication],
-      committed: hasOneLog ? this.#committed : null,
+      committed: hasOneLog ? this.#committedWrites : null,
       programs: this.#options.extend === undefined,
       caches: this.#clientHasCache(index) || this.#mirroredPrefix(index) !== undefined,
     })
@@ -531,8 +531,8 @@ export class SimCluster extends SimWorld {
   // Observing the cluster.
 
   /**
-   * A chain's configuration as committed by the coordinators. For the quorum protocol, the configuration that
-   * the members report, leader first.
+   * A chain's configuration as committed by the coordinators. With the quorum protocol, it is the
+   * configuration that the members report, with the leader first.
    */
   config(chain: string): ChainConfig | null {
     return this.groupObserver?.config(asChainId(chain)) ?? this.observer.tree.config(chain)
@@ -577,11 +577,11 @@ export class SimCluster extends SimWorld {
    */
   #runCheck(process: SimProcess, check: () => void): void {
     if (this.#options.onFailure === undefined) check()
-    else this.#recordViolationOf(process, check)
+    else this.#runAndRecordFailure(process, check)
   }
 
   /** Runs a check, and records what it throws as the run's failure. After a failure, no check runs. */
-  #recordViolationOf(process: SimProcess, check: () => void): void {
+  #runAndRecordFailure(process: SimProcess, check: () => void): void {
     if (this.failure !== null) return
     try {
       check()
@@ -599,9 +599,9 @@ export class SimCluster extends SimWorld {
   }
 
   protected override onRan(process: SimProcess): void {
-    // The configurations of the chains are known only from watching the coordinators.
+    // A measured run observes only the coordinators, because `config` needs the observer's copy of the tree.
     if (this.#options.measured !== undefined && !this.managers.has(process.name)) return
-    this.#recordViolationOf(process, () => {
+    this.#runAndRecordFailure(process, () => {
       this.observer.checkAfterEvent(process.name)
       this.groupObserver?.checkAfterEvent(process.name)
       for (const server of this.servers)
@@ -638,7 +638,7 @@ export class SimCluster extends SimWorld {
     return this.failure !== null || this.atlas.suspension !== null
   }
 
-  /** @throws {GuaranteeSuspended} a member that has lost files goes on alone, so nothing more can be checked. */
+  /** @throws {GuaranteeSuspended} a damaged member is the only one left, so nothing more can be checked. */
   override async runForSeconds(count: number): Promise<void> {
     await super.runForSeconds(count)
     if (this.failure === null && this.atlas.suspension !== null)
@@ -666,7 +666,7 @@ function chainLimitsFor(shape: SimClusterShape): ChainLimits {
     valueBytesMax: shape.valueBytesMax ?? SIM_VALUE_BYTES_MAX,
     largeWriteBytes: shape.largeWriteBytes ?? CHAIN_LIMITS.largeWriteBytes,
     retainedBytesMax,
-    // A snapshot of a few pages would end before any fault could meet it.
+    // Pages are small, because a snapshot of only a few pages would end before any fault could hit it.
     snapshotPageBytes: Math.min(CHAIN_LIMITS.snapshotPageBytes, retainedBytesMax / 20),
     ...(retainedBytesMax < CHAIN_LIMITS.snapshotPageBytes && { snapshotPagesInFlight: 1 }),
     busyReadsPerSecond: shape.busyReadsPerSecond,

@@ -8,26 +8,27 @@ import type { SimCluster } from './cluster.ts'
 import { type FaultPlan, guaranteesUnderFaultPlan } from './faults/plan.ts'
 import { advanceTimeUntilOrFail } from './finish.ts'
 
-/** Share of the runs in which keys expire. The other runs leave this out, so that chains can become idle. */
+/** Share of the runs in which keys expire. In the other runs, chains can become idle. */
 const SHARE_OF_RUNS = 0.5
 const EXPIRY_CLIENT_TICK_MS = 50
 const DELETED_WITHIN_S = 30
 
 /** Starts the client with expiring keys. No fault targets it. Returns null in a run without expiry. */
 export function startExpiryWorkload(cluster: SimCluster, plan: FaultPlan): ExpiryWorkload | null {
-  if (!supportsFeature(REPLICATION_PROTOCOLS[cluster.shape.replication], 'expiry')) return null
+  const protocol = REPLICATION_PROTOCOLS[cluster.shape.replication]
+  if (!supportsFeature(protocol, 'expiry')) return null
   const { leasesHold, writesStay } = guaranteesUnderFaultPlan(plan)
   const rng = cluster.clients[0]?.process.rng.fork('expiring keys')
   if (rng === undefined || !leasesHold || !writesStay || !rng.chance(SHARE_OF_RUNS)) return null
   const { cachingClients, mirroringClients, codec, replication, lostRecalls, hasFastPath } = cluster.shape
-  const mirrors = mirroringClients > 0 && supportsFeature(REPLICATION_PROTOCOLS[replication], 'delegations')
+  const hasMirror = mirroringClients > 0 && supportsFeature(protocol, 'delegations')
   const client = new SimClient({
     network: cluster.network,
     process: cluster.addProcess('expiry-client'),
     servers: cluster.servers.map(({ name }) => name),
     exactlyOnce: true,
     caches: cachingClients > 0,
-    mirrors: mirrors ? asKey('expiring ') : undefined,
+    mirrors: hasMirror ? asKey('expiring ') : undefined,
     lostRecalls,
     hasFastPath,
     codec,

@@ -55,8 +55,8 @@ export const fractionSchema = v.message(
   v.pipe(v.number(), v.minValue(0), v.maxValue(1)),
   'a number from 0 to 1',
 )
-const RANGE = 'two numbers, the smaller one first'
+const RANGE_DESCRIPTION = 'two numbers, the smaller one first'
 export const numberRangeSchema = v.pipe(
-  v.strictTuple([nonNegativeSchema, nonNegativeSchema], RANGE),
-  v.check(([from, to]) => from <= to, RANGE),
+  v.strictTuple([nonNegativeSchema, nonNegativeSchema], RANGE_DESCRIPTION),
+  v.check(([from, to]) => from <= to, RANGE_DESCRIPTION),
 )

@@ -2,8 +2,7 @@ import { checkLinearizability } from './checker/check.ts'
 import { keyValueModel } from './checker/models/key-value.ts'
 import type { HistoryOperation } from './checker/operations.ts'
 import { combineVerdicts, type LinearizabilityVerdict } from './checker/verdict.ts'
-import type { HistoryRecorder } from './client/history-recorder.ts'
-import { eventsToOperations } from './client/history-recorder.ts'
+import { eventsToOperations, type HistoryRecorder } from './client/history-recorder.ts'
 import type { SimCluster } from './cluster.ts'
 import { checkNoLeakedCollectionParts } from './rules/collection-parts.ts'
 import { sessionsOwningEphemerals } from './znode-client/ephemerals.ts'
@@ -11,10 +10,10 @@ import { sessionsOwningEphemerals } from './znode-client/ephemerals.ts'
 const ANSWERED_WITHIN_S = 30
 const READ_WITHIN_S = 60
 /**
- * Greatest number of configurations that the linearizability checker may visit for one group of keys. Nearly
- * all groups need fewer than a thousand.
+ * Greatest number of search states (the checker calls them configurations) that the linearizability checker
+ * may visit for one group of keys. Nearly all groups need fewer than a thousand.
  */
-const CONFIGURATIONS_MAX = 300_000
+const CHECKER_LIMITS = { configurationsMax: 300_000 }
 
 /** Advances virtual time until a condition holds. If that takes too long, the run fails with `stuck`. */
 export async function advanceTimeUntilOrFail(
@@ -33,10 +32,10 @@ export async function advanceTimeUntilOrFail(
  * invariants are checked once more.
  */
 export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise<void> {
-  const all = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
-  for (const workload of all) workload.finish()
+  const clients = [...cluster.workloads, ...cluster.pipelines.values(), ...cluster.znodeClients]
+  for (const client of clients) client.finish()
   await advanceTimeUntilOrFail(cluster, 'every client has its answer', ANSWERED_WITHIN_S, () =>
-    all.every(({ open }) => open === 0),
+    clients.every(({ open }) => open === 0),
   )
   await finishZnodes(cluster)
 
@@ -55,7 +54,8 @@ export async function stopClientsAndRunFinalChecks(cluster: SimCluster): Promise
     () => finishedReaders === workloads.length,
   )
 
-  // A late order may have begun a slot move meanwhile, which copies parts before their root.
+  // A late order may have begun a slot move meanwhile. A move copies the parts of a collection before its
+  // root, and these parts would look like a leak.
   await cluster.until(() => cluster.areSlotMovesDone, READ_WITHIN_S)
   if (cluster.failure !== null) return
   try {
@@ -122,22 +122,22 @@ export function checkZnodeClientHistory(
   history: HistoryRecorder,
 ): LinearizabilityVerdict | null {
   if (cluster.failure !== null) return null
-  const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const operations = eventsToOperations(history.events)
   return failIfNotLinearizable(
     cluster,
     'znodes',
-    checkLinearizability(operations, { model: 'znodes', limits }),
+    checkLinearizability(operations, { model: 'znodes', limits: CHECKER_LIMITS }),
   )
 }
 
 /** Checks each key group with its own search limit, so that a hard group does not starve the others. */
 function checkGroups(operations: readonly HistoryOperation[]): LinearizabilityVerdict {
-  const limits = { configurationsMax: CONFIGURATIONS_MAX }
   const groups = keyValueModel.partition(operations)
   return combineVerdicts(
     'transactions',
-    groups.map((group) => checkLinearizability(group.operations, { model: 'transactions', limits })),
+    groups.map((group) =>
+      checkLinearizability(group.operations, { model: 'transactions', limits: CHECKER_LIMITS }),
+    ),
   )
 }
 

@@ -18,20 +18,23 @@ const CLUSTER_ID = 'another'
  */
 export class ForeignSimCluster {
   readonly #ours: SimCluster
-  readonly #process: SimProcess
+  readonly #coordinatorProcess: SimProcess
   readonly #coordinator: SimCoordinator
   readonly #server: SimDataServer
 
   constructor(ours: SimCluster) {
     const { network, diskModel } = ours
     this.#ours = ours
-    this.#process = ours.addProcess(COORDINATOR)
-    const processAndNetwork = { network, process: this.#process }
-    this.#coordinator = new SimCoordinator({ ...processAndNetwork, members: [COORDINATOR], diskModel })
-    const process = ours.addProcess(SERVER)
+    this.#coordinatorProcess = ours.addProcess(COORDINATOR)
+    this.#coordinator = new SimCoordinator({
+      network,
+      process: this.#coordinatorProcess,
+      members: [COORDINATOR],
+      diskModel,
+    })
     this.#server = new SimDataServer({
       network,
-      process,
+      process: ours.addProcess(SERVER),
       diskModel,
       coordinators: [COORDINATOR],
       clusterId: CLUSTER_ID,
@@ -60,8 +63,8 @@ export class ForeignSimCluster {
     const { network, servers, coordinatorNames } = this.#ours
     network.resolveAddress = (from, to) =>
       coordinatorNames.includes(to) && servers.some(({ name }) => name === from) ? COORDINATOR : to
-    if (this.#process.alive) return
-    this.#process.start(() => {
+    if (this.#coordinatorProcess.alive) return
+    this.#coordinatorProcess.start(() => {
       if (this.#coordinator.boot()) this.#startManager()
     })
     this.#server.boot()
@@ -69,7 +72,7 @@ export class ForeignSimCluster {
 
   #startManager(): void {
     void new SimManager(
-      { network: this.#ours.network, process: this.#process },
+      { network: this.#ours.network, process: this.#coordinatorProcess },
       {
         coordinators: [COORDINATOR],
         name: COORDINATOR,
@@ -83,6 +86,6 @@ export class ForeignSimCluster {
   giveAddressesBack(): void {
     this.#ours.network.resolveAddress = (_, to) => to
     this.#server.process.crash()
-    this.#process.crash()
+    this.#coordinatorProcess.crash()
   }
 }

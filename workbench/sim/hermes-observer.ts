@@ -70,7 +70,7 @@ export class HermesObserver extends GenericGroupObserver {
     }
   }
 
-  /** Returns the members that serve in the epoch of a serving member, that one included. */
+  /** Returns all members that serve in the given member's epoch, or none if that member does not serve. */
   #servingWith({ chain, config, phase }: HermesState): HermesState[] {
     if (phase !== 'serving') return []
     return this.#statesOf(chain).filter(

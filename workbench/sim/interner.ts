@@ -3,7 +3,7 @@ const ENTRY_OVERHEAD_BYTES = 100
 const BYTES_PER_CHARACTER = 2
 
 /**
- * Gives each distinct text a small number. A search can then store and compare a serialized state as one
+ * Gives each distinct text a small numeric id. A search can then store and compare a serialized state as one
  * number.
  */
 export class StringInterner<Value> {
@@ -16,7 +16,7 @@ export class StringInterner<Value> {
     return this.#values.length
   }
 
-  /** Returns the number of `text`. If the text is new, `value` is stored for it. */
+  /** Returns the id of `text`. If the text is new, `value` is stored for it. */
   id(text: string, value: Value): number {
     const known = this.#ids.get(text)
     if (known !== undefined) return known

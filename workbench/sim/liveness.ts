@@ -33,23 +33,29 @@ import { advanceTimeUntilOrFail } from './finish.ts'
 import { SLOW_MESSAGE_FACTOR_MAX } from './kernel/network.ts'
 import { findBetterChain, type WorkingServer } from './rules/best-chain.ts'
 
-/** The bound of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed. */
+/**
+ * The time limit of the check on a quick network, in virtual seconds. It allows for the timeouts of any seed.
+ */
 const PROGRESS_WITHIN_S = 30
 /**
- * The bound grows by this many round trips, each with a sync. A manager that takes over sends dozens of
+ * The time limit grows by this many round trips, each with a sync. A manager that takes over sends dozens of
  * requests in a row, and each takes several hops.
  */
 const PROGRESS_ROUND_TRIPS = 200
 const WRITE_EVERY_MS = 1_000
-/** The number of keys that are tried to find one of a chain. A chain with too few slots is not checked. */
+/** The rough size of one write, which the client counts against its limits. */
+const WRITE_BYTES = 64
+/**
+ * The number of keys that are tried to find a key in a chain's slots. If none fits, the chain is not checked.
+ */
 const KEYS_TRIED = 200
 
-/** A server that is cut off must say so in this time, also if it has only just started. */
+/** A server that is cut off must refuse its clients within this time, even if it has just started. */
 const CUT_OFF_WITHIN_S = 30
 
-/** The check waits this long for a probation or a slow member's backoff. It is skipped if one is longer. */
+/** The check waits this long for a probation or a slow member's backoff. A longer one skips the check. */
 const PROBATION_AWAITED_S = 60
-/** A disk counts as plainly slow if each sync takes this much longer. */
+/** A disk counts as clearly slow if each sync takes this much longer. */
 const SLOW_SYNC_US_MIN = 150_000
 /** The delay must also be this many times the slowest healthy sync and round trip together. */
 const SLOW_SYNC_FACTOR_MIN = 8
@@ -90,6 +96,7 @@ export async function checkLiveness(cluster: SimCluster): Promise<void> {
   const whyNotBest = () => cluster.chains.flatMap((chain) => whyChainCouldBeBetter(cluster, chain) ?? [])
   const what = () => `while the faults last, ${whyNotBest().join('; ')}`
   const isBest = () => whyNotBest().length === 0
+  // The first `SMALL_COPIES_S` of the time limit are spent here.
   await cluster.waitWithSmallCopies(isBest)
   await advanceTimeUntilOrFail(cluster, what, 2 * withinS + PROBATION_AWAITED_S - SMALL_COPIES_S, isBest)
 }
@@ -130,7 +137,9 @@ function hasLongProbation({ probations }: ManagerClusterView): boolean {
 const isCutEitherWay = ({ network }: SimCluster, a: string, b: string): boolean =>
   network.isCut(a, b) || network.isCut(b, a)
 
-/** Lists the servers that clearly work, with their faults. Returns null if the state of a member is in doubt. */
+/**
+ * Lists the servers that clearly work, with their faults. Returns null if the state of a member is in doubt.
+ */
 function findWorkingServers(
   cluster: SimCluster,
   view: ManagerClusterView,
@@ -171,7 +180,8 @@ function findWorkingServers(
 }
 
 /**
- * Names the fault of a server, if it has at most one, and that is far beyond the limits at which the manager acts.
+ * Names the fault of a server. The result is `unclear` if the server has several faults, or if its fault is
+ * not far beyond the limit at which the manager acts.
  */
 function classifyFault(
   cluster: SimCluster,
@@ -186,8 +196,8 @@ function classifyFault(
   if (disk.isHealthy) return 'none'
   const isLowOnSpace = space !== null && space.freeBytes < LOW_SPACE_RESERVES * space.reserveBytes
   const hasSlowSyncs = extraUs > 0
-  const isEitherLowOrSlow = isLowOnSpace !== hasSlowSyncs
-  if (disk.isHung || disk.full || disk.slowness !== 1 || !isEitherLowOrSlow) return 'unclear'
+  const hasOneFault = isLowOnSpace !== hasSlowSyncs
+  if (disk.isHung || disk.full || disk.slowness !== 1 || !hasOneFault) return 'unclear'
   if (isLowOnSpace) return space.freeBytes < space.reserveBytes ? 'full' : 'unclear'
   const healthyUsMax = model.fsyncUs[1] + 2 * SLOW_MESSAGE_FACTOR_MAX * latencyUs[1]
   const isClearlySlow = extraUs >= Math.max(SLOW_SYNC_US_MIN, SLOW_SYNC_FACTOR_MIN * healthyUsMax)
@@ -216,8 +226,8 @@ async function requireWrites(cluster: SimCluster, requirement: WriteRequirement)
   const canBeWritten = (config: ChainConfig | null) =>
     config !== null &&
     findViableMember(cluster, config) !== null &&
-    keyIn(requirement.slotsOf(config)) !== null
-  // A chain is excused for good if it cannot be written at any one moment. The writer removes the others.
+    findKeyIn(requirement.slotsOf(config)) !== null
+  // A chain is excused for good as soon as it cannot be written. The writer removes the chains that answer.
   const excuseUnwritableChains = () => {
     for (const chain of pendingChains) if (!canBeWritten(cluster.config(chain))) pendingChains.delete(chain)
   }
@@ -273,9 +283,9 @@ function reachesCoordinators(cluster: SimCluster, server: string): boolean {
     names.filter((other) => network.isHealthy(name, other) && network.resolveAddress(name, other) === other)
   const voters = cluster.observer.raft.members.filter(({ voter }) => voter)
   // A coordinator that was emptied, or is not admitted yet, does not count towards a majority.
-  const votes = ({ name, dataId }: (typeof coordinators)[number]) =>
+  const isVoter = ({ name, dataId }: (typeof coordinators)[number]) =>
     voters.length === 0 || voters.some(({ id, directory }) => id === name && directory === dataId)
-  const healthy = coordinators.filter((one) => isHealthy(one) && votes(one)).map(({ name }) => name)
+  const healthy = coordinators.filter((one) => isHealthy(one) && isVoter(one)).map(({ name }) => name)
   const majority = Math.floor((voters.length || coordinators.length) / 2) + 1
   return hasClique(reachedBy(server, healthy), majority)
 }
@@ -310,7 +320,7 @@ function startWriter(
   const write = () => {
     for (const chain of pendingChains) {
       const config = cluster.config(chain)
-      const key = config === null ? null : keyIn(requirement.slotsOf(config))
+      const key = config === null ? null : findKeyIn(requirement.slotsOf(config))
       if (key === null) continue
       const expiry = { type: 'set', atWallMs: asMillis(0) } as const
       client.submit(
@@ -319,7 +329,7 @@ function startWriter(
           command: { type: 'put', key, value: new TextEncoder().encode('x'), expiry, condition: null },
           destination: { type: 'slot', slot: slotOfKey(key) },
           timeoutMs: requirement.withinS * 1000,
-          bytes: 64,
+          bytes: WRITE_BYTES,
         },
         // A write that fails is repeated by the timer below.
         { done: () => pendingChains.delete(chain), failed: () => {} },
@@ -333,7 +343,7 @@ function startWriter(
   return client
 }
 
-function keyIn(slots: readonly SlotRange[]): Key | null {
+function findKeyIn(slots: readonly SlotRange[]): Key | null {
   for (let number = 0; slots.length > 0 && number < KEYS_TRIED; number++) {
     const key = asKey(`progress ${number}`)
     if (rangesContainSlot(slots, slotOfKey(key))) return key

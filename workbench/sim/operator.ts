@@ -28,19 +28,19 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 const RETRY_MS = 500
 const SESSION_TIMEOUT_MS = 4000
 /** Range of the time that an operator needs to notice that the coordinators have lost data. */
-const NOTICED_MS = [2_000, 30_000] as const
+const RECOVERY_DELAY_MS = [2_000, 30_000] as const
 
 /**
  * A simulated human operator. It gives orders to the manager by writing znodes, as `catenary chain` does: for
  * example, to remove a server from its chains or to reset a dead chain. An order is retried until it
- * succeeds, unless its method says otherwise.
+ * succeeds, unless the comment on its method says otherwise.
  */
 export class SimOperator {
   readonly process: SimProcess
   readonly #network: Network
   readonly #coordinators: readonly string[]
   #session: CoordinatorClient | null = null
-  /** The newest order for each path. */
+  /** The newest order for each path. An older order is no longer retried. */
   readonly #orders = new Map<string, 'create' | 'delete'>()
   /** The replication factor that was ordered last, or null if none was. */
   #orderedReplicas: number | null = null
@@ -86,7 +86,8 @@ export class SimOperator {
   }
 
   async #scale(replicas: number): Promise<void> {
-    if (this.#session === null || this.#orderedReplicas !== replicas) return // a newer order has replaced this one
+    const isReplacedByNewerOrder = this.#orderedReplicas !== replicas
+    if (this.#session === null || isReplacedByNewerOrder) return
     try {
       // Use the newest value, because `changeClusterOptions` may retry after a newer order has succeeded.
       await changeClusterOptions(this.#session, () => ({
@@ -115,7 +116,7 @@ export class SimOperator {
     if (!this.#isRecovering) this.#tryOnce((session) => cancelSlotMoveOrders(session))
   }
 
-  /** Orders a reset of the chain, which restarts it from whatever data this server holds. It is tried once. */
+  /** Orders a reset, which restarts the chain from whatever data `server` holds. It is tried once. */
   reset(config: ChainConfig, server: string): void {
     const path = chainResetOrderPath(config.chain)
     const order = JSON.stringify({ server, incarnation: null })
@@ -138,8 +139,8 @@ export class SimOperator {
    */
   recover(servers: readonly SimDataServer[]): void {
     this.#isRecovering = true
-    const noticedMs = this.process.rng.scale(...NOTICED_MS)
-    this.process.promiseTimers.after(noticedMs, () => void this.#recover(servers))
+    const delayMs = this.process.rng.scale(...RECOVERY_DELAY_MS)
+    this.process.promiseTimers.after(delayMs, () => void this.#recover(servers))
   }
 
   async #recover(servers: readonly SimDataServer[]): Promise<void> {

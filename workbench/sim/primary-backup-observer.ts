@@ -10,12 +10,13 @@ import type { SimDataServer } from './server/sim-data-server.ts'
 
 /**
  * Observes primary/backup groups, which the manager forms and changes like chains. Checks that no entry is
- * committed while a member could still lose it, and that backups with local reads never commit first.
+ * committed while a member could still lose it, and that a backup that serves reads never commits an entry
+ * before its primary does.
  */
 export class PrimaryBackupObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'CleanMeansCommitted'
   /** The highest commit point that any member of a group has had. */
-  readonly #commits = new Map<ChainId, number>()
+  readonly #highestCommits = new Map<ChainId, number>()
   /** The members that were primaries after their last event. One event may both commit and end that role. */
   readonly #primaries = new WeakSet<PrimaryBackupState>()
 
@@ -26,14 +27,14 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
       const state = stateAt(server, chain)
       if (state === null || !state.localReads) continue
       const { seq } = state.replica.log.commit
-      const highest = this.#commits.get(chain) ?? 0
+      const highest = this.#highestCommits.get(chain) ?? 0
       assertInvariant(
         'CommitAtPrimary',
         seq <= highest || isPrimary(state) || this.#primaries.has(state) || !state.replica.serving,
         name,
         () => `commits ${seq} of ${chain} as a backup; no primary has committed more than ${highest}`,
       )
-      if (seq > highest) this.#commits.set(chain, seq)
+      if (seq > highest) this.#highestCommits.set(chain, seq)
       if (isPrimary(state)) this.#primaries.add(state)
       else this.#primaries.delete(state)
     }
@@ -51,7 +52,7 @@ export class PrimaryBackupObserver extends ReplicaGroupObserver {
     })
   }
 
-  /** Compares each replica that has applied the newest committed entry with the history. */
+  /** Compares each replica that has applied the newest committed entry with the committed log. */
   checkWholeState(): void {
     for (const [chain, log] of this.logs) {
       for (const server of this.servers) {

@@ -17,9 +17,9 @@ export interface SimulationProfile {
   readonly redis?: boolean
   /** Virtual seconds in which faults happen. */
   readonly faultSeconds: number
-  /** The mean number of faults that begin in a second. A storm of elections draws its own. */
+  /** The mean number of faults that begin in a second. A storm of elections draws its own rate. */
   readonly faultsPerSecond?: number
-  /** Each seed draws one of these. */
+  /** The alternatives, of which each seed draws one. */
   readonly variants: readonly ProfileVariant[]
 }
 
@@ -90,7 +90,7 @@ export const SIMULATION_PROFILES = {
       { faults: ['slow-sync', 'slow-pair', 'hung-disk'] },
     ],
   },
-  /** Disks lose data and run full, while scrubs run. */
+  /** Disks lose data and fill up, while scrubs run. */
   damage: {
     shape: { ...ONE_CHAIN, replicationFactor: 3, scrubsOften: true },
     faultSeconds: 4,
@@ -113,7 +113,7 @@ export const SIMULATION_PROFILES = {
       { shape: { ...CACHES, mirroringClients: 1 }, faults: ['crash', 'partition', 'reshape'] },
     ],
   },
-  /** Slots move between chains, beside pipelined writes. */
+  /** Slots move between chains while clients pipeline writes. */
   slots: {
     shape: { ...ONE_CHAIN, chains: 2, replicationFactor: 2, clients: 3, pipeliningClients: 3 },
     faultSeconds: 4,
@@ -125,7 +125,8 @@ export const SIMULATION_PROFILES = {
     ],
   },
   /**
-   * Redis clients use listeners and proxies. Only a run without faults shows that long work drops no member.
+   * Redis clients use listeners and proxies. The variant without faults checks that a long request does not
+   * get a member dropped.
    */
   redis: {
     shape: { ...ONE_CHAIN, ...ONE_QUIET_CLIENT, chains: 2 },
@@ -157,7 +158,7 @@ export const SIMULATION_PROFILES = {
       { faults: ['harsh-raft', 'crash', 'client-crash', 'client-burst'] },
     ],
   },
-  /** The coordinators lose their data, or those of another cluster answer. */
+  /** The coordinators lose their data, or the coordinators of another cluster answer in their place. */
   recovery: {
     shape: { ...ONE_CHAIN, coordinators: 3, clients: 2, thinkMs: [50, 500] },
     faultSeconds: 6,
@@ -169,7 +170,7 @@ export const SIMULATION_PROFILES = {
       { faults: ['node-set-back'] },
     ],
   },
-  /** Raft's followers read under leases, while leaders change, holders fail and clocks go wrong. */
+  /** Raft's followers read under leases, while leaders change, lease holders fail and clocks go wrong. */
   'quorum-leases': {
     shape: { ...ONE_CHAIN, replicationFactor: 3, hashes: true },
     faultSeconds: 5,

@@ -8,7 +8,7 @@ import { ReplicaGroupObserver } from './replica-group-observer.ts'
 import { assertInvariant } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** Observes groups that replicate with Raft, and checks Raft's five properties and the read leases in each. */
+/** Observes groups that replicate with Raft. Checks Raft's five properties and the read leases. */
 export class QuorumObserver extends ReplicaGroupObserver {
   protected readonly agreementInvariant = 'StateMachineSafety'
   readonly #raftObservers = new Map(
@@ -18,7 +18,7 @@ export class QuorumObserver extends ReplicaGroupObserver {
     ]),
   )
   /** The clock of each member after its last event. */
-  readonly #clocks = new WeakMap<QuorumHost, number>()
+  readonly #lastClockMs = new WeakMap<QuorumHost, number>()
 
   override checkAfterEvent(name: string): void {
     const server = this.servers.find((one) => one.name === name)
@@ -32,8 +32,8 @@ export class QuorumObserver extends ReplicaGroupObserver {
   #checkReadLease(server: SimDataServer, chain: ChainId): void {
     const host = server.hosted(chain)
     // A member that has not read its clock in this event cannot know that its lease has ended.
-    if (!(host instanceof QuorumHost) || this.#clocks.get(host) === host.nowMs) return
-    this.#clocks.set(host, host.nowMs)
+    if (!(host instanceof QuorumHost) || this.#lastClockMs.get(host) === host.nowMs) return
+    this.#lastClockMs.set(host, host.nowMs)
     const { raft } = host
     const committed = this.committed(chain)
     if (raft === null || !host.holdsReadLease || raft.commit >= committed.last) return
@@ -50,7 +50,7 @@ export class QuorumObserver extends ReplicaGroupObserver {
     for (const observer of this.#raftObservers.values()) observer.checkWholeState()
   }
 
-  /** The newest configuration that a member knows, leader first. */
+  /** Returns the newest configuration that any member knows. It lists the leader first. */
   override config(chain: ChainId): ChainConfig | null {
     let newest: ChainConfig | null = null
     for (const server of this.servers) {
@@ -60,7 +60,7 @@ export class QuorumObserver extends ReplicaGroupObserver {
     return newest
   }
 
-  /** Whether all members are up, follow one leader, and have applied what that leader has committed. */
+  /** Whether all members are up, follow one leader, and have committed the first entry of its term. */
   isWhole(chain: ChainId, committedConfig: ChainConfig | null): boolean {
     if (committedConfig === null || committedConfig.members.length === 0) return false
     const rafts = committedConfig.members.map(({ server }) => {
@@ -95,7 +95,7 @@ const memberAt = (server: SimDataServer, chain: ChainId) => ({
   tree: null,
 })
 
-/** Presents the servers of one Raft group in the form that `RaftInvariantObserver` expects. */
+/** Presents the servers of one Raft group as coordinators, which `RaftInvariantObserver` expects. */
 const asObservedCluster = (servers: readonly SimDataServer[], chain: ChainId) => ({
   servers: [],
   get coordinators() {

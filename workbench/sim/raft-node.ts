@@ -80,7 +80,7 @@ export type RaftEffect =
     }
   | { readonly type: 'read-ready'; readonly id: ReadIndexRequestId; readonly index: LogIndex }
   | { readonly type: 'read-refused'; readonly id: ReadIndexRequestId }
-  | ({ readonly type: 'read-snapshot'; readonly to: RaftMemberId } & WantedPart)
+  | ({ readonly type: 'read-snapshot'; readonly to: RaftMemberId } & SnapshotPartRequest)
   | { readonly type: 'install'; readonly part: SnapshotChunkFromDisk; readonly write: DiskWriteId }
   | {
       readonly type: 'role'
@@ -89,13 +89,10 @@ export type RaftEffect =
       readonly leader: RaftMemberId | null
     }
 
-type WantedPart = Parameters<RaftOutbox['readSnapshot']>[1]
+type SnapshotPartRequest = Parameters<RaftOutbox['readSnapshot']>[1]
 type EffectOf<Type extends RaftEffect['type']> = Extract<RaftEffect, { type: Type }>
 
-/**
- * The effects that Raft requested while it handled one event, in order: messages to send, disk writes and so
- * on.
- */
+/** The effects that the core requested while it handled one event, in order. */
 export class RaftEffects {
   readonly all: readonly RaftEffect[]
 
@@ -148,7 +145,8 @@ export class RaftNode {
    */
   lastDurable = 0
   readonly #options: RaftNodeOptions
-  #staged: Uint8Array[] = []
+  /** The parts of the leader's snapshot that have arrived so far. */
+  #receivedParts: Uint8Array[] = []
 
   constructor(options: RaftNodeOptions) {
     this.#options = options
@@ -185,11 +183,11 @@ export class RaftNode {
   }
 
   /**
-   * Begins the next incarnation. `kept` of the pending writes had reached the disk before the crash; the
+   * Begins the next incarnation. The first `kept` pending writes had reached the disk before the crash; the
    * others are lost.
    */
   start(kept = 0): void {
-    for (const write of this.pending.slice(0, kept)) this.#store(write)
+    for (const write of this.pending.slice(0, kept)) this.#applyToDisk(write)
     this.pending = []
     this.lastDurable = 0
     this.written = this.disk
@@ -205,8 +203,8 @@ export class RaftNode {
     const { broken } = this.#options
     const outbox = new RecordingOutbox()
     const pendingCountBefore = this.pending.length
-    const heard = broken?.hears === undefined ? event : withRewrittenMessage(broken.hears, this.raft, event)
-    step(this.raft, deepFreeze(heard), outbox)
+    const input = broken?.hears === undefined ? event : withRewrittenMessage(broken.hears, this.raft, event)
+    step(this.raft, deepFreeze(input), outbox)
     for (const effect of outbox.effects) this.#perform(effect)
     if (broken === undefined) this.checkPersisted()
     const last = this.pending.at(-1)
@@ -218,7 +216,7 @@ export class RaftNode {
 
   #perform(effect: RaftEffect): void {
     if (effect.type === 'persist')
-      this.#write({ type: 'record', write: effect.record.write, record: effect.record })
+      this.#beginWrite({ type: 'record', write: effect.record.write, record: effect.record })
     else if (effect.type === 'install') this.#install(effect)
     else if (effect.type === 'send') {
       const { to, message, after } = effect
@@ -230,17 +228,14 @@ export class RaftNode {
 
   #install({ part, write }: EffectOf<'install'>): void {
     const { meta, offset, bytes, done } = part
-    if (offset === 0) this.#staged = []
-    this.#staged.push(bytes)
-    if (done)
-      this.#write({
-        type: 'install',
-        write,
-        snapshot: { meta, bytes: Uint8Array.from(this.#staged.flatMap((staged) => [...staged])) },
-      })
+    if (offset === 0) this.#receivedParts = []
+    this.#receivedParts.push(bytes)
+    if (!done) return
+    const allBytes = Uint8Array.from(this.#receivedParts.flatMap((received) => [...received]))
+    this.#beginWrite({ type: 'install', write, snapshot: { meta, bytes: allBytes } })
   }
 
-  #write(write: RaftWrite): void {
+  #beginWrite(write: RaftWrite): void {
     this.pending = [...this.pending, write]
     this.written = afterWrite(this.written, write)
   }
@@ -253,11 +248,11 @@ export class RaftNode {
     const last = done.at(-1)
     if (last === undefined) return new RaftEffects([])
     this.pending = this.pending.slice(count)
-    for (const write of done) this.#store(write)
+    for (const write of done) this.#applyToDisk(write)
     return last.write > this.lastDurable ? this.#reportDurable(last.write) : new RaftEffects([])
   }
 
-  #store(write: RaftWrite): void {
+  #applyToDisk(write: RaftWrite): void {
     const { hardState, ...rest } = afterWrite(this.disk, write)
     const forgetsVote = this.#options.broken?.forgetsVote === true
     this.disk = { ...rest, hardState: forgetsVote ? { ...hardState, votedFor: null } : hardState }
@@ -374,7 +369,7 @@ class RecordingOutbox implements RaftOutbox {
   readRefused(id: ReadIndexRequestId): void {
     this.#add({ type: 'read-refused', id })
   }
-  readSnapshot(to: RaftMemberId, part: WantedPart): void {
+  readSnapshot(to: RaftMemberId, part: SnapshotPartRequest): void {
     this.#add({ type: 'read-snapshot', to, ...part })
   }
   installSnapshot(part: SnapshotChunkFromDisk, write: DiskWriteId): void {

@@ -8,7 +8,7 @@ import { CommittedLog } from './observer/committed-log.ts'
 import { assertInvariant } from './rules/violation.ts'
 import type { SimDataServer } from './server/sim-data-server.ts'
 
-/** Called at each start of a simulated server. Returns the factory for the objects that run its replicas. */
+/** Returns the factory of a simulated server's replica hosts. It is called at each start of the server. */
 export type SimReplicaHostFactory = (process: SimProcess) => ReplicaHostFactory
 
 /**
@@ -79,6 +79,7 @@ export abstract class ReplicaGroupObserver {
    * Whether all members serve, and no membership change is in progress.
    *
    * @param committedConfig - the configuration that the coordinators have committed.
+   * @param wanted - the number of members that the group should have.
    */
   abstract isWhole(chain: ChainId, committedConfig: ChainConfig | null, wanted: number): boolean
 

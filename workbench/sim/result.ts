@@ -47,11 +47,12 @@ export interface RedisWorkloadResult {
 export interface SimulationResult {
   readonly seed: number
   readonly failure: SimulationFailure | null
-  /** Why the run has ended early, because its faults went beyond what the guarantees assume. Otherwise null. */
+  /** The reason why the guarantees were suspended and the run ended early, or null. See `FaultAtlas`. */
   readonly suspension: string | null
-  /** Two runs are the same if and only if their hashes are. */
+  /** A hash of the run's trace, which tells whether two runs are the same. */
   readonly traceHash: string
   readonly virtualSeconds: number
+  /** Number of events that the scheduler has run. */
   readonly events: number
   readonly operations: OperationCounts
   /** Operations on the coordinators' tree. */

@@ -12,8 +12,8 @@ const CANDIDATE_ROWS_MAX = 1000
 const VERSIONS_AGREE_WITHIN_S = 10
 
 /**
- * Orders a scrub as `catenary scrub` does. Waits until it has ended in every chain, and until the members that
- * it has found damaged are rebuilt. Some protocols rebuild none.
+ * Orders a scrub as `catenary scrub` does. Waits until it has ended in every chain, and until the members
+ * that it has found damaged are rebuilt, if the replication protocol rebuilds members.
  */
 export async function scrubAllChains(cluster: SimCluster): Promise<void> {
   const order = `at ${cluster.scheduler.nowUs}`
@@ -23,7 +23,7 @@ export async function scrubAllChains(cluster: SimCluster): Promise<void> {
     const progress = member.hosted(chain)?.store.scrubProgress
     return progress?.order === order && !progress.isRunning
   }
-  // A rebuilt member may hear of the scrub's end only much later.
+  // If members are rebuilt, wait for only one member to see the end. A rebuilt one may see it much later.
   const isChainDone = (chain: ChainId) =>
     keepsDamagedMembers
       ? cluster.members(chain).every((member) => hasEnded(member, chain))
@@ -41,8 +41,8 @@ export async function scrubAllChains(cluster: SimCluster): Promise<void> {
 }
 
 /**
- * Deletes one row of one member, or sets it back, so that no checksum shows it. A scrub must then repair that
- * row. Clients could see such a row, so this runs after they have stopped.
+ * Deletes one row of one member, or gives it an older version, in a way that no checksum shows. A scrub must
+ * then repair that row. Clients could see such a row, so this runs after they have stopped.
  */
 export async function checkScrubRepairsRow(cluster: SimCluster): Promise<void> {
   if (cluster.failure !== null || !rebuildsDamagedMembers(cluster.shape.replication)) return

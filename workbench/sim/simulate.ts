@@ -50,7 +50,7 @@ import type { SharedZnodeWorkloadState } from './znode-client/znode-workload.ts'
 
 export interface SimulationOptions {
   readonly seed: number
-  /** A small simulation with one subject. It describes the cluster and its faults. Default: none. */
+  /** The name of a preset cluster and its faults, for a small run that tests one subject. Default: none. */
   readonly profile?: ProfileName
   /** Default: drawn from the seed, 3 to 5. */
   readonly servers?: number
@@ -85,14 +85,14 @@ export interface SimulationOptions {
  * ended.
  */
 const BEGIN_WITHIN_S = 120
-const WHOLE_WITHIN_S = 120
-/** The extra time to recover, for each order to move slots. */
+const RECOVER_WITHIN_S = 120
+/** The extra time to recover, for each fault that moves slots. */
 const MOVE_WITHIN_S = 20
 
 /**
  * Runs a cluster under faults, heals it, and checks the results (as FoundationDB does: Zhou et al. 2021, §4).
  * 1. Faults happen while clients work. An observer checks the invariants after each step of each process.
- * 2. The faults that are active at the end last. Each chain that can go on must acknowledge a write.
+ * 2. No new fault begins, but the active ones stay. Each chain that can go on must acknowledge a write.
  * 3. All faults end. The cluster must fully recover, every client must get its answers, and every key must be
  *    readable.
  * 4. The checker examines the history that the clients recorded.
@@ -204,8 +204,8 @@ function drawShape(rng: Rng, options: SimulationOptions): SimClusterShape {
     echoShare: rng.fork('echoes').pick([0, 0.3, 1]),
     edgeShare: edges.pick([0.02, 0.1, 0.3]),
     hashes: rng.fork('hashes').chance(0.3),
-    // Whether messages are encoded to bytes. The second random draw makes such runs more frequent, so that
-    // the encoding is also tested with boundary values.
+    // A run encodes its messages to bytes if either draw says so. The second draw makes such runs frequent
+    // enough to test the encoding with boundary values too.
     codec: rng.chance(0.05) || edges.chance(0.15),
     snapshotEntries: rng.pick([50, 300, 10_000]),
     retainedBytesMax: rng.pick([2_000, 20_000, 64 * 1024 * 1024]),
@@ -254,7 +254,7 @@ function drawReplication(
   }
 }
 
-/** Without a leader, clients have no caches, hashes or ordered writes. They race for keys instead. */
+/** Draws the clients of a leaderless protocol. They race for keys, without caches, hashes or pipelines. */
 const drawLeaderless = (rng: Rng): Partial<SimClusterShape> => ({
   pipeliningClients: 0,
   cachingClients: 0,
@@ -360,7 +360,7 @@ function drawPlan(
   rng: Rng,
   shape: SimClusterShape,
   options: SimulationOptions,
-  pluggableClients: number,
+  redisClients: number,
 ): FaultPlan {
   const names = (prefix: string, count: number) =>
     Array.from({ length: count }, (_, i) => `${prefix}${i + 1}`)
@@ -374,7 +374,7 @@ function drawPlan(
     durationMs: seconds * 1000,
     coordinators: names('coordinator-', shape.coordinators),
     servers: names('n', shape.servers),
-    clients: shape.clients + shape.znodeClients + pluggableClients,
+    clients: shape.clients + shape.znodeClients + redisClients,
     chains: Array.from({ length: shape.chains }, (_, i) => `c${i}`),
     sessionTimeoutMs: shape.sessionTimeoutMs,
     clientsCache: hasCachesOrMirrors(shape),
@@ -395,7 +395,7 @@ function supportedKinds({ faults, replication = 'craq' }: SimulationOptions): {
     ...(supportsFeature(REPLICATION_PROTOCOLS[replication], 'slot-moves') ? [] : SLOT_MOVE_FAULT_KINDS),
     ...(hasFixedMembers(replication) ? MEMBERSHIP_FAULT_KINDS : []),
     ...(rebuildsDamagedMembers(replication) ? [] : ['lost-files', 'node-set-back']),
-    // Only the observer of chains can follow a history that has lost its end.
+    // A lossy power cut loses the newest committed entries. Only the observer of chains can handle that.
     ...(replication === 'craq' || replication === 'chain' ? [] : ['lossy-power-cut']),
   ]
   if (unsupported.length === 0) return faults === undefined ? {} : { kinds: faults }
@@ -408,7 +408,7 @@ type FaultProgress = { -readonly [Field in 'faultsDone' | 'faultsFromSeconds']: 
  * Runs the phases of a simulation: the faults, the check of progress, and the recovery. It writes to
  * `faultProgress` as it goes, because the caller needs those numbers also if it throws.
  *
- * @throws {GuaranteeSuspended} a member that has lost files goes on alone.
+ * @throws {GuaranteeSuspended} the only member of a chain may have lost acknowledged writes.
  */
 async function runPhases(
   cluster: SimCluster,
@@ -433,7 +433,8 @@ async function runPhases(
     const lastedMs = Math.ceil((cluster.scheduler.nowUs - beganUs) / 1000) // the run may have ended early
     faultProgress.faultsDone = plan.actions.filter(({ atMs }) => atMs <= lastedMs).length
   }
-  // Only a manager can take a faulty member out, and it needs the tree. The members of a quorum are fixed.
+  // To make progress under faults, the manager must remove the faulty members. It cannot do so if the znode
+  // tree may be lost, or if the protocol has fixed members.
   const { treeStays, writesStay } = guaranteesUnderFaultPlan(plan)
   if (treeStays && writesStay && !hasFixedMembers(cluster.shape.replication)) {
     nemesis.keepFaults()
@@ -452,16 +453,16 @@ async function runPhases(
 
 /** Fails the run with `stuck` unless the cluster recovers fully after the faults have ended. */
 async function awaitRecovery(cluster: SimCluster, plan: FaultPlan, nemesis: Nemesis): Promise<void> {
-  const isWhole = () => nemesis.healed && cluster.isWhole && cluster.areSlotMovesDone
-  // The manager carries out slot moves one at a time. So allow extra recovery time for each move that was
-  // ordered.
-  const orders = plan.actions.filter(
+  const isRecovered = () => nemesis.healed && cluster.isWhole && cluster.areSlotMovesDone
+  // The manager carries out slot moves one at a time. So allow extra recovery time for each of them.
+  const moves = plan.actions.filter(
     ({ fault }) => fault.type === 'move-slots' || fault.type === 'scale-chains',
   )
-  const withinS = WHOLE_WITHIN_S - SMALL_COPIES_S + orders.length * MOVE_WITHIN_S
-  await cluster.waitWithSmallCopies(isWhole)
+  // `waitWithSmallCopies` uses the first part of the time limit.
+  const withinS = RECOVER_WITHIN_S - SMALL_COPIES_S + moves.length * MOVE_WITHIN_S
+  await cluster.waitWithSmallCopies(isRecovered)
   if (plan.kinds.includes('wall-jump')) {
-    await advanceTimeUntilOrFail(cluster, 'the chains are whole again', withinS, isWhole)
+    await advanceTimeUntilOrFail(cluster, 'the chains are whole again', withinS, isRecovered)
     await checkHeadsHaveRightClocks(cluster)
     // A wrong clock keeps a chain from putting its sites in order.
     if (cluster.shape.sites !== undefined) setWallClocks(cluster)
@@ -470,7 +471,7 @@ async function awaitRecovery(cluster: SimCluster, plan: FaultPlan, nemesis: Neme
     cluster,
     'the chains are whole again',
     withinS,
-    () => isWhole() && (cluster.hasSitesInOrder || hasSlowLinksInSites(cluster.network.model)),
+    () => isRecovered() && (cluster.hasSitesInOrder || hasSlowLinksInSites(cluster.network.model)),
   )
 }
 

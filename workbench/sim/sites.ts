@@ -4,10 +4,10 @@ import type { SitePlacement } from '../../protocol/site-placement.ts'
 import type { Rng } from './kernel/rng.ts'
 
 export interface SiteLayout {
-  /** The sites of n1, n2 and so on, and likewise of the coordinators. The list repeats. */
+  /** The home sites of the servers n1, n2 and so on, and likewise of the coordinators. The list repeats. */
   readonly homes: readonly string[]
   readonly placement: SitePlacement
-  /** The time that a message to another site takes longer, one way. */
+  /** The extra one-way delay of a message to another site. */
   readonly distanceUs: number
 }
 
@@ -18,10 +18,10 @@ export function generateSiteLayout(rng: Rng, replicationFactor: number): SiteLay
     ['a', 'b'],
     ['a', 'b', 'c'],
   ])
-  const members = Array.from({ length: replicationFactor }, (_, i) => homes[i % homes.length] ?? '')
-  const placement = [...new Set(members)].map((site) => ({
+  const memberSites = Array.from({ length: replicationFactor }, (_, i) => homes[i % homes.length] ?? '')
+  const placement = [...new Set(memberSites)].map((site) => ({
     site,
-    members: members.filter((home) => home === site).length,
+    members: memberSites.filter((home) => home === site).length,
   }))
   return {
     homes,
@@ -36,13 +36,13 @@ export function siteOfProcess({ homes }: SiteLayout, process: string): string {
   return homes[(number - 1) % homes.length] ?? ''
 }
 
-export const createSiteDelayFunction = (sites: SiteLayout) => (a: string, b: string) =>
-  siteOfProcess(sites, a) === siteOfProcess(sites, b) ? 0 : sites.distanceUs
+export const createSiteDelayFunction = (layout: SiteLayout) => (a: string, b: string) =>
+  siteOfProcess(layout, a) === siteOfProcess(layout, b) ? 0 : layout.distanceUs
 
-/** Whether the members of each site are adjacent, and the head is in the most preferred of their sites. */
-export function isChainOrderedBySite(sites: SiteLayout, config: ChainConfig | null): boolean {
-  const homes = config?.members.map(({ server }) => siteOfProcess(sites, server)) ?? []
-  const headSite = sites.placement.find(({ site }) => homes.includes(site))?.site ?? homes[0]
-  const areSitesContiguous = homes.every((site, i) => homes.indexOf(site) === i || homes[i - 1] === site)
-  return homes[0] === headSite && areSitesContiguous
+/** Whether the members of each site are contiguous, and the head is in the most preferred of their sites. */
+export function isChainOrderedBySite(layout: SiteLayout, config: ChainConfig | null): boolean {
+  const sites = config?.members.map(({ server }) => siteOfProcess(layout, server)) ?? []
+  const headSite = layout.placement.find(({ site }) => sites.includes(site))?.site ?? sites[0]
+  const areSitesContiguous = sites.every((site, i) => sites.indexOf(site) === i || sites[i - 1] === site)
+  return sites[0] === headSite && areSitesContiguous
 }

@@ -2,10 +2,10 @@
  * The head's background work: it deletes expired keys, the parts of deleted or trimmed collections, and
  * idle client sessions (docs/internals/chain.md).
  *
- * Each kind of work runs in steps, and each step has a `BackgroundStepBudget`. A kind runs at most one step in an
- * iteration of the event loop, and has its own throttle, so it never waits for the backlog of another kind.
- * Each step continues where the last one ended. So it does not scan again the keys that are being deleted, or
- * that belong to another chain.
+ * Each kind of work runs in steps, and each step has a `BackgroundStepBudget`. A kind runs at most one step
+ * in an iteration of the event loop, and has its own throttle, so it never waits for the backlog of another
+ * kind. Each step continues where the last one ended. So it does not scan again the keys that are being
+ * deleted, or that belong to another chain.
  */
 
 import type { ReplicaOutbox } from '../../events.ts'

@@ -43,9 +43,9 @@ import { wrongChainFailure } from '../slots/parked-reads.ts'
 import { slotMoveInEntry } from '../slots/slot-records.ts'
 import { clientPositionToLogPosition } from '../slots/version-shift.ts'
 import {
+  hasLogPassedPosition,
   hasOtherStamp,
   isOfOtherLog,
-  isOvertakenByLog,
   positionForClient,
   positionLostFailure,
 } from './client-positions.ts'
@@ -54,12 +54,12 @@ import { type WaitingChangefeedRequest, WaitingChangefeedRequests } from './wait
 import { skipUnwatchedEntries, visitWatchedKeys, watchedKeyOf } from './watched-keys.ts'
 
 interface ChangefeedState {
-  readonly waiting: WaitingChangefeedRequests
+  readonly requests: WaitingChangefeedRequests
   /** The commit point at which the active requests were last handled. */
   handledUpTo: Seq
   /**
-   * The work of all changefeed requests in the current event loop iteration, counted in scanned entries. Large
-   * entries and large pages count as several.
+   * The work of all changefeed requests in the current event loop iteration, counted in scanned entries.
+   * Large entries and large pages count as several.
    */
   scannedCount: number
   /** When the timeouts of the requests were last checked. */
@@ -85,7 +85,7 @@ declare module '../../state.ts' {
 }
 
 export const newChangefeedState = (): ChangefeedState => ({
-  waiting: new WaitingChangefeedRequests(),
+  requests: new WaitingChangefeedRequests(),
   handledUpTo: NO_SEQ,
   scannedCount: 0,
   timeoutsCheckedAtMs: -Infinity,
@@ -104,7 +104,7 @@ const SCANNED_PER_REPLY_MIN = 1024
  * sends a thousand requests at once would block the server.
  */
 const SCANNED_PER_ITERATION_MAX = 2048
-/** A request that is further behind waits for the end of the iteration, to share its search with others. */
+/** A request that is more entries behind than this waits for the iteration's end, to share its search. */
 const SCANNED_ON_ARRIVAL_MAX = 64
 /**
  * Large entries count more against the changefeed's limits on scanned entries: an entry counts as one, plus
@@ -116,7 +116,7 @@ const WRITES_PER_ENTRY = 8
  * clients that are a few large values behind would all get their pages at once, while replication waits.
  */
 const PAGE_BYTES_PER_ENTRY = 2048
-/** A request is answered after this time if its client's position has reached the older half of the log. */
+/** A request waits at most this long if its client's position is in the older half of the log. */
 const AGING_WAIT_MS = 2_000
 /**
  * The pause between two checks of the timeouts grows with the number of waiting requests. It stays below the
@@ -148,18 +148,18 @@ export function onChangefeedRequest(
   const isNear = log.commit.seq - after.seq <= SCANNED_ON_ARRIVAL_MAX
   if (isNear && changefeed.scannedCount < SCANNED_PER_ITERATION_MAX)
     return answerOrKeep(replica, waiting, out)
-  changefeed.waiting.active.push(waiting)
-  changefeed.waiting.isDue = true
+  changefeed.requests.active.push(waiting)
+  changefeed.requests.isDue = true
 }
 
-/** Answers a request, or keeps it: as idle if it has seen everything that has committed, and else as active. */
+/** Answers a request, or keeps it waiting. It waits as idle if it has seen all committed entries. */
 function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
   if (tryAnswer(replica, waiting, out)) return
   const { commit } = replica.log
-  const isChecked = !waiting.isBeyondLog && waiting.seen.every(({ seq }) => seq <= commit.seq)
-  const isIdle = isChecked && waiting.after.seq === commit.seq
-  if (isIdle) replica.changefeed.waiting.addIdle(waiting)
-  else replica.changefeed.waiting.active.push(waiting)
+  const isSeenCommitted = !waiting.isBeyondLog && waiting.seen.every(({ seq }) => seq <= commit.seq)
+  const isIdle = isSeenCommitted && waiting.after.seq === commit.seq
+  if (isIdle) replica.changefeed.requests.addIdle(waiting)
+  else replica.changefeed.requests.active.push(waiting)
 }
 
 /**
@@ -185,8 +185,8 @@ function beginWatch(
 
 /**
  * Answers the scan with which a watch begins. The client gets the commit point, and no keys. A client that
- * has a position will compare the two, so both must be of one history. The strong read has proved that this
- * log has every entry that had committed before the request.
+ * has a position will compare it with the commit point, so both must belong to one history. The strong read
+ * has proved that this log has every entry that had committed before the request.
  */
 export function answerStartOfWatch(
   replica: Replica,
@@ -220,7 +220,7 @@ function replyWithPage(
 
 function validateRequest(replica: Replica, command: ChangefeedCommand): Failure | null {
   const { limits, self, chain } = replica
-  const { count } = replica.changefeed.waiting
+  const { count } = replica.changefeed.requests
   if (!mayAnswerReads(replica)) return notServingReadsFailure(replica)
   if (count >= limits.waitingReadsMax)
     return newFailure('OVERLOADED', `${self}: ${count} watches of ${chain} wait; try again later`)
@@ -234,7 +234,11 @@ function validateRequest(replica: Replica, command: ChangefeedCommand): Failure 
   return null
 }
 
-/** Makes a mirror read its keys again if a scrub has found a difference since. @returns whether it must. */
+/**
+ * Makes a mirror read its keys again if a scrub has found a difference after the mirror's position.
+ *
+ * @returns whether the request was refused.
+ */
 function refuseMirrorWithWrongRow(
   replica: Replica,
   { request, command, knownSeq }: WaitingChangefeedRequest,
@@ -247,7 +251,7 @@ function refuseMirrorWithWrongRow(
 }
 
 /**
- * Answers a request if possible. A request that finds no changes is moved past the entries that it has scanned.
+ * Answers a request if possible. A request that finds no changes is moved past the scanned entries.
  *
  * @returns false if the request must wait: for changes, for a lease, or for entries from the disk.
  */
@@ -293,7 +297,7 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
   let move: ChangefeedSlotMove | null = null
   const scannedMax = Math.max(
     SCANNED_PER_REPLY_MIN,
-    Math.floor(SCANNED_PER_REPLY_MAX / (changefeed.waiting.active.length + 1)),
+    Math.floor(SCANNED_PER_REPLY_MAX / (changefeed.requests.active.length + 1)),
   )
   const visibleWrites = command.mirror === undefined ? writesForChangefeed : writesForMirror
   let scannedCount = 0
@@ -308,8 +312,8 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
     next = { epoch, seq: entry.seq }
     scannedCount += 1 + Math.floor(entry.writes.length / WRITES_PER_ENTRY)
     if (move !== null) break
-    if (entry.copied !== undefined) continue
-    const seq = entryVersion(entry)
+    if (entry.copied !== undefined) continue // keys that arrive from another chain have not changed
+    const seq = entryVersion(entry) // clients see versions in place of seqs
     if (command.withEvents && command.prefix === ALL_KEYS) {
       if (isTrimStep(entry.writes)) continue
       const { events: value } = entry
@@ -328,19 +332,19 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
 }
 
 /** Wakes the idle requests that may get something from entries that have just committed. */
-export function wakeRequestsForCommit({ changefeed: { waiting }, log }: Replica, entries: EntryBatch): void {
-  if (!waiting.hasIdle) return
+export function wakeRequestsForCommit({ changefeed: { requests }, log }: Replica, entries: EntryBatch): void {
+  if (!requests.hasIdle) return
   const before = log.positionAt(asSeq(entries.firstSeq - 1)) ?? log.base
-  waiting.wakeWatchersOf(ALL_KEYS, before)
+  requests.wakeWatchersOf(ALL_KEYS, before)
   visitWatchedKeys(entries, (key) =>
-    key === null ? waiting.wakeIf(() => true, before) : waiting.wakeWatchersOf(key, before),
+    key === null ? requests.wakeIf(() => true, before) : requests.wakeWatchersOf(key, before),
   )
 }
 
 /** Wakes the idle requests of mirrors whose delegations must be granted, replaced or ended. */
 export function wakeMirrorsWithNews(replica: Replica, prefix?: Key): void {
-  replica.changefeed.waiting.wakeMirrorsIf(
-    (request) => hasNewsForMirror(replica, request),
+  replica.changefeed.requests.wakeMirrorsIf(
+    (waiting) => hasNewsForMirror(replica, waiting),
     replica.log.commit,
     prefix,
   )
@@ -353,39 +357,42 @@ export function wakeMirrorsWithNews(replica: Replica, prefix?: Key): void {
  */
 export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { log, changefeed } = replica
-  const { waiting } = changefeed
+  const { requests } = changefeed
   const { changed } = replica.delegations.mirrors
   if (changed.size > 0) {
     for (const prefix of changed) wakeMirrorsWithNews(replica, prefix)
     changed.clear()
   }
-  if (waiting.isDue || log.commit.seq !== changefeed.handledUpTo) answerActiveRequests(replica, out)
+  if (requests.isDue || log.commit.seq !== changefeed.handledUpTo) answerActiveRequests(replica, out)
   changefeed.scannedCount = 0
 }
 
 /** Handles each request that is not idle at most once. One that stays active moves to the end of the list. */
 function answerActiveRequests(replica: Replica, out: ReplicaOutbox): void {
   const { log, changefeed } = replica
-  const { waiting } = changefeed
-  const count = waiting.active.length
-  const lag = log.commit.seq - (waiting.active[0]?.after.seq ?? 0)
+  const { requests } = changefeed
+  const count = requests.active.length
+  const lag = log.commit.seq - (requests.active[0]?.after.seq ?? 0)
   if (count * lag > SCANNED_PER_ITERATION_MAX)
     skipUnwatchedEntries(
       log,
-      waiting.active.filter((active) => maySkip(replica, active)),
+      requests.active.filter((active) => maySkip(replica, active)),
     )
   let handledCount = 0
-  for (const active of waiting.active) {
+  for (const active of requests.active) {
     if (handledCount === count || changefeed.scannedCount >= SCANNED_PER_ITERATION_MAX) break
     handledCount++
     if (out.isWanted?.(active.request) !== false) answerOrKeep(replica, active, out)
   }
-  if (handledCount > 0) waiting.active.splice(0, handledCount)
-  waiting.isDue = handledCount < count
+  if (handledCount > 0) requests.active.splice(0, handledCount)
+  requests.isDue = handledCount < count
   changefeed.handledUpTo = log.commit.seq
 }
 
-/** Whether a request is behind in this log, and gets only writes. The empty prefix may get events, too. */
+/**
+ * Whether a request may skip the entries that write none of its keys. It must be behind in this log. A watch
+ * of all keys skips nothing, because it may also get keyspace events.
+ */
 const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =>
   waiting.after.seq >= replica.log.base.seq &&
   waiting.after.seq < replica.log.commit.seq &&
@@ -399,7 +406,7 @@ const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =
  */
 export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { nowMs, log, changefeed } = replica
-  const { count } = changefeed.waiting
+  const { count } = changefeed.requests
   if (count === 0) return
   wakeMirrorsWithNews(replica)
   const pauseMs = Math.min(Math.floor(count / TIMEOUT_CHECK.requestsPerMs), TIMEOUT_CHECK.pauseMsMax)
@@ -409,7 +416,7 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
     nowMs - waiting.since >= allowedWaitMs(replica, waiting)
   const isLateOrAbandoned = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
-  for (const waiting of changefeed.waiting.take(isLateOrAbandoned, log.commit))
+  for (const waiting of changefeed.requests.take(isLateOrAbandoned, log.commit))
     if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
 }
 
@@ -420,9 +427,9 @@ function allowedWaitMs(replica: Replica, waiting: WaitingChangefeedRequest): num
   if (waiting.isBeyondLog) {
     // Only a lease can show that a position beyond the log is lost, so such a request waits for one.
     if (isLeaseValid(replica)) return 0
-    return isOvertakenByLog(replica, waiting) ? requestedMs : limits.changesWaitMsMax
+    return hasLogPassedPosition(replica, waiting) ? requestedMs : limits.changesWaitMsMax
   }
-  // A client that waits for long could not resume at another replica once its position is trimmed.
+  // Give the client a newer position before its old one is trimmed, so that it can resume at another replica.
   const middleSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
   return waiting.knownSeq < middleSeq ? Math.min(requestedMs, AGING_WAIT_MS) : requestedMs
 }
@@ -434,7 +441,11 @@ function allowedWaitMs(replica: Replica, waiting: WaitingChangefeedRequest): num
  */
 function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
   const { request, after } = waiting
-  if (!replica.log.reaches(after.seq) || isOfOtherLog(replica, waiting) || isOvertakenByLog(replica, waiting))
+  if (
+    !replica.log.reaches(after.seq) ||
+    isOfOtherLog(replica, waiting) ||
+    hasLogPassedPosition(replica, waiting)
+  )
     return out.reply(request, positionLostFailure(replica, after))
   if (refuseMirrorWithWrongRow(replica, waiting, out)) return
   if (after.seq > waiting.knownSeq || isLeaseValid(replica))
@@ -444,7 +455,7 @@ function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: Repli
 }
 
 export function failChangefeedRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
-  const all = replica.changefeed.waiting.take(() => true, replica.log.commit)
+  const all = replica.changefeed.requests.take(() => true, replica.log.commit)
   const message = `${replica.self} ${reason}; ask another replica`
   for (const { request } of all) out.reply(request, newFailure('NOT_SERVING', message))
 }

@@ -9,7 +9,7 @@ import type { WaitingChangefeedRequest } from './waiting-requests.ts'
 /**
  * Returns the position from which a client continues. It has a version in place of the seq, because the two
  * can differ after keys have moved here from another chain. It has a stamp in place of the epoch. A position
- * that has not committed here is the client's own, and keeps its stamp.
+ * that has not committed here has come from the client, and keeps the client's stamp.
  */
 export function positionForClient(replica: Replica, position: LogPosition): LogPosition {
   const { seq } = position
@@ -31,8 +31,8 @@ export const hasOtherStamp = (replica: Replica, { epoch: stamp, seq }: LogPositi
  * client sees only committed entries, and every serving member has all of those. So there are two signs of
  * another log:
  * - The position lay beyond this replica's last entry. This counts only with a lease, because a replica
- *   without one may have been removed from the chain and may just be behind. An idle server has none, so the
- *   request waits for it. The log may grow past the position meanwhile, which must not hide the sign.
+ *   without one may have been removed from the chain and may just be behind. An idle server has no lease, so
+ *   the request waits for one. The sign still counts if the log grows past the position meanwhile.
  * - The committed entry at that seq has another stamp.
  */
 export const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingChangefeedRequest): boolean => {
@@ -42,11 +42,12 @@ export const isOfOtherLog = (replica: Replica, { seen, isBeyondLog }: WaitingCha
 }
 
 /**
- * Whether the log has grown past a position that lay beyond it. If no lease comes in time, the watch must end
- * all the same: a repeated request would find its position in the log, and silently skip changes. That is not
- * so if the entry there has another stamp, as at a removed head that still takes writes.
+ * Whether the log has grown past a client's position that lay beyond it. The watch must then end even if no
+ * lease comes in time, because a repeated request would find its position in the log and silently skip
+ * changes. There is no such risk if the entry there has another stamp, as at a removed head that still
+ * takes writes.
  */
-export const isOvertakenByLog = (
+export const hasLogPassedPosition = (
   replica: Replica,
   { seen, isBeyondLog }: WaitingChangefeedRequest,
 ): boolean =>

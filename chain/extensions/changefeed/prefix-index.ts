@@ -3,8 +3,8 @@ import type { Key } from '../../../protocol/ids.ts'
 const NONE: readonly never[] = []
 
 /**
- * Maps prefixes to values, and finds those with which a key begins. That costs one lookup for each length
- * that a prefix has, however many prefixes there are.
+ * Maps prefixes to values, and finds the prefixes of a key. That costs one lookup for each distinct length
+ * of the prefixes, however many prefixes there are.
  */
 export class PrefixIndex<Value> {
   readonly #byPrefix = new Map<string, Value>()

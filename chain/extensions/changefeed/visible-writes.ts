@@ -64,7 +64,7 @@ export function writesForChangefeed(writes: readonly KeyWrite[]): readonly KeyWr
   return visible
 }
 
-/** Returns the writes of one entry as a mirror sees them. It holds no members, so it gets only the roots. */
+/** Returns the writes of one entry as a mirror sees them: plain values and roots, but no parts. */
 export const writesForMirror = (writes: readonly KeyWrite[]): readonly KeyWrite[] =>
   writes.filter(({ key }) => !isReservedKey(key))
 

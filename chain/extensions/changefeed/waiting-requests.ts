@@ -19,7 +19,10 @@ export interface WaitingChangefeedRequest {
   readonly since: Millis
   /** Whether one of `seen` lay beyond the log when the request came. Such a request never gets changes. */
   readonly isBeyondLog: boolean
-  /** A request without a sender gets no delegation. It is cleared if the client returns this round in advance. */
+  /**
+   * The client of a mirror. A request without a sender gets no delegation, so this field is cleared if the
+   * client returns the request's delegation before it is granted.
+   */
   sender: MirrorSender | undefined
 }
 
@@ -73,7 +76,7 @@ export class WaitingChangefeedRequests {
       for (const waiting of requests) if (test(waiting)) this.#wake(waiting, at)
   }
 
-  /** Wakes the idle requests of mirrors that pass a test: of exactly one prefix, or of all. */
+  /** Wakes the idle requests of mirrors that pass a test. With `prefix`, only those of that prefix. */
   wakeMirrorsIf(test: RequestTest, at: LogPosition, prefix?: Key): void {
     for (const waiting of prefix === undefined ? this.#idleOfMirrors : (this.#idle.get(prefix) ?? []))
       if (waiting.command.mirror !== undefined && test(waiting)) this.#wake(waiting, at)
@@ -91,7 +94,7 @@ export class WaitingChangefeedRequests {
     this.isDue = true
   }
 
-  /** Removes and returns the requests that pass a test. The test may not depend on an idle one's position. */
+  /** Removes and returns the requests that pass a test. The test must not depend on `after`. */
   take(test: RequestTest, commit: LogPosition): WaitingChangefeedRequest[] {
     this.wakeIf(test, commit)
     const taken = this.active.filter(test)

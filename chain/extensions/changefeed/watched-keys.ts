@@ -11,11 +11,11 @@ import type { WaitingChangefeedRequest } from './waiting-requests.ts'
 /** The most entries that `skipUnwatchedEntries` passes in one call. */
 const SKIPPED_MAX = 8192
 
-/** Returns the key whose watchers see a write: for a part of a collection, that of the collection. */
+/** Returns the key whose watchers see a write. A part of a collection counts as the collection's key. */
 export const watchedKeyOf = (key: Key): Key => decodeCollectionPartKey(key)?.key ?? key
 
 /**
- * Reports each key that a watch may get from these entries, in no particular order. The key is null for a
+ * Visits each key that a watch may get from these entries, in no particular order. The key is null for a
  * slot move, which concerns all watches.
  */
 export function visitWatchedKeys(entries: EntryBatch, visit: (key: Key | null, seq: Seq) => void): void {

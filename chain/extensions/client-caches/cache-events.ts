@@ -13,7 +13,7 @@ export interface EndedRecall {
   readonly client: string
   readonly waitedMs: number
   readonly endedAtMs: number
-  /** Whether the client has returned the delegation. Otherwise it has expired. */
+  /** Whether the client has returned the delegation. If not, the delegation has expired. */
   readonly isAnswered: boolean
 }
 

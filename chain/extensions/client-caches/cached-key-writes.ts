@@ -7,8 +7,8 @@
  *    The keys get no new delegation, so readers cannot starve it.
  * 3. Once the delegations have ended, the head evaluates the write again, as if it had just arrived.
  *
- * A write that names a held one as its predecessor is held, too (`waiting-writes/earlier-writes.ts`). All
- * other writes pass.
+ * A write that must follow a held write is held, too (`waiting-writes/earlier-writes.ts`). All other writes
+ * pass.
  */
 
 import { isReservedKey } from '../../../protocol/collections.ts'

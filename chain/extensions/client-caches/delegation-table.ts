@@ -38,13 +38,13 @@ interface ClientState {
    */
   untilMs: Millis
   /** How many recalls were sent to this client. A recall asks the client to stop caching a key. */
-  recalls: number
+  recallCount: number
   readonly keys: Set<Key>
 }
 
 /**
- * The delegations that one replica has granted. Those of whole prefixes are in `mirrors`, and count here too.
- * An expired delegation stays in the table until `expire` is called.
+ * The delegations that one replica has granted. Those of whole prefixes are in `mirrors`, and `count`
+ * includes them. An expired delegation stays in the table until `expire` is called.
  */
 export class DelegationTable {
   readonly recalls = new RecallLog()
@@ -73,7 +73,7 @@ export class DelegationTable {
     return this.isCached(key) || this.mirrors.has(key)
   }
 
-  /** Whether this very key is delegated. */
+  /** Whether this key has a delegation of its own. Mirrors do not count. */
   isCached(key: Key): boolean {
     return this.#byKey.has(key)
   }
@@ -118,7 +118,7 @@ export class DelegationTable {
   ): number {
     const old = this.#byKey.get(key)?.get(client)
     if (old !== undefined) this.#remove(old, nowMs)
-    const clientState = this.#clients.get(client) ?? { untilMs, recalls: 0, keys: new Set() }
+    const clientState = this.#clients.get(client) ?? { untilMs, recallCount: 0, keys: new Set() }
     if (untilMs > clientState.untilMs) clientState.untilMs = untilMs
     this.#clients.set(client, clientState)
     clientState.keys.add(key)
@@ -130,12 +130,12 @@ export class DelegationTable {
     holders.set(client, { key, client, call, awaitedBy: NO_SEQ, endsAt: untilMs, keyEndsAt })
     this.#byKey.set(key, holders)
     this.#count++
-    return clientState.recalls
+    return clientState.recallCount
   }
 
   /**
-   * Fixes the end of each delegation of `key`, so that nothing extends it any more. Those that the key's time
-   * to live has ended are removed.
+   * Freezes the expiry time of each delegation of `key`, so that nothing extends it any more. A delegation is
+   * removed at once if the key's time to live has ended.
    *
    * @returns the clients that must be asked to stop caching the key. Each is named only once.
    */
@@ -148,7 +148,7 @@ export class DelegationTable {
         this.recalls.begin(nowMs)
         delegation.endsAt = asMillis(Math.min(clientState.untilMs, delegation.keyEndsAt))
         this.#recalled.set(delegation, nowMs)
-        clientState.recalls++
+        clientState.recallCount++
         recalled.push(delegation)
       }
     }
@@ -177,7 +177,7 @@ export class DelegationTable {
   }
 
   /**
-   * Removes a delegation that a client has given back. Does nothing if the client has received a newer
+   * Removes a delegation that a client has returned. Does nothing if the client has received a newer
    * delegation of that key since.
    */
   giveBack(key: Key, { client, call }: CacheDelegationHolder, nowMs: Millis): void {
@@ -190,13 +190,13 @@ export class DelegationTable {
     this.mirrors.expire(nowMs)
     for (const delegation of this.#recalled.keys())
       if (delegation.endsAt <= nowMs) this.#remove(delegation, nowMs)
-    for (const [name, { untilMs, keys }] of this.#clients) {
+    for (const [client, { untilMs, keys }] of this.#clients) {
       if (untilMs > nowMs) continue
       for (const key of keys) {
-        const delegation = this.#byKey.get(key)?.get(name)
+        const delegation = this.#byKey.get(key)?.get(client)
         if (delegation !== undefined) this.#remove(delegation, nowMs)
       }
-      this.#clients.delete(name)
+      this.#clients.delete(client)
     }
   }
 

@@ -59,8 +59,8 @@ export function delegationLengthMs(replica: Replica): number {
 }
 
 /**
- * Adds a delegation to the answer of a read of one key, if it may. The caller has checked that this replica
- * may answer locally. A delegation does not outlast its key, by this replica's clock.
+ * Adds a delegation to the answer of a read of one key, if that is safe. The caller has checked that this
+ * replica may answer locally. A delegation does not outlast its key, by this replica's clock.
  */
 export function withCacheDelegation(
   replica: Replica,
@@ -90,7 +90,7 @@ export function withCacheDelegation(
 }
 
 /**
- * Whether a client may cache this value. A hash that a program has read is the only collection that is cached.
+ * Whether a client may cache this value. The only cacheable collection is a hash that a program has read.
  * Each change of a field writes the root, so a delegation of the root covers all fields. The roots of other
  * types may be written by the head's background work, which cannot wait for a client.
  */
@@ -112,7 +112,7 @@ export const isInSlots = (slots: readonly SlotRange[]) => (key: Key) =>
 /**
  * Asks every client that caches or mirrors the key of a write to stop answering reads of it.
  *
- * @param seq - the write's seq if it is in the log already. It then commits only after they have stopped.
+ * @param seq - the write's seq if it is in the log already. It then commits only after the clients stop.
  * @returns whether the write must wait.
  */
 export function recallForWrite(
@@ -168,8 +168,8 @@ export function recallAllCacheDelegations(replica: Replica, out: ReplicaOutbox):
 }
 
 /**
- * Recalls the keys of a new entry, if clients still cache any. The entry commits only after they have
- * stopped.
+ * Recalls the keys of a new entry, if clients still cache any. The entry commits only after those
+ * delegations have ended.
  */
 export function recallDelegationsForEntry(replica: Replica, entry: Entry, out: ReplicaOutbox): void {
   const { seq, writes, copied } = entry
@@ -181,7 +181,7 @@ export function recallDelegationsForEntry(replica: Replica, entry: Entry, out: R
   for (const write of writes) recallForWrite(replica, write, seq, out)
 }
 
-/** Tells the server which recalls have ended, and whether any is open. It is called at the end of an iteration. */
+/** Tells the server at the end of an iteration which recalls have ended, and whether any is still open. */
 export function reportRecalls({ delegations: { recalls } }: Replica, out: ReplicaOutbox): void {
   if (recalls.ended.length > 0) for (const recall of recalls.ended.splice(0)) out.onRecallEnded?.(recall)
   if (recalls.hasOpen) out.onRecallsOpen?.()

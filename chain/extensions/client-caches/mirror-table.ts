@@ -3,7 +3,8 @@
  * that a key is being written. `mirrors.ts` has the protocol.
  *
  * Delegations and notices get their numbers from one counter. A delegation lists all notices that were open
- * when it was granted. So a write waits only for the delegations with a lower number than its notice.
+ * when it was granted. So a write waits only for the delegations with a lower number than its notice. The
+ * notice is *confirmed* when all of those have ended.
  */
 import type { MirrorRequest } from '../../../protocol/commands.ts'
 import type { Key, Millis, Seq } from '../../../protocol/ids.ts'
@@ -11,8 +12,8 @@ import type { CacheDelegationHolder } from '../../events.ts'
 import { PrefixIndex } from '../changefeed/prefix-index.ts'
 import type { RecallLog } from './recall-log.ts'
 
-/** Names one request of one mirror. */
-export interface MirrorRound extends MirrorRequest {
+/** The holder of a mirror's delegation: one request (*round*) of one mirror of one client. */
+export interface MirrorHolder extends MirrorRequest {
   readonly client: string
   readonly prefix: Key
 }
@@ -26,7 +27,7 @@ interface DelegationTimes {
 
 interface Delegation {
   readonly times: DelegationTimes
-  readonly holder: MirrorRound
+  readonly holder: MirrorHolder
   readonly number: number
   /** When the first write began to wait for this delegation, or null if none has. */
   recalledAtMs: Millis | null
@@ -88,8 +89,8 @@ export class MirrorTable {
     return this.#prefixes.get(prefix)?.notices.keys() ?? null
   }
 
-  /** Tells whether the delegation that a mirror still uses needs no replacement yet. */
-  stateOf(holder: MirrorRound, nowMs: Millis): 'none' | 'current' | 'outdated' {
+  /** Returns the state of the delegation that a mirror still uses. An `outdated` one must be replaced. */
+  stateOf(holder: MirrorHolder, nowMs: Millis): 'none' | 'current' | 'outdated' {
     const mirrored = this.#prefixes.get(holder.prefix)
     const own = holder.returnsBelow < holder.round ? ownDelegations(mirrored, holder) : []
     const used = own.find((delegation) => delegation.holder.round === holder.returnsBelow)
@@ -97,16 +98,16 @@ export class MirrorTable {
     return used.number > mirrored.lastChangeNumber && nowMs < used.times.renewAtMs ? 'current' : 'outdated'
   }
 
-  hasRoomFor(holder: MirrorRound): boolean {
+  hasRoomFor(holder: MirrorHolder): boolean {
     return ownDelegations(this.#prefixes.get(holder.prefix), holder).length < DELEGATIONS_OF_MIRROR_MAX
   }
 
   /**
    * Records a new delegation.
    *
-   * @param dirty - the keys that it lists. The first delegation of a prefix opens a notice for each of them.
+   * @param dirty - the keys that it lists as dirty. The first delegation of a prefix opens a notice for each.
    */
-  add(holder: MirrorRound, times: DelegationTimes, dirty: readonly Key[]): void {
+  add(holder: MirrorHolder, times: DelegationTimes, dirty: readonly Key[]): void {
     const mirrored = this.#prefixes.get(holder.prefix) ?? this.#addPrefix(holder.prefix, dirty)
     const delegation: Delegation = { holder, number: ++this.#counter, recalledAtMs: null, times }
     mirrored.delegations.add(delegation)
@@ -132,7 +133,7 @@ export class MirrorTable {
   }
 
   /**
-   * Opens a notice of a key for each prefix of it, unless one is open.
+   * Opens a notice of a key in each mirrored prefix that matches the key, unless one is open already.
    *
    * @param write.expiredAtWallMs - if the write deletes an expired key, a time at which it had expired.
    * Otherwise it is 0.
@@ -191,7 +192,7 @@ export class MirrorTable {
     }
   }
 
-  /** Makes all delegations outdated. With a seq, that entry commits only after they have ended. */
+  /** Makes all delegations outdated. If `seq` is given, that entry commits only after they have ended. */
   recallAll(seq: Seq | null = null): void {
     for (const mirrored of this.#prefixes.values()) {
       this.#noteChange(mirrored)
@@ -200,7 +201,7 @@ export class MirrorTable {
   }
 
   /** Removes the delegations that a request returns. @returns the keys whose notices are now confirmed. */
-  confirm(holder: MirrorRound, nowMs: Millis): Key[] {
+  confirm(holder: MirrorHolder, nowMs: Millis): Key[] {
     const mirrored = this.#prefixes.get(holder.prefix)
     const own = ownDelegations(mirrored, holder)
     const returned = own.filter((delegation) => delegation.holder.round < holder.returnsBelow)
@@ -260,7 +261,7 @@ export class MirrorTable {
   }
 }
 
-const ownDelegations = (mirrored: MirroredPrefix | undefined, { client, id }: MirrorRound): Delegation[] =>
+const ownDelegations = (mirrored: MirroredPrefix | undefined, { client, id }: MirrorHolder): Delegation[] =>
   mirrored?.byMirrorId.get(id)?.filter(({ holder }) => holder.client === client) ?? []
 
 const oldestNumber = ({ delegations }: MirroredPrefix): number =>
@@ -271,8 +272,8 @@ const answersKey = (mirrored: MirroredPrefix, key: Key): boolean =>
   oldestNumber(mirrored) < (mirrored.notices.get(key) ?? Infinity)
 
 /**
- * Whether all mirrors have stopped showing the keys that expire at `wallMs`. They may not have, if the head's
- * wall clock has jumped forward since it granted a delegation.
+ * Whether all mirrors have stopped showing the keys that expire at `wallMs`. A mirror may still show them if
+ * the head's wall clock has jumped forward since the head granted its delegation.
  */
 // Mutant: mirror-trusts-the-wall-clock
 function hasPassedAtAllMirrors({ delegations }: MirroredPrefix, wallMs: number, nowMs: Millis): boolean {

@@ -6,7 +6,8 @@
  * whole prefix, except for the keys that are being written. Each of those has an open *notice*.
  * 1. A write arrives. The head opens a notice of its key, and holds the write (`cached-key-writes.ts`).
  * 2. The head answers the mirror's waiting request. The new delegation lists the key as dirty.
- * 3. The mirror's next request returns its older delegation. When all have, the write enters the log.
+ * 3. The mirror's next request returns its older delegation. When all mirrors have done so, the write enters
+ *    the log.
  * 4. The write commits, and the notice ends. The next page has the change, and no longer lists the key.
  *
  * Each page is complete by itself, so a lost or repeated message needs no further rule.
@@ -23,7 +24,7 @@ import type { WaitingChangefeedRequest } from '../changefeed/waiting-requests.ts
 import { newestSlotHandover } from '../slots/slot-owner.ts'
 import { releaseWritesOfKey } from './cached-key-writes.ts'
 import { delegationLengthMs, moveBeforeHandover } from './delegations.ts'
-import type { MirrorRound } from './mirror-table.ts'
+import type { MirrorHolder } from './mirror-table.ts'
 
 type RequestWithSender = Pick<WaitingChangefeedRequest, 'command' | 'sender'>
 
@@ -35,16 +36,16 @@ const RENEW_SHARE = 1 / 4
  */
 const EXPIRY_MARGIN_MS = 10
 /**
- * The room for dirty keys in a delegation. If they need more, as during an import, mirrors read at the chain
- * and delay no write.
+ * The room for dirty keys in a delegation. If they need more, as during an import, no delegation is granted.
+ * Mirrors then send their reads to the chain, and delay no write.
  */
 const DIRTY_KEYS = { bytesMax: 256 * 1024, bytesEach: 64 } as const
 
 /** A mirror sends this as its round if it wants no delegation. */
 const ROUND_WITHOUT_DELEGATION = 0
 
-/** Returns the *round* of a mirror's request, which identifies that request. Returns null for a plain watch. */
-function roundOf({ command, sender }: RequestWithSender): MirrorRound | null {
+/** Returns the holder of the delegation that a mirror's request may get, or null for a plain watch. */
+function mirrorHolderOf({ command, sender }: RequestWithSender): MirrorHolder | null {
   if (command.mirror === undefined || sender === undefined) return null
   const { id, round, returnsBelow } = command.mirror
   return { client: sender.client, prefix: command.prefix, id, round, returnsBelow }
@@ -59,15 +60,15 @@ export function isMirrorOfOtherSlots(
   return mirror !== undefined && config !== null && lastMove !== lastSlotMoveNumber(config)
 }
 
-/** Ends the delegations that a mirror's request returns, and lets the writes go on that waited for them. */
+/** Ends the delegations that a mirror's request returns, and releases the writes that waited for them. */
 export function onMirrorRequest(replica: Replica, request: RequestWithSender, out: ReplicaOutbox): void {
-  const round = roundOf(request)
-  if (round !== null) onConfirmed(replica, replica.delegations.mirrors.confirm(round, replica.nowMs), out)
+  const holder = mirrorHolderOf(request)
+  if (holder !== null) onConfirmed(replica, replica.delegations.mirrors.confirm(holder, replica.nowMs), out)
 }
 
 /**
- * Handles a `returned` message, which names a cached key or a mirror's prefix. A mirror's request of that
- * round that still waits gets no delegation any more.
+ * Handles a `returned` message, which names a cached key or a mirror's prefix. If the mirror's request of
+ * that round still waits here, its reply will carry no delegation.
  */
 export function onDelegationReturned(
   replica: Replica,
@@ -76,7 +77,7 @@ export function onDelegationReturned(
   out: ReplicaOutbox,
 ): void {
   const { changefeed, delegations, nowMs } = replica
-  for (const waiting of changefeed.waiting.withPrefix(key))
+  for (const waiting of changefeed.requests.withPrefix(key))
     if (waiting.command.mirror?.round === holder.call && waiting.sender?.client === holder.client)
       waiting.sender = undefined
   delegations.giveBack(key, holder, nowMs)
@@ -100,9 +101,9 @@ export function endFinishedNotices({ delegations, waitingWrites, log }: Replica)
 
 /** Whether a request must be answered although it has no changes, to replace or to end a delegation. */
 export function hasNewsForMirror(replica: Replica, request: RequestWithSender): boolean {
-  const round = roundOf(request)
-  if (round === null) return false
-  const state = replica.delegations.mirrors.stateOf(round, replica.nowMs)
+  const holder = mirrorHolderOf(request)
+  if (holder === null) return false
+  const state = replica.delegations.mirrors.stateOf(holder, replica.nowMs)
   return state === 'none' ? possibleDelegation(replica, request) !== null : state === 'outdated'
 }
 
@@ -121,19 +122,20 @@ export function pageForMirror(
   const isUpToDate = next.seq === log.commit.seq
   const delegation = isUpToDate ? possibleDelegation(replica, waiting) : null
   if (delegation === null) return { wallMs }
-  const { round, ms, dirty } = delegation
+  const { holder, ms, dirty } = delegation
   const times = { renewAtMs: nowMs + ms * RENEW_SHARE, untilMs: nowMs + ms, wallLeadMs }
-  delegations.mirrors.add(round, times, dirty)
+  delegations.mirrors.add(holder, times, dirty)
   return { wallMs, delegation: { ms: waitedMs + ms, dirty } }
 }
 
 /** Returns the delegation that a request may get now, or null. */
 function possibleDelegation(replica: Replica, request: RequestWithSender) {
   const { command, sender } = request
-  const round = roundOf(request)
-  if (round === null || round.round === ROUND_WITHOUT_DELEGATION || sender?.mayDelegate !== true) return null
+  const holder = mirrorHolderOf(request)
+  if (holder === null || holder.round === ROUND_WITHOUT_DELEGATION || sender?.mayDelegate !== true)
+    return null
   const ms = delegationLengthMs(replica)
-  if (ms === 0 || !replica.delegations.mirrors.hasRoomFor(round)) return null
+  if (ms === 0 || !replica.delegations.mirrors.hasRoomFor(holder)) return null
   if (replica.waitingWrites.blocksPrefix(command.prefix) || isMirrorOfOtherSlots(replica, command))
     return null
   // Mutant: mirror-delegated-in-handover
@@ -147,7 +149,7 @@ function possibleDelegation(replica: Replica, request: RequestWithSender) {
     if (bytes > DIRTY_KEYS.bytesMax) return null
     dirty.push(key)
   }
-  return { round, ms, dirty }
+  return { holder, ms, dirty }
 }
 
 /** Returns the keys that the first delegation of a prefix must list, because their writes had no notice. */

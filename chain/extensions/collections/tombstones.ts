@@ -1,8 +1,8 @@
 /**
  * Deletes collections, such as hashes (see `protocol/collections.ts`). A collection is stored as a *root*
  * under its own key, and as many *parts*. An entry that deletes or replaces a root also writes a *tombstone*,
- * which records that the parts are garbage. This includes expiry and commands for plain values. The head
- * deletes the parts later, a few at a time.
+ * which records that the parts are garbage. That also holds if the root expires, or if a plain value replaces
+ * it. The head deletes the parts later, a few at a time.
  */
 import {
   changefeedHintKey,
@@ -32,8 +32,8 @@ const TOMBSTONE_ITEMS = 2
  * Returns a tombstone for each collection, such as a hash, that these writes delete or replace.
  *
  * A *packed* collection keeps its members in its root, so it has no parts and needs no tombstone. But if the
- * entry also writes reserved keys, the changefeed shows changes of members. It then gets a hint in place of the
- * tombstone, to show the end of the collection among them.
+ * entry also writes reserved keys, the changefeed shows changes of members. The entry then gets a
+ * changefeed hint in place of the tombstone, so that watchers also see the deletion of the collection.
  */
 export function tombstonesForDeletedCollections(
   writes: readonly KeyWrite[],
@@ -48,7 +48,7 @@ export function tombstonesForDeletedCollections(
     const before = newest(key)
     const root = before === null ? null : decodeCollectionRoot(before.value)
     if (root === null) continue
-    // `born` tells a collection from a later one with the same key.
+    // `born` distinguishes a collection from a later one with the same key.
     const isSameCollection = value !== null && decodeCollectionRoot(value)?.born === root.born
     if (isSameCollection) continue
     const tombstone = tombstoneKey(key, root.born)

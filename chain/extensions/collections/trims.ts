@@ -41,8 +41,8 @@ export function nextTrimCleanupWrites(
 ): KeyWrite[] {
   const { key, born } = collectionOfTrimRecord(record)
   const found = view.newest(key)
-  // `born` tells this collection from a later one with the same key.
-  // If the collection has ended, its tombstone covers all its parts.
+  // `born` distinguishes this collection from a later one with the same key.
+  // If the collection has been deleted, its tombstone covers all its parts.
   if (found === null || decodeCollectionRoot(found.value)?.born !== born)
     return [{ key: record, value: null, expiresAtWallMs: NEVER_EXPIRES }]
   const call = { type: 'call', keys: [key], payload: NO_PAYLOAD } as const
@@ -72,7 +72,7 @@ export function deleteTrimmedCollectionParts(replica: Replica, out: ReplicaOutbo
   // A step must see the uncommitted writes, too:
   // 1. A trim cuts off the end of a list.
   // 2. A push writes one of the trimmed parts again, and has not committed yet.
-  // 3. By the committed root, the part is unreachable. Its deletion would follow the push, and lose the item.
+  // 3. The committed root shows the part as unreachable. Deleting it after the push would lose the item.
   // Mutant: trims-see-the-clean-store
   const view: TrimCleanupStoreView = {
     newest: (key) => newestVersionOfKey(replica, key),

@@ -15,7 +15,7 @@ import type { ReplicaEvent, ReplicaOutbox } from '../../events.ts'
 import { isHead, type Replica } from '../../state.ts'
 
 interface EarlyAnswersState {
-  /** The client that listens to each session, and the call that its answers repeat. */
+  /** The client that listens to each session, and the number of its `listen` call, which each answer has. */
   readonly bySession: Map<SessionId, { readonly client: string; readonly call: number }>
   /** The entries up to this seq have been answered, or were committed before anybody listened. */
   answeredUpTo: Seq

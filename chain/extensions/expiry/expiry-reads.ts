@@ -86,6 +86,7 @@ function holdReadOfExpiredItems(
   // Mutant: expired-key-shown
   if (expired.length === 0) return false
   const { request, command, options, verdictAtWallMs } = read
+  // The owner of the keys matters only for a repeated read, whose keys the head has not deleted.
   const isOwn = verdictAtWallMs === undefined ? null : ownedKeyFilter(replica)
   if (isOwn !== null && !expired.every(({ key }) => isOwn(key))) {
     // An expired key is in a slot that is moving to another chain, so only that chain can delete it. Hold the

@@ -1,7 +1,7 @@
 /**
  * Expiry is a delete that the head issues by its own clock, so that replicas never disagree about it
- * (docs/internals/chain.md). The head finds expired keys in the background (`deleteExpiredKeysStep`), in a write that
- * reads one (`withExpiryDeletions`), or when a replica asks about one for a read (`expiry-reads.ts`).
+ * (docs/internals/chain.md). The head finds expired keys in the background (`deleteExpiredKeysStep`), in a
+ * write that reads one (`withExpiryDeletions`), or when a replica asks about one (`expiry-reads.ts`).
  */
 
 import { isExpired, type WriteCommand } from '../../../protocol/commands.ts'
@@ -170,7 +170,7 @@ const NO_WRITES: readonly KeyWrite[] = []
 const writesOverExpiredKeys = (replica: Replica, writes: readonly KeyWrite[]): KeyWrite[] =>
   writes.filter(({ key }) => isExpired(versionToOverwrite(replica, key), replica.wallMs))
 
-/** Whether the writes show their events by themselves, as those of MSET do, so that the entry needs none. */
+/** Whether the events follow from the writes, as those of MSET do, so that the entry need not store them. */
 const areEventsImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite[]): boolean =>
   events.length === writes.length &&
   writes.every(({ key, value, expiresAtWallMs }, i) => {
@@ -184,10 +184,10 @@ const areEventsImplied = (events: readonly KeyEvent[], writes: readonly KeyWrite
 
 /** Whether any key may have a time to live. If not, a write need not look at the value that it replaces. */
 function mayHaveExpiringKeys(replica: Replica): boolean {
-  replica.expiry.hasExpiringKeys ??= findsExpiringKey(replica)
+  replica.expiry.hasExpiringKeys ??= storeOrLogHasExpiringKey(replica)
   return replica.expiry.hasExpiringKeys
 }
 
-const findsExpiringKey = ({ store, log }: Replica): boolean =>
+const storeOrLogHasExpiringKey = ({ store, log }: Replica): boolean =>
   orIfDamaged(() => store.expired(asMillis(MILLIS_MAX), 1).length > 0, true) ||
   [...log.dirtyKeys()].some((key) => log.newestDirtyVersion(key)?.write.expiresAtWallMs !== NEVER_EXPIRES)

@@ -20,6 +20,13 @@ interface ExpiryQuery<Read> {
   sentAt: Millis | null
 }
 
+interface Verdict {
+  /** The id of the query that the head answers. */
+  readonly query: number
+  readonly upTo: Seq
+  readonly wallMs: Millis
+}
+
 /**
  * The reads that wait for the head to check their expired keys. A read is first in `unasked`. It moves to
  * `query` when the head is asked, and to `decided` when the head has answered. At most one query is in
@@ -76,15 +83,7 @@ export class ReadsAwaitingVerdict<Read> {
    * Records the head's answer to the current query about expired keys. The query's reads now wait until
    * `upTo` has committed.
    */
-  decide({
-    query,
-    upTo,
-    wallMs,
-  }: {
-    readonly query: number
-    readonly upTo: Seq
-    readonly wallMs: Millis
-  }): void {
+  decide({ query, upTo, wallMs }: Verdict): void {
     if (this.#query?.id !== query) return
     this.#decided.push({ upTo, wallMs, held: this.#query.held })
     this.#query = null

@@ -60,8 +60,8 @@ export function readAtOnce(replica: Replica, key: Key): VersionedValue | null | 
 }
 
 /**
- * Makes a strong read of a list of keys, as `readAtOnce` does for one. Nothing commits between the lookups, so
- * the values are one snapshot.
+ * Makes a strong read of a list of keys, as `readAtOnce` does for one. Nothing commits between the lookups,
+ * so the values are one snapshot.
  *
  * @returns undefined if any key must take the usual path, or if the request or its reply is too large.
  */
@@ -87,8 +87,8 @@ export function readManyAtOnce(
 }
 
 /**
- * Reads an item. It returns undefined if the row is damaged, or if only the head can say whether it has
- * expired.
+ * Reads a key. Returns undefined if its row is damaged, or if the key has expired by this replica's clock,
+ * because only the head decides about expiry.
  */
 function readUnlessDamagedOrExpired({ store, wallMs }: Replica, key: Key): VersionedValue | null | undefined {
   try {
@@ -125,11 +125,9 @@ export function runAtOnce(
   return true
 }
 
-/** Ends a run. It is created once, because a stack trace costs more than the read. */
+/** Aborts the command in `runAtOnce`. It is created once, because a stack trace costs more than the read. */
 const NEEDS_USUAL_PATH = new Error('this read is not short, or has met an expired or damaged item')
-/**
- * A short read looks nothing more up once it has this many bytes. The usual path limits the size of a reply.
- */
+/** A read that needs more after this many bytes takes the usual path, which limits the size of a reply. */
 const SHORT_READ_BYTES = 64 * 1024
 
 class ShortReadView implements ProgramStoreView {

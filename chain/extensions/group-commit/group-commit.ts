@@ -37,8 +37,8 @@ declare module '../../events.ts' {
   interface ReplicaOutbox {
     /**
      * Says that the chain's new records need not be written before `untilMs`, and asks for a `flush` event at
-     * that time. It may be called only during a `flush`, and the next one cancels it. If this method is
-     * absent, the head collects no writes.
+     * that time. It may be called only during a `flush`, and the next `flush` cancels the request. If this
+     * method is absent, the head collects no writes.
      */
     holdLog?(untilMs: Millis): void
   }

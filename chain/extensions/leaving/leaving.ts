@@ -25,8 +25,8 @@ import { holdWrite } from '../waiting-writes/hold-and-release.ts'
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
     /**
-     * Null unless this replica is leaving the chain or yielding as the head. The timeout of draining counts from
-     * this time, so it is moved forward while clients still cache keys.
+     * Null unless this replica is leaving the chain or yielding as the head. The timeout of draining counts
+     * from this time, so it is moved forward while clients still cache keys.
      */
     leavingSince: Millis | null
   }
@@ -47,7 +47,7 @@ export const isYieldingHead = (replica: Replica): boolean =>
  * so that every client learns the outcome of its write. Draining has a timeout, because a write cannot commit
  * while another member or a link is down.
  *
- * It begins only when no client caches keys any more. Otherwise all writes would wait for a dead client.
+ * Draining begins only when no client caches keys. Otherwise all writes would wait for a dead client.
  */
 export const isDrainingWrites = (replica: Replica): boolean =>
   replica.leavingSince !== null &&

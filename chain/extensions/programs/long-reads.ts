@@ -1,7 +1,7 @@
 /**
  * Reads of one large collection that run in several pieces, so that other clients are served in between. Such
- * a read answers as of its start. So before an entry changes a part of the collection, the replica keeps the
- * old value for it. Each request has a read of its own, because one that began earlier may be stale.
+ * a read returns the collection as it was when the read began. So before an entry changes a part, the replica
+ * keeps the old value. Requests never share a read, because a read that began earlier may be stale.
  */
 import type { Failure, VersionedValue } from '../../../protocol/commands.ts'
 import type { Entry } from '../../../protocol/entry.ts'
@@ -15,9 +15,9 @@ import type { PausedProgram, ProgramPageOptions } from './programs.ts'
 /** The estimated memory of a kept value, in addition to its bytes and its key. */
 const OLD_VALUE_OVERHEAD_BYTES = 150
 
-/** A paused read, with the collection as it was at its start. */
+/** A paused read, with the collection as it was when the read began. */
 export class LongRead {
-  /** The commit point at its start. */
+  /** The commit point when the read began. */
   readonly at: Seq
   program: PausedProgram
   /** Why the read cannot go on, or null. */

@@ -56,7 +56,7 @@ export function answerReadOnlyProgram(
   out.reply(read.request, mayBeCached ? withCacheDelegation(replica, call, holder, answer) : answer)
 }
 
-/** Lets the read come back through the scheduler, like one that has waited for the tail. */
+/** Saves a paused program, and lets the scheduler bring its read back later, after other requests. */
 function pauseLongRead(replica: Replica, read: CleanStoreRead, longRead: LongRead, out: ReplicaOutbox): void {
   replica.longReads.set(read.request, longRead)
   scheduleReadAnswer(replica, read, out)
@@ -88,9 +88,10 @@ export function forgetUnwantedLongReads({ longReads }: Replica, out: ReplicaOutb
 }
 
 /**
- * Checks the keys that a read-only program, such as a Lua script, has read without declaring them. @returns
- * true if the program's result must be discarded. The read was then refused, or it waits and will run again,
- * for example because one of those keys is dirty.
+ * Checks the keys that a read-only program, such as a Lua script, has read without declaring them.
+ *
+ * @returns true if the program's result must be discarded. The read was then refused, or it waits and will
+ * run again, for example because one of those keys is dirty.
  */
 function refuseOrHoldForUsedKeys(
   replica: Replica,

@@ -72,8 +72,9 @@ class ProgramRun extends UndeclaredKeyCollector implements ProgramStoreView {
 
 /**
  * Checks the keys that a program, such as a Lua script, has used without declaring them. Such a key may be
- * invalid, belong to another chain, or be moving there. @returns true if the write was therefore refused or
- * must wait.
+ * invalid, belong to another chain, or be moving there.
+ *
+ * @returns true if the write was therefore refused or must wait.
  */
 export function refuseOrHoldForUndeclaredKeys(
   replica: Replica,

@@ -39,7 +39,7 @@ export interface UndeclaredKeyAccess {
 }
 
 export interface AbsentKeyHistory {
-  /** The last slot move of this chain. */
+  /** The number of this chain's last slot move. */
   readonly lastMove: number
   /** Whether a key that is absent now may have existed since an earlier read found it absent. */
   mayHaveExisted(key: Key, since: AbsentSince): boolean
@@ -55,7 +55,7 @@ export interface ProgramPageOptions {
 export interface ProgramKeyPage {
   /** The items, expired ones included. Only an empty page means that there are no more. */
   readonly items: readonly StoredItem[]
-  /** How many other keys were looked at. */
+  /** How many keys besides `items` were visited. They count toward the program's cost. */
   readonly passed: number
 }
 
@@ -85,8 +85,8 @@ export interface ProgramStoreView {
   /** If absent, the program may use only its declared keys. */
   readonly undeclared?: UndeclaredKeyAccess | undefined
   /**
-   * Set if no client has made the call. The runner must then delete parts that a large trim has left of the
-   * call's key, within this budget (`collections/trims.ts`).
+   * Set if no client has made the call. The call's key then names a collection after a large trim. The runner
+   * must delete the parts that the trim has left behind, within this budget (`collections/trims.ts`).
    */
   readonly trimBudget?: BackgroundStepBudget
 }
@@ -106,7 +106,7 @@ export interface PausedProgram {
   readonly prefix: Key
   /** The size of its reply so far. */
   readonly bytes: number
-  /** Goes on. The view must show those keys as they were when the program began. */
+  /** Continues the read. The view must show the keys under `prefix` as they were when the program began. */
   resume(view: Pick<ProgramStoreView, 'newest' | 'newestFrom' | 'mayPause'>): ProgramOutcome
 }
 
@@ -127,7 +127,7 @@ export interface ReadOnlyProgramOptions
   readonly at: Seq
   /** Called with each expired item that the program has read. */
   readonly onExpired?: (item: StoredItem) => void
-  /** Returns whether a stored key belongs to this chain, or null if all do. */
+  /** Returns a test for whether a stored key belongs to this chain, or null if all keys do. */
   readonly isOwn?: () => ((key: Key) => boolean) | null
 }
 

@@ -1,6 +1,6 @@
 /**
  * Remembers which keys were deleted recently, for Redis's WATCH. An absent key has no version, so nothing
- * else shows that it was created and deleted again:
+ * else shows that it was created and deleted again. Without this record, a WATCH would miss this race:
  *
  * 1. A client watches a lock, which is absent, and reads a row.
  * 2. Another client takes the lock, changes the row, and deletes the lock.
@@ -65,7 +65,7 @@ export class RecentDeletions {
   }
 }
 
-/** FNV-1a, cut to 30 bits, which Node.js stores without an allocation. */
+/** Returns the FNV-1a hash, cut to 30 bits. Node.js stores such a number without an allocation. */
 function hashOf(key: Key): number {
   return fnv1a(key) >>> 2
 }

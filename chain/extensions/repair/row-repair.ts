@@ -44,7 +44,10 @@ declare module '../../state.ts' {
 }
 
 /** A row that nobody can supply is tried again after this many retry intervals. */
-const LOST_ROW_RETRIES = 4
+const LOST_ROW_PAUSE_FACTOR = 4
+
+const lostRowRetryAt = ({ nowMs, limits }: Replica): Millis =>
+  asMillis(nowMs + LOST_ROW_PAUSE_FACTOR * limits.retryMs)
 
 /** Handles a message whose epoch is the replica's own. */
 export function onRowMessage(
@@ -65,7 +68,7 @@ export function onRowMessage(
     resumeWorkThatNeededRow(replica)
     return out.reportRow?.(row, 'replaced')
   }
-  // A joiner's row is accepted only above, where its digest is checked.
+  // Only `replaceStaleRow` accepts a row from a joiner, because it checks the row's digest.
   if (!otherServingMembers(replica).includes(from)) return
   if (rowRequest?.row === row && rowRequest.server === from) replica.rowRequest = null
   const damagedRow = damagedRows.get(row)
@@ -110,14 +113,15 @@ const readRow = (store: CleanStore, row: RowId): RowCopy => {
   return found && { ...found, key: row }
 }
 
-/** Returns the row from the stored reply as it is at this member's commit point, or null if there is none. */
+/** Takes the stored reply, and returns its row brought up to the commit point, or null if there is none. */
 function takeReply(replica: Replica, row: RowId, damagedRow: DamagedRow): RowCopy {
   const { log, limits, nowMs } = replica
   const { reply } = damagedRow
   damagedRow.reply = null
   if (reply === null || !replica.serving) return null
   if (reply.at < log.base.seq) {
-    damagedRow.pausedUntil = asMillis(nowMs + limits.retryMs) // the log has dropped the entries after the reply
+    // The log has dropped the entries after the reply, so ask again later.
+    damagedRow.pausedUntil = asMillis(nowMs + limits.retryMs)
     return null
   }
   const scratch = new MemoryStore()
@@ -125,10 +129,11 @@ function takeReply(replica: Replica, row: RowId, damagedRow: DamagedRow): RowCop
   // Mutant: late-row-installed
   for (const entries of log.batchesAfter(reply.at, log.commit.seq))
     for (const entry of entries) if (changesRow(entry, row)) scratch.apply(entry)
-  // An entry holds the whole value of a key, but only one result of a session.
+  // Entries can recreate a key that the sender lacks, because each holds the whole value. They cannot
+  // recreate a session, because each holds only one of its results.
   const copy = reply.copy === null && isSessionRow(row) ? null : readRow(scratch, row)
   if (copy === null) damagedRow.lackedBy.add(reply.from)
-  if (isRowLost(replica, row)) damagedRow.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
+  if (isRowLost(replica, row)) damagedRow.pausedUntil = lostRowRetryAt(replica)
   return copy
 }
 
@@ -178,9 +183,7 @@ function askNextMember(replica: Replica, row: RowId, damagedRow: DamagedRow, out
  * client opens a new one. A key stays damaged until a client replaces it.
  */
 function waitWithoutCopy(replica: Replica, row: RowId, damagedRow: DamagedRow, out: ReplicaOutbox): void {
-  const { nowMs, limits } = replica
-  if (nowMs >= damagedRow.pausedUntil)
-    damagedRow.pausedUntil = asMillis(nowMs + LOST_ROW_RETRIES * limits.retryMs)
+  if (replica.nowMs >= damagedRow.pausedUntil) damagedRow.pausedUntil = lostRowRetryAt(replica)
   if (!isSessionRow(row) || !isRowLost(replica, row) || !isServingHead(replica)) return
   if (isDrainingWrites(replica) || dirtySessionIndex(replica).isExpiring(row)) return
   const expiry = { origin: null, writes: [], sessions: { expired: [row] } }

@@ -58,7 +58,7 @@ function dirtyVersionsInRange(
   dirtyOf: (key: Key) => DirtyVersion | null,
 ): Map<Key, VersionedValue | null> {
   const versionsByKey = new Map<Key, VersionedValue | null>()
-  for (const key of dirtyKeysNear(log, prefix)) {
+  for (const key of candidateDirtyKeys(log, prefix)) {
     if (!key.startsWith(prefix) || (after !== null && key <= after)) continue
     if ((isReservedKey(key) && !isReservedKey(prefix)) || isOwn?.(key) === false) continue
     const dirty = dirtyOf(key)
@@ -72,11 +72,11 @@ function dirtyVersionsInRange(
  * collection's parts, such as the fields of a hash, it looks only at the entries that wrote this collection.
  * So a scan of one collection does not visit unrelated writes.
  */
-function dirtyKeysNear(log: InMemoryChainLog, prefix: Key): Iterable<Key> {
+function candidateDirtyKeys(log: InMemoryChainLog, prefix: Key): Iterable<Key> {
   const part = decodeCollectionPartKey(prefix)
   if (part === null) return log.dirtyKeys()
   const keys = new Set<Key>()
-  // An entry that changes a part of a living collection also writes the root or the trim record.
+  // An entry that changes a part of an existing collection also writes the root or the trim record.
   for (const written of [part.key, trimRecordKeyForPartPrefix(part.partKeyPrefix)])
     for (const { seq } of log.dirtyVersions(written) ?? [])
       for (const { key } of log.entryAt(seq)?.writes ?? []) keys.add(key)

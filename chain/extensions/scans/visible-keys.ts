@@ -17,16 +17,16 @@ interface Page {
 
 /**
  * A scan skips stored keys that belong to other chains, and a slot move may have copied millions of them
- * here. This is the most that it skips for one page.
+ * here. For one page, the scan skips at most this many.
  */
 export const SCAN_SKIPPED_KEYS_MAX = 2048
 /** Number of keys that are read at a time while keys of other chains are skipped. */
-const SKIPPED_AT_ONCE = 512
+const SKIP_BATCH_KEYS = 512
 
 /**
  * Returns a page of keys as clients see them.
  *
- * @param options.isOwn - whether a key belongs to this chain and not to a slot move. Default: all do.
+ * @param options.isOwn - whether a key belongs to this chain, and not to another one. Default: all do.
  * @param options.skippedMax - after this many keys of other chains, an empty page with `skippedTo` is
  * returned. Default: no limit.
  */
@@ -42,10 +42,10 @@ export function scanVisibleKeys(
     const last = page.items.at(-1)
     if (own.length > 0 || !page.more || last === undefined)
       return { items: own.slice(0, range.limit), more: page.more || own.length > range.limit }
-    // Count each page as at least `SKIPPED_AT_ONCE` keys, even if it has fewer because its values are large.
-    skipped += Math.max(page.items.length, SKIPPED_AT_ONCE)
+    // Count each page as at least `SKIP_BATCH_KEYS` keys, even if it has fewer because its values are large.
+    skipped += Math.max(page.items.length, SKIP_BATCH_KEYS)
     if (skipped >= skippedMax) return { items: [], more: true, skippedTo: last.key }
-    page = pageWithoutParts(store, { ...range, after: last.key, limit: SKIPPED_AT_ONCE })
+    page = pageWithoutParts(store, { ...range, after: last.key, limit: SKIP_BATCH_KEYS })
   }
 }
 

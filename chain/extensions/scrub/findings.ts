@@ -17,7 +17,7 @@ const LIST_LIMITS = { rowsMax: 256, keyBytesMax: 32 * 1024 } as const
 
 type TableRow = Pick<ScrubDifference, 'table' | 'row'>
 
-/** Returns a test for whether something names the same row of the same table as `a`. */
+/** Returns a test for whether a finding or a range names the same row of the same table as `a`. */
 export const isAbout = (a: TableRow) => (b: TableRow) => a.table === b.table && isSameRow(a.row, b.row)
 
 export const isListFull = (list: readonly ScrubDifference[]): boolean =>
@@ -47,9 +47,9 @@ export function withVerdict(progress: ScrubProgress, verdict: RowVerdict, wallMs
 
 /**
  * Returns the progress without the votes of a server that is to be rebuilt. The rows whose right value has
- * already been decided are not changed. Damage elsewhere in a store does not show that a sound row is wrong,
- * so only the operator can give up a row that no other *witness* has. A witness is a member that may have
- * the right row.
+ * already been decided are not changed. A *witness* is a member that may have the right row. If no other
+ * witness has this server's row, only the operator can withdraw the vote, because damage elsewhere in a store
+ * does not show that a sound row is wrong.
  */
 export function withoutVotesOf(
   progress: ScrubProgress,

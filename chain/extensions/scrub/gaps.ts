@@ -1,7 +1,7 @@
 /**
- * Notes which ranges of a scrub each member has missed, so that only those are read again when it is back
- * (docs/internals/scrub.md). The *voters* are the members that take part in the current step. The *readers* are
- * all that have taken part in any step. A *gap* is the span that one reader has missed.
+ * Notes which ranges of a scrub each member has missed, so that only those are read again when the member is
+ * back (docs/internals/scrub.md). The *voters* are the members that take part in the current step. The
+ * *readers* are the members that have taken part in any step. A *gap* is the span that one reader has missed.
  */
 import type { ServerId } from '../../../protocol/ids.ts'
 import { isCursorBefore, SCRUB_START, type ScrubProgress, type ScrubSpan } from '../../../protocol/scrub.ts'
@@ -15,7 +15,7 @@ export function withReaders(
   const { readers = voters, gaps = [], until } = progress
   const newcomers = voters.filter((voter) => !readers.includes(voter))
   const allReaders = [...readers, ...newcomers]
-  // A scrub that only fills gaps never comes to the ranges after `until`.
+  // A scrub that only fills gaps stops at `until`, so a newcomer to it also misses the ranges after that.
   const missedByNewcomer = { from: SCRUB_START, to: until === undefined ? span.from : null }
   return {
     ...progress,

@@ -23,14 +23,14 @@ export const EXTRA_STEP_ROWS_FACTOR = 4
 
 /** Adds the bytes that are due since the last call. Called at each tick, once the scrub may take steps. */
 export function addOwedBytes({ scrub, store, limits, nowMs }: ScrubbedMember): void {
-  const sinceMs = nowMs - (scrub.pacedAtMs ?? nowMs)
+  const elapsedMs = nowMs - (scrub.pacedAtMs ?? nowMs)
   scrub.pacedAtMs = nowMs
   const bytesPerMs = (store.storedBytes ?? 0) / (ITEMS_TIME_SHARE * limits.scrubIntervalMs)
-  const bytesMax = limits.scrubBytesMax + bytesPerMs * CATCH_UP_MS
-  scrub.owedBytes = Math.min(scrub.owedBytes + bytesPerMs * sinceMs, bytesMax)
+  const owedBytesMax = limits.scrubBytesMax + bytesPerMs * CATCH_UP_MS
+  scrub.owedBytes = Math.min(scrub.owedBytes + bytesPerMs * elapsedMs, owedBytesMax)
 }
 
-/** Subtracts the bytes that a step has read. The scrub never counts as more than that step ahead. */
+/** Subtracts the bytes that a step has read. The scrub is never counted as more than one step ahead. */
 export function payOwedBytes({ scrub }: ScrubbedMember, bytes: number): void {
   scrub.owedBytes = Math.max(scrub.owedBytes, 0) - bytes
 }

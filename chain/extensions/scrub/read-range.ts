@@ -1,4 +1,4 @@
-/** Reads one range of a member's own rows, checks what one member alone can check, and summarizes them. */
+/** Reads one range of a member's own rows, runs the checks that need no other member, and summarizes it. */
 import { asKey, asMillis, asSessionId, type Key, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
 import { unreachable } from '../../../protocol/invariants.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
@@ -30,7 +30,7 @@ const RESULT_BYTES = 64
  * other members have. Members with equal rows end at the same row. A range of several rows also counts toward
  * the scrub's pace, and toward the member's count of its items.
  *
- * @param isLost - whether a key's value is damaged at every member. Default: no key's is.
+ * @param isLost - whether a key's value is damaged at every member. Default: false for all keys.
  * @returns null if the member's own rows are damaged. `scrub.damage` then says why, unless the damaged row
  * can be repaired alone.
  */
@@ -125,8 +125,8 @@ function scanUpToLostRow(
 }
 
 /**
- * A session's `lastSeq` serves as its version. Its results are not compared: the checksum covers them, and a
- * stale row has an old `lastSeq`.
+ * Reads sessions as rows. A session's `lastSeq` serves as its version. Its results are not compared: the
+ * checksum covers them, and a stale row has an old `lastSeq`.
  */
 function readSessions(
   store: CleanStore,
@@ -144,7 +144,7 @@ function readSessions(
   return rows
 }
 
-/** A misplaced page can hold valid rows in the wrong order. The scrub would then never end. */
+/** Throws if the rows are out of order. A misplaced page can cause that, and the scrub would never end. */
 function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): void {
   let previous = after
   for (const row of rows) {
@@ -156,8 +156,8 @@ function checkOrder(after: ScrubRowId | null, rows: readonly DigestedRow[]): voi
 
 /**
  * Counts the items that this member has read, and compares that with the store's own count after the last
- * one. The store keeps `countedRows` true while keys are written and deleted between the steps. A member that
- * has missed a range cannot check its count in this scrub.
+ * one. The store keeps `countedRows` correct while keys are written and deleted between the steps. A member
+ * that has missed a range cannot check its count in this scrub.
  */
 function countItemsAndCheckTotal(
   store: CleanStore,

@@ -7,7 +7,7 @@ import { asKey, type Key, type ServerId } from '../../../protocol/ids.ts'
 import type { RefusedRange, ScrubProgress } from '../../../protocol/scrub.ts'
 
 const RANGES_MAX = 8
-/** A closeness below that of any two ranges. */
+/** The closeness of two ranges is the length of their common prefix. This value is lower than any length. */
 const NOT_MERGEABLE = -1
 
 /** Returns the progress with one more range. If that makes too many, the two closest ones are merged. */
@@ -34,7 +34,7 @@ export function canCompareRange({ witnesses }: RefusedRange, voters: readonly Se
   return witnesses.every((witness) => voters.includes(witness))
 }
 
-/** Releases the keys that the voters have just compared. A null bound is the beginning or the end of all keys. */
+/** Releases the keys that the voters have just compared. A null bound means that there is no bound. */
 export function withoutComparedKeys(
   progress: ScrubProgress,
   { after, upTo }: { readonly after: Key | null; readonly upTo: Key | null },

@@ -9,7 +9,7 @@ export type RowVerdict = { readonly difference: ScrubDifference } & (
   | { readonly type: 'newest-wins' | 'majority-wins'; readonly outvoted: readonly ServerId[] }
 )
 
-/** The state of a scrub that is lost in a restart. `StoreMeta.scrub` has the rest. */
+/** The part of a scrub's state that is kept only in memory. The stored part is `StoreMeta.scrub`. */
 export interface ScrubState {
   // At the member that leads the scrub.
   /** No step begins before this time. Null until the first tick. */
@@ -20,7 +20,7 @@ export interface ScrubState {
   owedBytes: number
   /** When `owedBytes` was last raised. Null unless a scrub is taking steps. */
   pacedAtMs: number | null
-  /** The operator's order that was seen last. */
+  /** The id of the last operator's order that this member has seen. */
   order: string | null
   /** The limit on rows while a difference is narrowed down to one row. Otherwise null. */
   narrowedLimit: number | null
@@ -31,7 +31,7 @@ export interface ScrubState {
   /** The epoch to which `rechecked` and `pendingStep` belong. */
   epoch: Epoch | null
   /** Number of requests that this member has sent. */
-  requests: number
+  requestCount: number
   /** The step that waits for the members' summaries. */
   pendingStep: {
     readonly request: number
@@ -42,7 +42,7 @@ export interface ScrubState {
   } | null
 
   // At every member.
-  /** The epoch in which the head has last told this server, while it was damaged, which keys differ. */
+  /** The last epoch in which this server was damaged and learned from the head which keys differ. */
   listEpoch: Epoch | null
   /** When this member next asks for a stale row again. */
   retryAtMs: number
@@ -65,7 +65,7 @@ interface ScrubReading {
 export interface ScrubConditions {
   /** The id of the operator's order to scrub now, or null if there is none. */
   readonly order: string | null
-  /** Whether the server has many clients' requests. */
+  /** Whether the server is handling many requests of clients. */
   readonly isBusy: boolean
   /** Number of the server's replicas that are being scrubbed. They share one rate. */
   readonly runningCount: number
@@ -84,7 +84,7 @@ declare module '../../state.ts' {
   }
 }
 
-/** The parts of a replica that a scrub needs if it compares nothing. Replicas of all protocols have them. */
+/** The parts of a replica that a scrub of its own rows needs. Replicas of all protocols have them. */
 export type ScrubbedMember = Pick<Replica, 'self' | 'limits' | 'nowMs' | 'wallMs' | 'scrub'> & {
   readonly store: CleanStore
 }
@@ -101,7 +101,7 @@ export const newScrubState = (): ScrubState => ({
   listEpoch: null,
   retryAtMs: 0,
   epoch: null,
-  requests: 0,
+  requestCount: 0,
   pendingStep: null,
   awaited: null,
   reply: null,

@@ -1,11 +1,11 @@
 /**
- * A *scrub* compares the stores of a chain's members in the background (docs/internals/scrub.md). In each step,
- * all serving members read a range of rows at the same position of the log. Each sends the head a summary, which
- * is its *vote*. This file has the messages, and `steps.ts` chooses the ranges.
+ * A *scrub* compares the stores of a chain's members in the background (docs/internals/scrub.md). In each
+ * step, all serving members read a range of rows at the same position of the log. Each sends the head a
+ * summary, which is its *vote*. This file has the messages, and `steps.ts` chooses the ranges.
  *
  * Departs: CockroachDB orders such a comparison with a log entry. Ours writes none, so that a scrub costs no
- * sync of the log while the members agree. The head names its newest entry instead. The request takes the way
- * of the entries, ahead of all later ones, so it finds each member at or before that entry.
+ * sync of the log while the members agree. The head names its newest entry instead. The request travels down
+ * the chain ahead of all later entries, so no member has passed the named entry when the request arrives.
  */
 import { successorOf } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
@@ -56,20 +56,20 @@ export function onScrubTick(replica: Replica, out: ReplicaOutbox): void {
     scrub.pendingStep = null
   const voters = [replica.self, ...otherServingMembers(replica)]
   const progress = planScrubSteps(replica, out.scrubConditions ?? DEFAULT_CONDITIONS, voters)
-  // The end of a scrub is repeated now and then, because members change and messages get lost.
+  // The end of a scrub is announced repeatedly, because members change and messages get lost.
   if (progress?.isRunning === false) announceEnd(replica, progress, out)
 }
 
 /**
- * Tells the head that this store is damaged, so that the others need not wait for it to decide a tie. It does
- * so at each tick, because messages get lost and heads change.
+ * Tells the head that this store is damaged, so that the other members can decide a tie without this one. The
+ * message is sent at each tick, because messages get lost and heads change.
  */
 // Mutant: damaged-member-keeps-votes
 function withdrawVotes(replica: Replica, out: ReplicaOutbox): void {
   const { store, config, self } = replica
   const head = config?.members[0]?.server
   if (config === null || head === undefined || head === self) return
-  // A server outside the chain may have lost the list, and no handshake brings it back.
+  // A server outside the chain may have lost its list of differences, and gets no handshake that restores it.
   const progress = store.meta.scrub
   if (isMemberOrJoiner(replica) && (progress === undefined || !hasOpenFindings(progress))) return
   const { epoch } = config
@@ -92,8 +92,8 @@ function onVotesWithdrawn(
 }
 
 /**
- * Tells a damaged server outside the chain which keys differ. It may have lost its own list in a crash, and
- * deletes nothing before this answer. An empty reply means that no scrub has begun.
+ * Tells a damaged server outside the chain which keys differ. That server may have lost its list in a crash,
+ * and deletes nothing before this answer. An empty reply means that no scrub has begun.
  */
 function sendDifferencesToNonMember(replica: Replica, to: ServerId, out: ReplicaOutbox): void {
   const { config, store } = replica
@@ -112,7 +112,7 @@ function sendDifferencesToNonMember(replica: Replica, to: ServerId, out: Replica
 export const awaitsDifferingKeys = ({ config, scrub, hasPrimary }: Replica): boolean =>
   config !== null && !hasPrimary && !mayGoBackToRelease04(config) && scrub.listEpoch !== config.epoch
 
-/** Lists a settled key again if the head has a wrong row, which may by now be the row of all members. */
+/** Lists a settled key as differing again if the head's row is wrong. All members may have that row now. */
 function reopenSettledKeys({ store, wallMs }: Replica): void {
   for (const difference of store.refused.values()) {
     const progress = store.meta.scrub
@@ -121,7 +121,7 @@ function reopenSettledKeys({ store, wallMs }: Replica): void {
   }
 }
 
-/** Votes from different epochs must not be combined, because a member may have been rebuilt in between. */
+/** Drops the votes of an older epoch, because a member may have been rebuilt since it voted. */
 function forgetStepsOfOldEpoch(replica: Replica): void {
   const { scrub, config } = replica
   if (config === null || scrub.epoch === config.epoch) return
@@ -148,19 +148,19 @@ function beginStep(replica: Replica, out: ReplicaOutbox): boolean {
   forgetStepsOfOldEpoch(replica)
   if (config === null || !leadsScrub(replica) || out.mayWork?.() === false) return false
   const stored = store.meta.scrub
-  // A copy of keys from before the seq `copiesFrom` may hold a wrong row. When a key has just been listed, that
-  // seq is a placeholder beyond the log. It gets the seq of a new entry here.
+  // A mirror, backup or slot move that began before the seq `copiesFrom` may hold a wrong row. Just after a
+  // key was listed, `copiesFrom` is a placeholder beyond the log. This step sets it to a new entry's seq.
   const needsEntry = (stored?.copiesFrom ?? 0) > log.last
   if (stored === undefined || (needsEntry && isDrainingWrites(replica))) return false
   const range = takeNextScrubRange(replica)
   if (range === null) return false
   const progress = needsEntry ? { ...stored, copiesFrom: log.last + 1 } : stored
-  const request = ++scrub.requests
+  const request = ++scrub.requestCount
   const at = log.lastPosition
   scrub.pendingStep = { request, range, at, sentAt: nowMs, summaries: new Map() }
   onRequest(replica, { type: 'scrub-request', epoch: config.epoch, request, at, range, progress }, out)
   if (needsEntry) {
-    // This empty entry follows the request, so a member that has it refuses the key that was just listed.
+    // This empty entry follows the request. So a member that has the entry refuses the newly listed key.
     saveScrubProgress(replica, progress)
     recallAllCacheDelegations(replica, out)
     runUnlessDamaged(replica, out, () =>

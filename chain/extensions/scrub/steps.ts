@@ -8,7 +8,7 @@
  *    own damage does not vote.
  * 4. If a member that serves now has missed ranges, the scrub goes back for those (`gaps.ts`).
  *
- * This file knows no messages, so it also serves a member that only checks itself.
+ * This file sends no messages, so a member that checks only its own rows can use it, too.
  */
 import { asKey, type Seq, type ServerId } from '../../../protocol/ids.ts'
 import {
@@ -39,10 +39,10 @@ const IDLE_CHECK_INTERVAL_MS = 60_000
 const URGENT_FACTOR = 4
 /** An urgent scrub takes up to this many steps after each pause while the server has few clients. */
 const URGENT_STEPS = 1024
-/** A repair takes about one step. After this many, the key stays listed, and the scrub goes on. */
+/** A repair takes about one step. After this many steps, the key stays listed, and the scrub goes on. */
 const REPAIR_STEPS_MAX = 8
-/** Only a step ends a scrub. The last one reads this range, which is empty, if no listed row is left to read. */
-const NO_ROW: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
+/** Only a step can end a scrub. So if nothing is left to read, the last step reads this empty range. */
+const EMPTY_RANGE: ScrubRange = { type: 'row', table: 'items', row: { number: 0, key: asKey('') } }
 /** A placeholder for `copiesFrom`. `beginStep` in `scrub.ts` replaces it with the seq of the next entry. */
 const SEQ_NOT_CHOSEN = Number.MAX_SAFE_INTEGER
 const NO_ACCUSATIONS: ReadonlyMap<ServerId, string> = new Map()
@@ -51,7 +51,7 @@ const NO_ACCUSATIONS: ReadonlyMap<ServerId, string> = new Map()
  * Begins a scrub if one is due or ordered, and decides how many steps may follow. Called at each tick.
  *
  * @param voters - the members that serve now.
- * @returns the progress, or null if it is too early for anything.
+ * @returns the progress, or null if the pause between steps has not ended.
  */
 export function planScrubSteps(
   member: ScrubbedMember,
@@ -63,11 +63,11 @@ export function planScrubSteps(
   scrub.stepsLeft = 0
   scrub.nextStepAtMs ??= nowMs + limits.scrubDelayMs
   if (scrub.pacedAtMs !== null) addOwedBytes(member)
-  // An order that this member has not seen yet ends the pause, even if an earlier leader has begun its scrub.
+  // An order that this member has not seen yet ends the pause, even if an earlier leader has started it.
   const isOrderUnseen = order !== null && order !== scrub.order
   let progress = store.meta.scrub
-  const hasMissedRanges = hasSkippedVoter(progress, voters)
-  if (nowMs < scrub.nextStepAtMs && !isOrderUnseen && !hasMissedRanges) return null
+  const mustFillGaps = hasEndedWithGaps(progress, voters)
+  if (nowMs < scrub.nextStepAtMs && !isOrderUnseen && !mustFillGaps) return null
 
   scrub.order = order
   const isOrderUnstarted = order !== null && order !== progress?.order
@@ -79,7 +79,7 @@ export function planScrubSteps(
     saveScrubProgress(member, withoutVotesOf(progress, givenUpServer, { isOperatorDecision: true }))
   if (progress === undefined || isOrderUnstarted || (isDue && !progress.isRunning))
     progress = beginScrub(member, order)
-  else if (hasMissedRanges) progress = resumeForMissedRanges(member, progress, voters)
+  else if (mustFillGaps) progress = resumeForGaps(member, progress, voters)
   scheduleSteps(member, progress, conditions)
   return progress
 }
@@ -94,7 +94,7 @@ function scheduleSteps(
   scrub.pacedAtMs = isRunning ? nowMs : null
   const isUrgent = (order !== null && order === progress.order) || hasOpenFindings(progress)
   const pauseMs = (limits.scrubPauseMs * Math.max(runningCount, 1)) / (isUrgent ? URGENT_FACTOR : 1)
-  // An operator who waits for the order also waits until every member has heard of the scrub's end.
+  // While an order stands, keep the pauses short: the operator waits until all members know of the end.
   const isAwaited = isRunning || order !== null
   scrub.nextStepAtMs =
     nowMs + (isAwaited ? pauseMs : Math.min(IDLE_CHECK_INTERVAL_MS, limits.scrubIntervalMs))
@@ -112,15 +112,15 @@ const canListMoreRows = (
 
 /** Whether a scrub has ended without reading all rows of one of the voters, because that one was away. */
 // Mutant: scrub-skips-absent-member
-function hasSkippedVoter(progress: ScrubProgress | undefined, voters: readonly ServerId[]): boolean {
+function hasEndedWithGaps(progress: ScrubProgress | undefined, voters: readonly ServerId[]): boolean {
   return progress?.isRunning === false && findMissedSpan(progress, voters) !== null
 }
 
 /**
  * Lets a scrub that has ended go on with the ranges that voters have missed. Those voters cannot check their
- * row counts in this way, and so nobody may be accused. If the members differ, a whole scrub begins instead.
+ * row counts in this way, so nobody may be accused. If members differ or are new, a full scrub begins.
  */
-function resumeForMissedRanges(
+function resumeForGaps(
   member: ScrubbedMember,
   ended: ScrubProgress,
   voters: readonly ServerId[],
@@ -178,13 +178,13 @@ export function takeNextScrubRange(member: ScrubbedMember): ScrubRange | null {
     return { type: 'rows', ...progress.cursor, limit: scrub.narrowedLimit ?? rowsMax }
   const listed = nextRowToRecheck(member, progress)
   if (listed !== undefined) return { type: 'row', table: listed.table, row: listed.row }
-  return progress.isRunning || scrub.rechecked.length > 0 ? NO_ROW : null
+  return progress.isRunning || scrub.rechecked.length > 0 ? EMPTY_RANGE : null
 }
 
 const nextRowToRecheck = ({ scrub }: ScrubbedMember, { differences }: ScrubProgress) =>
   differences.find((listed) => !scrub.rechecked.some(({ difference }) => isAbout(listed)(difference)))
 
-/** Ends a step with the summaries of all members. @returns the members to rebuild, each with the reason. */
+/** Ends a step with the summaries of all members. Returns the members to rebuild, each with the reason. */
 export function endScrubStep(
   member: ScrubbedMember,
   { range, at }: { readonly range: ScrubRange; readonly at: Seq },
@@ -210,18 +210,18 @@ export function endScrubStep(
   const hasReadEverything = progress.cursor === null && nextRowToRecheck(member, progress) === undefined
   if (hasReadEverything) {
     const verdicts = scrub.rechecked.splice(0)
-    // A member may have the only good copy of a row that the others have not read.
+    // Accuse nobody while a voter has missed a range: an accused member may have the only good copy there.
     if (findMissedSpan(progress, voters) === null) {
       accused = accusedMembers(verdicts, progress, voters)
       if (progress.stale !== undefined) progress = { ...progress, stale: [] }
     }
-    // After an accusation the scrub goes on until those rows agree. That also repeats a lost verdict.
+    // After an accusation the scrub goes on until those rows agree. So a lost verdict is sent again.
     if (progress.isRunning && accused.size === 0) progress = endScrub(member, progress)
     pauseSteps(member)
   }
   saveScrubProgress(member, progress)
-  // This does not wait for the next tick, so that an operator never sees an end that leaves a member out.
-  if (hasSkippedVoter(progress, voters)) resumeForMissedRanges(member, progress, voters)
+  // Resume now and not at the next tick, so that an operator never sees a scrub end that skipped a member.
+  if (hasEndedWithGaps(progress, voters)) resumeForGaps(member, progress, voters)
   return accused
 }
 
@@ -274,7 +274,7 @@ function advanceCursor(
   }
   const advanced = { ...compared, cursor: { table, after: row }, rows: progress.rows + count }
   const differs = all.some(({ digest }) => digest !== all[0]?.digest)
-  // Keys are compared one by one even if the list is full, because any member may have the only good copy of one.
+  // Each differing key is found even if the list is full, because any member may have its only good copy.
   const mustFindRow = differs && (table === 'items' || !isListFull(progress.differences))
   if (mustFindRow) {
     const mostRows = Math.max(...all.map((summary) => summary.count))
@@ -309,7 +309,7 @@ interface FoundRow {
   readonly refusedIn: RefusedRange | undefined
 }
 
-/** Lists a row in which the members differ. For a key, the next step begins at once, and tells the members. */
+/** Lists a row in which the members differ. For a key, the next step begins at once to tell the members. */
 function listRow(
   { scrub, wallMs }: ScrubbedMember,
   progress: ScrubProgress,
@@ -321,10 +321,10 @@ function listRow(
   const wasUndecided = refusedIn?.wasUndecided ?? false
   const verdict = compareRow({ text: '', wasUndecided, ...found, ...known }, summaries)
   const isRepairable = verdict.type === 'newest-wins' && found.table === 'items'
-  // A full list has one more place, for the row that is being repaired.
+  // A full list has room for one more row, if that row is about to be repaired.
   const hasRoom = differences.some(isAbout(found)) || !isListFull(differences.slice(isRepairable ? 1 : 0))
   if (isRepairable && hasRoom) scrub.repairing = { row: found.row, triesLeft: REPAIR_STEPS_MAX }
-  // A majority is believed only at the end, when its members have counted their rows.
+  // A majority is trusted only at the end, when its members have counted their rows.
   const { rightDigest, ...unproved } = verdict.difference
   const isNewMajority = verdict.type === 'majority-wins' && rightDigest !== known?.rightDigest
   const listed = hasRoom

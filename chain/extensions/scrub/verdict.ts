@@ -40,7 +40,7 @@ export function compareRow(listed: ScrubDifference, summaries: SummariesByMember
 
   const version = Math.max(...votes.map(({ found }) => found?.version ?? 0))
   const text = `${ROW_NAMES[table]} ${votes.map(describeVote).join(', and ')}`
-  // A joiner builds its own expiry index, so its vote there is never a copy of another vote.
+  // After a tie, a new member may have copied one side (see `outvotes`). It never copies the expiry index.
   const mayBeCopied = wasUndecided && table !== 'expiries'
   const newest = onlyVoteWithVersion(votes, version)
   const winner = newest ?? trustedMajority(votes, mayBeCopied)
@@ -72,14 +72,14 @@ function mayRightRowBeAway(
 }
 
 /**
- * Returns the only vote with the newest version, or undefined if there is no such vote. All members have read
+ * Returns the only vote with `version`, the newest one, or undefined if there is none. All members have read
  * the row at the same entry, and a lost write can only leave an older version. Versions decide nothing if a
  * member lacks the row or has version 0, as lost rows and the rows of the expiry index do.
  */
 // Mutant: only-majorities-win
-function onlyVoteWithVersion(votes: readonly Vote[], newest: number): Vote | undefined {
+function onlyVoteWithVersion(votes: readonly Vote[], version: number): Vote | undefined {
   if (votes.some(({ found }) => found === null || found.version === 0)) return undefined
-  const winners = votes.filter(({ found }) => found?.version === newest)
+  const winners = votes.filter(({ found }) => found?.version === version)
   return winners.length === 1 ? winners[0] : undefined
 }
 
@@ -114,8 +114,8 @@ function outvotes({ found: majorityRow }: Vote, { found: minorityRow }: Vote, ma
 }
 
 /**
- * Returns the members to rebuild, each with the reason. That is nobody if any row is undecided, or if every
- * member is wrong in some row, because a rebuild could then overwrite the only good copy of a row.
+ * Returns the members to rebuild, each with the reason. The result is empty if any row is undecided, or if
+ * every member is wrong in some row, because a rebuild could then overwrite the only good copy of a row.
  */
 export function accusedMembers(
   verdicts: readonly RowVerdict[],

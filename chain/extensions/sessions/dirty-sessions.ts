@@ -22,7 +22,8 @@ export class DirtySessionIndex {
   /** The dirty entries up to this seq are in the index. */
   #upTo = 0
   readonly #results = new ShortLivedMap<SessionId, ResultRanges>()
-  readonly #openers = new Map<SessionId, string>()
+  /** The owner of each session that a dirty entry opens. */
+  readonly #owners = new Map<SessionId, string>()
   readonly #openingCounts = new Map<string, number>()
   readonly #expiring = new Set<SessionId>()
 
@@ -41,13 +42,13 @@ export class DirtySessionIndex {
   }
 
   /** Returns the owner of a session that a dirty entry opens; null if none does. */
-  openerOf(session: SessionId): string | null {
-    return this.#openers.get(session) ?? null
+  ownerOf(session: SessionId): string | null {
+    return this.#owners.get(session) ?? null
   }
 
   /** Number of sessions that dirty entries open. */
   get openingCount(): number {
-    return this.#openers.size
+    return this.#owners.size
   }
 
   openingCountOf(owner: string): number {
@@ -67,7 +68,7 @@ export class DirtySessionIndex {
   #add({ seq, origin, sessions }: EntryHeader): void {
     if (sessions?.opens) {
       const owner = sessions.owner ?? NON_USER_SESSION_OWNER
-      this.#openers.set(asSessionId(seq), owner)
+      this.#owners.set(asSessionId(seq), owner)
       addTo(this.#openingCounts, owner, 1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.add(session)
@@ -84,7 +85,7 @@ export class DirtySessionIndex {
 
   #removeRun({ seq, origin, sessions }: EntryHeader, count: number): void {
     if (sessions?.opens) {
-      this.#openers.delete(asSessionId(seq))
+      this.#owners.delete(asSessionId(seq))
       addTo(this.#openingCounts, sessions.owner ?? NON_USER_SESSION_OWNER, -1)
     }
     if (sessions?.expired) for (const session of sessions.expired) this.#expiring.delete(session)
@@ -97,7 +98,7 @@ export class DirtySessionIndex {
   clear(): void {
     this.#upTo = 0
     this.#results.clear()
-    this.#openers.clear()
+    this.#owners.clear()
     this.#openingCounts.clear()
     this.#expiring.clear()
   }

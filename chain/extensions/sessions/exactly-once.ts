@@ -1,5 +1,5 @@
 /**
- * Client sessions make each write happen exactly once (docs/internals/chain.md). A write carries its
+ * Client sessions make each write happen exactly once (docs/internals/sessions.md). A write carries its
  * session and its request number. Its entry stores both with the result, so every later head can answer a
  * retry.
  */
@@ -20,8 +20,8 @@ import { dirtySessionIndex } from './session-state.ts'
 /**
  * Answers a write that the client has sent before, so that it is not executed twice
  * (docs/internals/PROTOCOL.md, trap 13). If the first attempt has committed, the retry gets the stored
- * result. If its entry is still dirty, the retry waits for the commit. It also refuses a write whose session
- * is unknown or full.
+ * result. If its entry is still dirty, the retry waits for the commit. A write whose session is unknown or
+ * full is refused.
  *
  * @returns false for a new request that may be executed.
  */
@@ -36,7 +36,7 @@ export function answerRetryOrRefuseWrite(
   const dirtySessions = dirtySessionIndex(replica)
   const results = replica.store.results(session)
   // Mutant: borrowed-sessions
-  const sessionOwner = results?.owner ?? dirtySessions.openerOf(session)
+  const sessionOwner = results?.owner ?? dirtySessions.ownerOf(session)
   if (dirtySessions.isExpiring(session) || sessionOwner !== owner) {
     // The session may have expired, may never have existed, or may belong to another user. Give the same
     // reply in all three cases, so that a user cannot discover other users' sessions.
@@ -92,8 +92,8 @@ function refuseAfterNextCommit(
 }
 
 /**
- * Returns the `EntryOriginRequest` to store in the write's entry: the client's session, the request number and the
- * result. It is used to answer a retry. Returns null if the write has no session.
+ * Returns the origin to store in the write's entry: the client's session, the request number and the result.
+ * A retry is answered from it. Returns null if the write has no session.
  */
 export function entryOriginForWrite(
   { identity }: ClientWrite,

@@ -96,9 +96,11 @@ export function expireIdleSessions(replica: Replica, out: ReplicaOutbox): boolea
 }
 
 /**
- * Returns the sessions that have sent this head nothing, and that by a time mark (`time-marks.ts`) have not
- * written for the timeout. The head first waits one search interval for each. So neither a long outage nor a
- * wrong clock ends the session of a client that is still retrying. It also notes whether a new mark is needed.
+ * Returns the sessions that have sent this head nothing, if a time mark (`time-marks.ts`) shows that their
+ * last write is older than the idle timeout. It also notes whether a new mark is needed.
+ *
+ * The head first observes each session for one search interval. So neither a long outage nor a wrong clock
+ * ends the session of a client that is still retrying.
  */
 function findIdleByTimeMarks(
   replica: Replica,

@@ -17,7 +17,7 @@ interface ClientSessionsState {
   searchedAt: Millis
   /** The session after which the search continues, or null if no search is in progress. */
   searchAfter: SessionId | null
-  /** The session in which a search has last found the time marks, or 0. */
+  /** The session that holds the time marks (`time-marks.ts`), or 0 until a search has found it. */
   timeMarksSession: SessionId
   /** Whether the search has found an idle session that is newer than all time marks. */
   needsTimeMark: boolean

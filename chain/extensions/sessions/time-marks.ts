@@ -14,13 +14,13 @@ import { appendAtHead } from '../../write-path.ts'
 import { newSessionOpeningChange } from './exactly-once.ts'
 import { dirtySessionIndex } from './session-state.ts'
 
-/** No client has this name, because that of a user contains a slash (see `sessionOwnerName`). */
+/** The owner of the marks' session. No user has this name, because `sessionOwnerName` adds a slash. */
 export const TIME_MARKS_OWNER = 'time marks'
 
 /** A head searches for idle sessions this often within one timeout. Each search adds at most one mark. */
 export const SEARCHES_PER_TIMEOUT = 60
 
-/** Returns the committed marks, or null if there are none, or if no search has met them yet. */
+/** Returns the committed marks, or null if there are none, or if no search has found them yet. */
 export function readTimeMarks({ store, clientSessions }: Replica): ClientSessionRecord | null {
   const record = store.session(clientSessions.timeMarksSession)
   return record?.owner === TIME_MARKS_OWNER ? record : null
@@ -32,7 +32,7 @@ export const seqAtTime = (marks: ClientSessionRecord | null, wallMs: number): Se
     ({ origin: { result } }) => result.type === 'written' && (result.number ?? Infinity) <= wallMs,
   )?.seq ?? NO_SEQ
 
-/** Appends a mark with the head's present time. It drops the marks that are more than a timeout older. */
+/** Appends a mark with the head's current time, and drops the marks that are over one idle timeout old. */
 export function appendTimeMark(replica: Replica, out: ReplicaOutbox): void {
   const seq = asSeq(replica.log.last + 1)
   const marks = readTimeMarks(replica)

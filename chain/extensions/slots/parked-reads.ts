@@ -1,6 +1,6 @@
 /**
  * Parks the reads of slots that are changing their owner, until it is known which chain answers them. Writes
- * wait apart from these, in `waiting-writes/`.
+ * of such slots wait in another queue (`waiting-writes/`).
  */
 
 import type { Failure } from '../../../protocol/commands.ts'
@@ -40,11 +40,11 @@ export function parkRead(replica: Replica, read: ClientRead, reason: ParkReason)
   replica.parkedReads.push({ read, reason, since: replica.nowMs })
 }
 
-/** Removes and returns the reads that arrived before the query with the number `answered` was sent. */
+/** Removes and returns the unconfirmed reads that were parked before query number `answered` was sent. */
 export const takeConfirmedReads = (replica: Replica, answered: number): ClientRead[] =>
   take(replica, ({ reason }) => reason.type === 'unconfirmed' && reason.query <= answered)
 
-/** Ends all waits in a new configuration. Reads of incoming slots begin again, and the rest are redirected. */
+/** Ends all waits in a new configuration. It retries reads of incoming slots, and redirects the rest. */
 export function retryOrRedirectParkedReads(replica: Replica, out: ReplicaOutbox): void {
   const retried = take(replica, ({ reason }) => reason.type === 'incoming-slots')
   redirectParkedReads(replica, out)
@@ -61,8 +61,8 @@ export function redirectParkedReads(replica: Replica, out: ReplicaOutbox): void 
 
 /**
  * Redirects the parked reads if the next configuration does not arrive in time. A read that waits for
- * another chain's reply is not redirected with them, because that reply may be under way. It waits until that
- * chain has been silent for as long as a neighbour that counts as failed.
+ * another chain's reply is not redirected with them, because that reply may be under way. Such a read waits
+ * for `stallMs` plus a few round trips.
  */
 export function timeOutParkedReads(replica: Replica, out: ReplicaOutbox): void {
   const { parkedReads, nowMs, limits } = replica

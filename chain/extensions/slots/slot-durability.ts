@@ -16,25 +16,24 @@ import { decodeStoredSlotMoveState, SLOT_MOVE_STATE_KEY } from './slot-records.t
 type CompleteMove = NonNullable<ReplicaReport['took']>
 
 /**
- * Makes this replica's data for a slot move durable, once all of that data is here. At the chain that
- * receives the slots, the data is the copied keys. At the old owner, it is the log up to the entry that stops
- * writes to the slots.
+ * Puts this replica's data for a slot move on the disk, once all of that data is here. At the target, the
+ * data is the copied keys. At the source, it is the log up to the entry that hands the slots over.
  */
 export function flushMovedSlots(replica: Replica, out: ReplicaOutbox): void {
   const { slots } = replica
   // Mutant: deleted-before-durable
-  const isOnDisk = out.isSynced?.() === true
-  const completeMove = findCompleteMove(replica, isOnDisk)
+  const isLogSynced = out.isSynced?.() === true
+  const completeMove = findCompleteMove(replica, isLogSynced)
   const known = slots.completeMove
   if (completeMove?.move === known?.move && completeMove?.epoch === known?.epoch) return
-  slots.completeMove = completeMove === undefined ? null : { ...completeMove, isOnDisk }
-  if (completeMove === undefined || isOnDisk) return
+  slots.completeMove = completeMove === undefined ? null : { ...completeMove, isOnDisk: isLogSynced }
+  if (completeMove === undefined || isLogSynced) return
   replica.flushesPending++
   out.flushStore()
 }
 
 /** Returns the current slot move if this replica has all of its data for it, and otherwise undefined. */
-function findCompleteMove(replica: Replica, isSynced: boolean): CompleteMove | undefined {
+function findCompleteMove(replica: Replica, isLogSynced: boolean): CompleteMove | undefined {
   const { config, store, log, slots } = replica
   if (config?.moving === undefined || !replica.serving) return undefined
   const { number: move, from } = config.moving
@@ -42,11 +41,11 @@ function findCompleteMove(replica: Replica, isSynced: boolean): CompleteMove | u
     // If the write-ahead log is synced to the disk, the entry that hands over the slots is safe there even
     // before it commits. Otherwise only a flush of the store makes it safe, and the store holds only
     // committed entries.
-    const handover = isSynced ? newestSlotHandover(replica) : committedSlotHandover(replica)
+    const handover = isLogSynced ? newestSlotHandover(replica) : committedSlotHandover(replica)
     const isHere = handover !== null && handover.at.seq <= Math.max(replica.walDurable, log.commit.seq)
     return isHere ? { move, epoch: config.epoch } : undefined
   }
-  // This is the target chain. While its record of the copy is changing, the last result stands.
+  // This is the target chain. While its record of the copy is dirty, keep the previous answer.
   if (log.isDirty(SLOT_MOVE_STATE_KEY)) return slots.completeMove ?? undefined
   const { copy } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
   if (copy?.move !== move || copy.wholeIn === null) return undefined

@@ -2,9 +2,9 @@
  * Decides which slots this chain owns (docs/internals/shards.md). A slot is a group of keys with the same
  * hash, and can move from one chain to another.
  *
- * The configuration names the owner of each slot, with one exception. Near the end of a move, the old chain
- * appends an entry that *hands over* the slots. From then on, no chain writes them until a new configuration
- * names their owner. Writes wait here for that configuration. Reads continue (`slot-reads.ts`).
+ * The configuration names the owner of each slot, with one exception. Near the end of a move, the source
+ * chain appends an entry that *hands over* the slots. From then on, no chain writes them until a new
+ * configuration names their owner. Writes wait here for that configuration. Reads go on (`slot-reads.ts`).
  */
 
 import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
@@ -26,10 +26,7 @@ import {
 } from './slot-records.ts'
 import { versionAtCommitPoint } from './version-shift.ts'
 
-/**
- * Decodes the stored record which says that this chain has stopped writing the slots that move to another
- * chain. Returns null if there is no record, or if it is left from a move that has ended.
- */
+/** Decodes a handover record. Returns null if there is none, or if it is left from a move that has ended. */
 function decodeCurrentHandover({ config, chain }: Replica, record: { readonly value: Uint8Array } | null) {
   if (record === null || config?.moving?.from !== chain) return null
   const handover = decodeSlotRecord<SlotHandover>(record.value)
@@ -41,10 +38,7 @@ export const committedSlotHandover = (replica: Replica): SlotHandover | null =>
     ? decodeCurrentHandover(replica, replica.store.get(SLOT_HANDOVER_KEY))
     : null
 
-/**
- * Returns the record which says that this chain has stopped writing the slots that move to another chain, or
- * null. It also finds a record that has not committed yet.
- */
+/** Returns the handover record of the current move, committed or not, or null if there is none. */
 export function newestSlotHandover(replica: Replica): SlotHandover | null {
   if (replica.config?.moving?.from !== replica.chain) return null
   const dirty = replica.log.newestDirtyVersion(SLOT_HANDOVER_KEY)
@@ -56,10 +50,7 @@ type Command = ReadCommand | WriteCommand
 const isHandedOver = (handover: SlotHandover, key: Key): boolean =>
   rangesContainSlot(handover.slots, slotOfKey(key))
 
-/**
- * Whether a command uses a key that is moving to another chain, and that this chain has already stopped
- * writing. This is true as soon as the entry that stops the writes is in the log, committed or not.
- */
+/** Whether a command uses a slot that this chain has handed over, even if that entry is still dirty. */
 export function usesHandedOverSlots(replica: Replica, command: Command): boolean {
   const handover = newestSlotHandover(replica)
   if (handover === null) return false
@@ -84,10 +75,7 @@ function versionBeforeHandover(replica: Replica, command: ReadCommand): Seq | nu
   return asSeq(slotHandoverVersion(replica) - 1)
 }
 
-/**
- * Returns the version of the entry with which this chain stopped writing the slots that move to another
- * chain. No key in those slots has a higher version here.
- */
+/** Returns the version of the entry that handed the slots over. No key in them has a higher version here. */
 export const slotHandoverVersion = (replica: Replica): Seq =>
   replica.store.get(SLOT_HANDOVER_KEY)?.version ?? versionAtCommitPoint(replica)
 
@@ -137,11 +125,11 @@ function refuseOrHoldIfForeign(
   const ownsKeys =
     command.type === 'scan' || keys.every((key) => rangesContainSlot(config.slots, slotOfKey(key)))
   // Mutant: scan-ignores-moves
-  const hasOtherMap =
+  const isFromOtherMap =
     command.type === 'scan' &&
     command.lastMove !== undefined &&
     command.lastMove !== lastSlotMoveNumber(config)
-  if (ownsKeys && !hasOtherMap) return false
+  if (ownsKeys && !isFromOtherMap) return false
   if (isAboutToOwnMovedKeys(replica, keys)) holdUntilNextConfig(replica, clientRequest, 'incoming-slots', out)
   else out.reply(request, wrongChainFailure(replica))
   return true
@@ -150,7 +138,7 @@ function refuseOrHoldIfForeign(
 /**
  * Checks that this chain may answer for the keys of a read, and returns the version to put into the reply. A
  * null result means that the read was refused or must wait. It waits if its keys are moving between chains:
- * for the end of the move, or until the new owner confirms that it has not written them yet.
+ * for the end of the move, or until the target chain confirms that it has not written them yet.
  */
 export function admitReadIfSlotOwner(
   replica: Replica,

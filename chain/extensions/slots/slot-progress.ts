@@ -55,9 +55,9 @@ function copyProgressToReport(replica: Replica): ReplicaReport['copied'] {
 }
 
 /**
- * Returns the number of the move for which the source's head awaits the order to hand the slots over. The head
- * asks for the order only when no client caches keys of those slots, because the whole log would wait for
- * that client.
+ * Returns the number of the move for which the source's head awaits the order to hand the slots over. The
+ * head asks for the order only when no client caches keys of those slots, because all later entries would
+ * wait for that client.
  */
 function caughtUpMoveToReport(replica: Replica): ReplicaReport['caughtUp'] {
   const { caughtUp } = replica.slots

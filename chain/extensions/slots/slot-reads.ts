@@ -18,8 +18,8 @@ type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 type SlotsUnwritten = Extract<ChainMessage, { type: 'slots-unwritten' }>
 
 /**
- * If new reads are waiting for keys that are moving to another chain, asks that chain to confirm that it has
- * not written those keys yet. One query serves all reads that have arrived so far.
+ * If reads were parked since the last query, asks the target chain to confirm that it has not written the
+ * slots yet. One query serves all reads that have arrived so far.
  */
 export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbox): void {
   const { slots, parkedReads } = replica
@@ -30,8 +30,8 @@ export function queryTargetForNewParkedReads(replica: Replica, out: ReplicaOutbo
 }
 
 /**
- * Sends the newest query to the chain that takes over our slots, if reads still wait for its reply. The query
- * is sent again at each timer tick, because it may be lost or get no answer.
+ * Sends the newest query to the target chain, if reads still wait for the reply. The query is sent again at
+ * each tick, because it may be lost or get no answer.
  */
 export function sendSlotsUnwrittenQuery({ config, slots, parkedReads }: Replica, out: ReplicaOutbox): void {
   if (config?.moving === undefined || !parkedReads.some(({ reason }) => reason.type === 'unconfirmed')) return
@@ -40,9 +40,8 @@ export function sendSlotsUnwrittenQuery({ config, slots, parkedReads }: Replica,
 }
 
 /**
- * At the chain that receives slots, confirms to the old owner that the move has not ended, so that the old
- * owner may still answer reads of them. If the move has ended, there is no reply, because the sender will
- * soon get the new configuration.
+ * Confirms to the source chain that the move has not ended, so that the source may still answer reads of the
+ * slots. If the move has ended, there is no reply, because the sender will soon get the new configuration.
  */
 export function onSlotsUnwrittenQuery(
   replica: Replica,
@@ -58,9 +57,9 @@ export function onSlotsUnwrittenQuery(
 }
 
 /**
- * Handles the reply in which the chain that takes over our slots confirms that it has not written them yet.
- * The waiting reads are then answered. A reply from another epoch is ignored, because query numbers start
- * again at 1 after a restart, and an old reply could match a new query.
+ * Answers the parked reads, because the target chain has confirmed that it has not written the slots yet. A
+ * reply from another epoch is ignored, because query numbers start again at 1 after a restart, and an old
+ * reply could match a new query.
  */
 export function onSlotsUnwrittenReply(
   replica: Replica,

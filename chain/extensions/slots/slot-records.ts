@@ -15,12 +15,9 @@ import type { Entry } from '../../../protocol/entry.ts'
 import type { ChainId, Epoch, Key, LogPosition, Seq } from '../../../protocol/ids.ts'
 import { type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 
-/**
- * The internal key of the `SlotHandover` record. That record says that this chain has stopped writing some
- * slots, because they are moving to another chain.
- */
+/** The reserved key of the `SlotHandover` record. */
 export const SLOT_HANDOVER_KEY = reservedKey('sg')
-/** The internal key under which a chain stores its progress in slot moves (`StoredSlotMoveState`). */
+/** The reserved key under which a chain stores its progress in slot moves (`StoredSlotMoveState`). */
 export const SLOT_MOVE_STATE_KEY = reservedKey('ss')
 
 /**
@@ -45,11 +42,7 @@ export interface StoredSlotMoveState {
    * It is negative if a move to this chain was aborted, and the keys copied so far must still be deleted.
    */
   readonly swept: number
-  /**
-   * The offset that is added to the seq of each later entry to get its version. Keys that came from another
-   * chain may have high versions, and the offset keeps a new write from giving them a lower one (see
-   * `Entry`).
-   */
+  /** The number that is added to the seq of each later entry to get its version (`version-shift.ts`). */
   readonly shift: number
   readonly copy: SlotCopyProgress | null
 }
@@ -60,28 +53,28 @@ export interface SlotCopyProgress {
   readonly from: ChainId
   readonly slots: readonly SlotRange[]
   /**
-   * A position in the log of the chain that the keys are copied from. The keys copied so far (those up to
-   * `after`) include all writes up to this position.
+   * A position in the source's log. The keys copied so far (those up to `after`) include all writes up to
+   * this position.
    */
   readonly upTo: LogPosition
   /** The last key that the source has scanned for this copy, or null before the first page. */
   readonly after: Key | null
   /** Whether the source has scanned all its keys, so that only their later changes remain to be copied. */
   readonly hasAll: boolean
-  /** How many keys have been copied, not counting internal keys such as the fields of a hash. */
+  /** How many keys have been copied, not counting reserved keys such as the fields of a hash. */
   readonly keys: number
-  /** How many rows have been copied, with the internal keys. */
+  /** How many rows have been copied, including the reserved keys. */
   readonly rows: number
   /** Whether `rows` was once compared with the source's own count. All later changes come from its log. */
   readonly isChecked: boolean
   /** The size of the copied keys and values. */
   readonly bytes: number
   /**
-   * Null until the copy is complete. Then it is the epoch in which the old owner of the slots sent its last
-   * page, after it had stopped writing them.
+   * Null until the copy is complete. Then it is the epoch in which the source sent its last page, after it
+   * had handed the slots over.
    */
   readonly wholeIn: Epoch | null
-  /** An upper bound on the versions that the moving keys have in the chain that they are copied from. */
+  /** An upper bound on the versions that the moving keys have at the source. */
   readonly version: Seq
 }
 

@@ -1,8 +1,8 @@
 /**
  * Moves slots (groups of keys) away from this chain, the *source*, to another chain, the *target*. The head
  * sends the pages of keys that the target's head requests. When the target has caught up, the head tells the
- * manager. On the manager's order it appends an entry that *hands over* the slots: it accepts no more writes to
- * them. Only a manager can end that state, so a head must not enter it while there may be no manager.
+ * manager. On the manager's order, the head appends an entry that *hands over* the slots. They then take no
+ * writes until a manager ends the move. So the head never hands over by itself: there may be no manager.
  */
 
 import { lastSlotMoveNumber, type SlotMove } from '../../../protocol/chain-config.ts'
@@ -14,6 +14,7 @@ import {
   type Key,
   type LogPosition,
   NEVER_EXPIRES,
+  type Seq,
   type ServerId,
 } from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
@@ -32,7 +33,7 @@ type SlotsRequest = Extract<ChainMessage, { type: 'slots-request' }>
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 
 /**
- * Most keys that one request of a slot move scans in the store. The limit counts scanned keys and not sent
+ * One request of a slot move scans at most this many stored keys. The limit counts scanned keys and not sent
  * keys, because most keys may be in slots that do not move.
  */
 const SCANNED_KEYS_MAX = 512
@@ -47,34 +48,32 @@ export function onSlotsPageRequest(
   const move = replica.config?.moving
   if (!isServingHead(replica) || replica.config === null) return
   if (move === undefined && lastSlotMoveNumber(replica.config) < message.move) {
-    // The chain that asks for the slots has learned of the move before this head has. Hold its request until
-    // the configuration that starts the move arrives here.
+    // The target has learned of the move first. Hold its request until that configuration arrives here.
     replica.slots.heldRequest = { from, message }
     return
   }
   if (move === undefined) return
   if (move.number !== message.move || move.from !== replica.chain || move.to !== message.chain) return
-  // Remember up to which entry the other chain has copied our slots, so that the log keeps the later entries.
-  // That chain's first request has no position, so the copy starts at our commit point. If the first request
-  // is repeated, keep the old position, because the other chain may still accept our first reply.
-  if (message.upTo !== null || replica.slots.copied?.move !== move.number)
-    replica.slots.copied = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
+  // Remember up to which entry the target has copied our slots, so that the log keeps the later entries. The
+  // target's first request has no position, so the copy starts at our commit point. If the first request is
+  // repeated, keep the old position, because the target may still accept our first reply.
+  if (message.upTo !== null || replica.slots.copiedByTarget?.move !== move.number)
+    replica.slots.copiedByTarget = { move: move.number, upTo: (message.upTo ?? replica.log.commit).seq }
   const handover = newestSlotHandover(replica)
   // Mutant: map-first
   if (handover !== null && replica.log.isDirty(SLOT_HANDOVER_KEY)) {
-    // Hold the other chain's request until the entry that stops our writes to the slots has committed. The
-    // reply can then be the last page of the copy.
+    // Hold the request until the handover has committed. The reply can then be the last page of the copy.
     replica.slots.heldRequest = { from, message }
     return
   }
   const { upTo, isChecked } = message
-  // The target already has everything up to the handover, and only asks whether that is still all.
+  // The target already has everything up to the handover, and only checks that its copy is still complete.
   if (handover !== null && isChecked && upTo !== null && isAtOrAfter(upTo, handover.at))
     return out.sendToChain?.(message.chain, { server: from }, lastPage(replica, message, upTo))
   if (!replica.lacksRows) sendNextPageOrHold(replica, from, message, move, handover, out)
 }
 
-/** Sends the next page, unless the copy is so far along that the request must wait for this head. */
+/** Sends the next page, or holds a request that waits for the row count or for the order to hand over. */
 function sendNextPageOrHold(
   replica: Replica,
   from: ServerId,
@@ -99,7 +98,7 @@ function sendNextPageOrHold(
     if (replica.slots.caughtUp?.move !== move.number) recallSlots(replica, move.slots, out)
     replica.slots.caughtUp = { move: move.number, heardAt: replica.nowMs }
   }
-  // `waitsForOrder` recognizes a repeat by the request held so far, so it runs before that is replaced.
+  // `waitsForOrder` compares the request with `heldRequest`, so it must run before that field is replaced.
   const isHeld = isUpToDate && !hasHandedOver && waitsForOrder(replica, message)
   replica.slots.heldRequest = isHeld ? { from, message, awaitsOrder: true } : null
   if (isHeld) return
@@ -111,7 +110,7 @@ function sendNextPageOrHold(
 /**
  * Whether to hold a request of a copy that has caught up, until the manager orders the handover. Usually the
  * order comes soon, and the reply is then the last page. If it does not come, the request is repeated, and
- * gets the changes so far. So the copy stays close behind for any time, with a few pages a second.
+ * gets the changes so far. So however long the order takes, a few pages a second keep the copy up to date.
  */
 function waitsForOrder({ slots, log }: Replica, { epoch, request, upTo }: SlotsRequest): boolean {
   const held = slots.heldRequest?.message
@@ -127,7 +126,7 @@ const isAtOrAfter = (position: LogPosition, entry: LogPosition): boolean =>
   position.epoch >= entry.epoch && position.seq >= entry.seq
 
 /**
- * Returns an empty page that is marked as the last one of a slot move. It answers a chain that has already
+ * Returns an empty page that is marked as the last one of a slot move. It answers a target that has already
  * copied everything, and only asks again to check that its copy is still complete.
  */
 const lastPage = (
@@ -149,8 +148,8 @@ const lastPage = (
 })
 
 /**
- * Answers the page request of a slot move that this head had put aside. The request waited for the
- * configuration that starts the move, or for the commit of the entry that stops writes to the slots.
+ * Handles the held page request again, unless it still waits for the handover or for its commit. The request
+ * may then be held once more.
  */
 export function answerHeldSlotsPageRequest(replica: Replica, out: ReplicaOutbox): void {
   const { heldRequest } = replica.slots
@@ -180,15 +179,14 @@ export function handOverSlotsIfOrdered(replica: Replica, out: ReplicaOutbox): vo
 }
 
 /**
- * Builds the next page for the chain that copies slots from this one. The page first has the new writes to
- * keys that were already copied. If it includes all such writes up to the commit point, it also has the next
- * keys from the clean store.
+ * Builds the next page for the target. The page first has the new writes to keys that were already copied. If
+ * it includes all such writes up to the commit point, it also has the next keys from the clean store.
  *
  * The clean store is exactly at the commit point too. So the copy is consistent after each page, and a
  * deleted key does not reappear.
  *
  * A damaged store may skip keys without an error, and the pages may come from several heads. So each head
- * recounts its rows, and tells a copy that has all keys how many it must have.
+ * recounts the moving rows, and sends the count once the target has all keys. The target checks it.
  */
 function readNextPageAndCountRows(
   replica: Replica,
@@ -214,16 +212,16 @@ function readNextPageAndCountRows(
   } as const
   const recount = recountForCopy(replica, message, isMoving)
   const movingRows = () => (recount?.isComplete ? (recount.part?.rows ?? null) : null)
-  const from = upTo ?? log.commit
+  const start = upTo ?? log.commit
   // After the handover, the slots take no writes, and cannot wait for a whole new copy.
-  const mayBeWrong = mayCopyHoldWrongRow(replica, from.seq) && newestSlotHandover(replica) === null
+  const mayBeWrong = mayCopyHoldWrongRow(replica, start.seq) && newestSlotHandover(replica) === null
   if (mayBeWrong) replica.slots.caughtUp = null // a copy that must begin again may not be handed over
-  const canContinueFromLog = from.seq >= log.base.seq && from.seq <= log.commit.seq && log.has(from)
+  const canContinueFromLog = start.seq >= log.base.seq && start.seq <= log.commit.seq && log.has(start)
   // A page without a position makes the target start again.
   if (!canContinueFromLog || mayBeWrong) return { ...base, items: [], upTo: null, after: null, hasAll: false }
   const isCopied = (key: Key) => hasAll || (after !== null && key <= after)
-  const reached = addChanges(replica, from.seq, (key) => isCopied(key) && isMoving(key), items)
-  const position = log.positionAt(reached) ?? from
+  const reached = addChanges(replica, start.seq, (key) => isCopied(key) && isMoving(key), items)
+  const position = log.positionAt(reached) ?? start
   if (hasAll || reached < log.commit.seq) {
     const rowCount = reached < log.commit.seq ? null : movingRows()
     return { ...base, items: [...items.values()], upTo: position, after, hasAll, rowCount }
@@ -263,17 +261,14 @@ export function endRecountsOfOtherMoves(replica: Replica): void {
     if (name !== WHOLE_STORE && name !== current) replica.recounts.delete(name)
 }
 
-/**
- * Adds the writes of the entries after `from` to `items`. @returns the seq of the last entry that it has
- * read.
- */
+/** Adds the wanted writes of the entries after `afterSeq` to `items`. Returns the last seq that was read. */
 function addChanges(
   { log, limits }: Replica,
-  from: number,
+  afterSeq: Seq,
   isWanted: (key: Key) => boolean,
   items: Map<Key, SlotMoveKeyValue>,
-) {
-  let seq = asSeq(from)
+): Seq {
+  let seq = afterSeq
   const budget = new BackgroundStepBudget(limits)
   while (seq < log.commit.seq && !budget.isSpent) {
     const entry = log.entryAt(asSeq(seq + 1))

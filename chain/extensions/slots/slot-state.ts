@@ -4,11 +4,11 @@ import type { ReplicaReport } from '../../../protocol/cluster.ts'
 import type { ChainId, Key, Millis, Seq, ServerId } from '../../../protocol/ids.ts'
 import type { Replica } from '../../state.ts'
 
-/** A replica's state for slot moves (see `slot-target.ts`, `slot-source.ts` and `slot-sweep.ts`). */
+/** A replica's state for moves of slots from a source (`slot-source.ts`) to a target (`slot-target.ts`). */
 interface SlotMoveState {
   /**
-   * A request for a page of keys, from the chain that takes over slots from this one. It waits for the
-   * configuration that starts the move, or for the entry that stops writes to the slots and its commit.
+   * The target's request for a page of keys. It waits at the source for the configuration that starts the
+   * move, for the count of the moving rows, or for the handover and its commit.
    */
   heldRequest: {
     readonly from: ServerId
@@ -16,24 +16,18 @@ interface SlotMoveState {
     /** Set if the copy has caught up, and the request waits for the manager to order the handover. */
     readonly awaitsOrder?: true
   } | null
-  /** The last time at which the chain that takes over our slots has asked with a copy that had caught up. */
+  /** When the source last received a request which showed that the target's copy had caught up. */
   caughtUp: { readonly move: number; readonly heardAt: Millis } | null
-  /** While this chain copies slots: the steps that this head has made, and what it has last reported. */
+  /** The number of steps that the target's head has made in a copy, and what it has last reported. */
   progress: {
     readonly move: number
     steps: number
     report: ReplicaReport['copied']
     reportedAt: Millis
   } | null
-  /**
-   * How far the chain that takes over slots in this move has copied our log. The entries after `upTo` must
-   * stay in memory for it.
-   */
-  copied: { readonly move: number; readonly upTo: Seq } | null
-  /**
-   * While this chain copies slots from another chain: the head's newest request for a page of keys in this
-   * epoch. `isOpen` is true until the reply arrives.
-   */
+  /** How far the target has copied the source's log. The entries after `upTo` must stay in memory. */
+  copiedByTarget: { readonly move: number; readonly upTo: Seq } | null
+  /** The target's newest page request in this epoch. `isOpen` is true until the reply arrives. */
   pageRequest: {
     readonly id: number
     readonly askedAt: Millis
@@ -49,26 +43,19 @@ interface SlotMoveState {
     readonly lastMove: number
     readonly upTo: Key | null
     readonly isOver: boolean
-    /**
-     * The log's last seq after the previous sweep step. If the log has grown since, clients are writing.
-     */
-    readonly last: Seq
+    /** The log's last seq after the previous sweep step. If the log has grown since, clients are writing. */
+    readonly lastSeq: Seq
     /** Whether the last step has appended deletions. */
     readonly hasDeleted: boolean
   } | null
   /**
    * Set once this replica has all data that it must keep for a slot move. `isOnDisk` says whether that data
-   * is durable, so that the move may be reported to the manager.
+   * has reached the disk, so that the move may be reported to the manager.
    */
   completeMove: (NonNullable<ReplicaReport['took']> & { isOnDisk: boolean }) | null
-  /**
-   * The number of our last query to the chain that takes over our slots. Such a query asks whether that chain
-   * has written the slots yet (`slot-reads.ts`).
-   */
+  /** The number of the source's last query whether the target has written the slots (`slot-reads.ts`). */
   lastQuery: number
-  /**
-   * The cached shift at the commit point (see `version-shift.ts`), or null if it must be read from the store.
-   */
+  /** The cached shift at the commit point (`version-shift.ts`), or null if it must be read from the store. */
   cleanShift: number | null
 }
 
@@ -94,7 +81,7 @@ export const newSlotMoveState = (): SlotMoveState => ({
   heldRequest: null,
   caughtUp: null,
   progress: null,
-  copied: null,
+  copiedByTarget: null,
   pageRequest: null,
   sweep: null,
   completeMove: null,
@@ -107,6 +94,7 @@ export const newSlotMoveState = (): SlotMoveState => ({
  * Otherwise returns null. The log must keep the later entries. Without them the copy would have to restart,
  * and under steady writes it would never finish.
  */
-export function lastSeqCopiedByTarget({ slots: { copied }, config }: Replica): Seq | null {
+export function lastSeqCopiedByTarget({ slots, config }: Replica): Seq | null {
+  const copied = slots.copiedByTarget
   return copied !== null && copied.move === config?.moving?.number ? copied.upTo : null
 }

@@ -1,6 +1,6 @@
 /**
- * The *sweep* follows each move of slots (docs/internals/shards.md). The head scans its store, and deletes the
- * keys whose slots belong to other chains. It then records in `swept` that this move has left nothing behind.
+ * The *sweep* follows each move of slots (docs/internals/shards.md). The head scans its store, and deletes
+ * the keys whose slots belong to other chains. It then records in `swept` that the move has left no keys.
  */
 
 import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
@@ -21,9 +21,7 @@ import {
 import { appendCopies, appendSlotMoveState, newestSlotMoveState } from './slot-target.ts'
 import { newestShift } from './version-shift.ts'
 
-/**
- * One step deletes at most this many keys of other chains, because clients' writes wait behind the deletions.
- */
+/** One step deletes at most this many keys, because clients' writes wait behind the deletions. */
 const SWEEP_STEP_KEYS_MAX = 512
 
 /**
@@ -38,15 +36,15 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   }
   if (isDrainingWrites(replica)) return
   // The sweep scans only committed keys. So wait until the uncommitted entries of the move have committed:
-  // the pages of copied keys, or the entry that stopped writes to the slots and all writes before it.
+  // the pages of copied keys, or the handover and all writes before it.
   if (log.isDirty(SLOT_MOVE_STATE_KEY) || log.isDirty(SLOT_HANDOVER_KEY)) return
   const state = newestSlotMoveState(replica)
   const lastMove = lastSlotMoveNumber(config)
   if (state.swept === lastMove) return
-  const sweep = slots.sweep?.lastMove === lastMove ? slots.sweep : { upTo: null, isOver: false, last: null }
+  const sweep = slots.sweep?.lastMove === lastMove ? slots.sweep : null
   const { copy } = state
   const ownsCopiedSlots = copy?.move === lastMove && rangesContainRanges(config.slots, copy.slots)
-  if (ownsCopiedSlots || sweep.isOver) {
+  if (ownsCopiedSlots || sweep?.isOver) {
     slots.sweep = null
     return appendSlotMoveState(replica, { ...state, swept: lastMove, copy: null }, [], out)
   }
@@ -59,9 +57,10 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
     const slot = slotOfStoredKey(key)
     return slot !== null && !rangesContainSlot(owned, slot)
   }
-  const isIdle = log.last === sweep.last
-  const { foreign, upTo } = findForeignItems(replica, { after: sweep.upTo, isIdle }, isForeign)
-  recordSlotCopyStep(replica) // the next copy to this chain waits for the sweep, which may take long
+  const isIdle = log.last === sweep?.lastSeq
+  const { foreign, upTo } = findForeignItems(replica, { after: sweep?.upTo ?? null, isIdle }, isForeign)
+  // A copy to this chain waits for the sweep, so a long sweep must not look like a stalled copy.
+  recordSlotCopyStep(replica)
   const nextVersion = log.last + 1 + newestShift(replica)
   const deletes = foreign.map(({ key, version }) => ({
     key,
@@ -70,7 +69,7 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
     expiresAtWallMs: NEVER_EXPIRES,
   }))
   if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
-  slots.sweep = { lastMove, upTo, isOver: upTo === null, last: log.last, hasDeleted: deletes.length > 0 }
+  slots.sweep = { lastMove, upTo, isOver: upTo === null, lastSeq: log.last, hasDeleted: deletes.length > 0 }
 }
 
 /**
@@ -99,12 +98,12 @@ function findForeignItems(
 
 /**
  * Speeds up the deletion of other chains' keys while this chain is idle. It runs the next step without
- * waiting for the timer, if the last step has committed and no client has written since. Larger steps would
+ * waiting for a tick, if the last step has committed and no client has written since. Larger steps would
  * be faster too, but they would delay the server's other chains.
  */
 export function continueSweepIfIdle(replica: Replica, out: ReplicaOutbox): void {
   const { slots, log } = replica
-  if (slots.sweep?.hasDeleted && slots.sweep.last === log.last && log.dirtyCount === 0)
+  if (slots.sweep?.hasDeleted && slots.sweep.lastSeq === log.last && log.dirtyCount === 0)
     sweepAfterSlotMove(replica, out)
 }
 

@@ -38,32 +38,29 @@ const NEEDS_SWEEP = -1
 export const newestSlotMoveState = (replica: Replica): StoredSlotMoveState =>
   decodeStoredSlotMoveState(newestVersionOfKey(replica, SLOT_MOVE_STATE_KEY))
 
-/**
- * At the head of a chain that takes over slots, asks their old owner for the next page of keys. Called at the
- * end of each event loop iteration.
- */
+/** Asks the source for the next page of keys, if this is the target's head. Called at each flush. */
 export function requestSlotsPage(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log, nowMs, limits } = replica
   const move = config?.moving
   if (config === null || move?.to !== replica.chain || !isServingHead(replica)) return
   const hasAskedRecently = slots.pageRequest !== null && nowMs - slots.pageRequest.askedAt < limits.retryMs
   if ((slots.pageRequest?.isOpen === true && hasAskedRecently) || log.dirtyBytes >= DIRTY_BYTES_MAX) return
-  // Leave the last room on the disks to clients. The manager takes the move back if no room appears.
+  // Leave the last room on the disks to clients. The manager aborts the move if no room appears.
   if (memberShortOfSpace(replica, 'low') !== null || isSpaceWindowFull(replica)) return
   // After a page with new keys, wait until that page has committed. So the copy slows down when clients keep
   // the servers busy. Do not wait after a page that only updates keys which were already copied, or the copy
-  // might never catch up with the other chain's writes.
+  // might never catch up with the source's writes.
   if (slots.pageRequest?.broughtKeys === true && log.isDirty(SLOT_MOVE_STATE_KEY)) return
   const { swept, copy } = newestSlotMoveState(replica)
   // A copy begins only when the leftovers of the previous move have been deleted.
   if (swept !== lastSlotMoveNumber(config)) return
-  // All keys have been copied, so ask the old owner of the slots only once per `retryMs`. Its replies are
-  // still needed, because they show whether it has changed its epoch since the copy was completed.
+  // All keys have been copied, so ask the source only once per `retryMs`. Its replies are still needed,
+  // because they show whether it has changed its epoch since the copy was completed.
   if (copy?.wholeIn != null && hasAskedRecently) return
   // A repeated request keeps its number. If it got a new number, and the link were slower than the retry
   // interval, every reply would carry an old number and be ignored.
-  const { id: last = 0, isOpen = false } = slots.pageRequest ?? {}
-  const id = isOpen ? last : last + 1
+  const { id: lastId = 0, isOpen = false } = slots.pageRequest ?? {}
+  const id = isOpen ? lastId : lastId + 1
   slots.pageRequest = { id, askedAt: nowMs, isOpen: true, broughtKeys: false }
   const { upTo = null, after = null, hasAll = false, isChecked = false } = copy ?? {}
   out.sendToChain?.(move.from, 'head', {
@@ -96,7 +93,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
   // Read the store while the request is still open. If a row is damaged, the request is then repeated after
   // `retryMs`. Otherwise the two heads would exchange this page without a pause until the row is repaired.
   const state = newestSlotMoveState(replica)
-  const growth = growthBy(replica, page)
+  const growth = pageGrowth(replica, page)
   const broughtKeys = page.after !== (state.copy?.after ?? null)
   slots.pageRequest = { ...slots.pageRequest, isOpen: false, broughtKeys }
   if (!isServingHead(replica)) return
@@ -133,7 +130,7 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
     wholeIn,
   }
   // After the last page, raise the shift. Every new write must get a higher version than the copied keys
-  // had in their old chain.
+  // had at the source.
   // Mutant: versions-go-back
   const shift = page.isLast ? Math.max(newestShift(replica), page.version) : newestShift(replica)
   appendSlotMoveState(replica, { ...state, shift, copy }, page.items, out)
@@ -141,11 +138,11 @@ export function onSlotsPage(replica: Replica, page: SlotsPage, out: ReplicaOutbo
 }
 
 /**
- * Returns by how much this page changes the number and the size of the copied keys. Internal keys, such as
+ * Returns by how much this page changes the number and the size of the copied keys. Reserved keys, such as
  * the parts of a hash, count only for the rows and the size. A result is negative if the page deletes more
  * than it adds.
  */
-function growthBy(replica: Replica, { items }: SlotsPage): { keys: number; rows: number; bytes: number } {
+function pageGrowth(replica: Replica, { items }: SlotsPage): { keys: number; rows: number; bytes: number } {
   let [keys, rows, bytes] = [0, 0, 0]
   for (const { key, value } of items) {
     const old = newestVersionOfKey(replica, key)

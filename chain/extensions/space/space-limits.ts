@@ -1,7 +1,7 @@
 /**
  * Keeps a chain from filling the disk of any member (docs/internals/space.md). Each ack carries the limits
- * of its sender and of the members after it. So the head hears of a filling disk with the same ack that
- * commits the writes which have filled it, before it accepts many more.
+ * of its sender and of the members after it. So the ack that commits the writes which have filled a disk also
+ * tells the head about that disk, before the head accepts many more writes.
  */
 
 import { findMember } from '../../../protocol/chain-config.ts'
@@ -26,7 +26,7 @@ type Ack = Extract<ChainMessage, { type: 'ack' }>
 
 interface SpaceLimits {
   own: MemberSpaceLimit | null
-  /** The limits of the members after this one, as of the last ack. */
+  /** The limits of the members after this one, from the last ack. */
   others: readonly MemberSpaceLimit[]
   /** `own` and `others` together. It is empty while all disks are large. */
   all: readonly MemberSpaceLimit[]
@@ -69,7 +69,7 @@ export function setOwnSpaceLimit(replica: Replica, own: MemberSpaceLimit | null)
   setOtherSpaceLimits(replica, replica.space.others)
 }
 
-/** Replaces the limits of the other members. Those of a joiner are ignored, because no write waits for it. */
+/** Replaces the limits of the other members. A joiner's limits are ignored, because no write waits for it. */
 export function setOtherSpaceLimits(replica: Replica, limits = NO_LIMITS): void {
   const { space, config, self } = replica
   if (limits.length === 0 && space.own === null && space.all.length === 0) return
@@ -89,7 +89,7 @@ const areSameLimits = (a: readonly MemberSpaceLimit[], b: readonly MemberSpaceLi
     return server === other?.server && level === other.level && windowBytes === other.windowBytes
   })
 
-/** Forgets the limits of members that have left. A new head keeps the rest, so it need not wait for an ack. */
+/** Forgets the limits of members that have left. The rest stay, so a new head need not wait for an ack. */
 export function adoptSpaceLimits(replica: Replica): void {
   replica.space.configuredAtBytes = replica.log.addedBytes
   setOtherSpaceLimits(replica, replica.space.others)
@@ -113,8 +113,8 @@ export function isSpaceWindowFull({ space, log }: Replica): boolean {
 }
 
 /**
- * Holds a write back until earlier ones have committed. A refusal would make a client send its whole pipeline
- * again for each window.
+ * Holds a write while the *window* is full: some member has no room to log more uncommitted entries. A
+ * refusal would make a client send its whole pipeline again each time the window fills.
  *
  * @returns whether the write was held, or refused because too many are held.
  */
@@ -129,7 +129,7 @@ export function holdWriteIfWindowFull(replica: Replica, write: ClientWrite, out:
  *
  * `DISK_FULL` is an outcome like that of a failed condition: it gets an entry without writes, and the session
  * records it. So it is final, even if another attempt of the same request arrives when there is room again.
- * And a pipelined write that names this one finds it executed.
+ * And a pipelined write that must follow this one may go ahead, because this one counts as executed.
  */
 export function outcomeWithinSpace(replica: Replica, outcome: CommandOutcome): CommandOutcome | Failure {
   if (replica.space.all.length === 0) return outcome
@@ -143,7 +143,7 @@ export function outcomeWithinSpace(replica: Replica, outcome: CommandOutcome): C
   return { writes: [], result: { type: 'refused', code: 'DISK_FULL', message } }
 }
 
-/** Whether an outcome may be stored. A `full` disk allows no growth, and an `exhausted` one only shrinking. */
+/** Whether an outcome may be stored. A `full` disk allows no growth, an `exhausted` one only shrinking. */
 function fits(replica: Replica, { writes, result }: CommandOutcome, level: SpaceLevel): boolean {
   const growth = storeGrowthBytes(writes, (key) => versionToOverwrite(replica, key))
   if (level === 'full') return growth <= 0

@@ -7,7 +7,7 @@ import type { VersionedValue } from '../../../protocol/commands.ts'
 import type { KeyWrite } from '../../../protocol/entry.ts'
 import type { Key } from '../../../protocol/ids.ts'
 
-/** Every row counts for this much besides its key and its value. */
+/** Every row counts for this many bytes besides its key and its value. */
 const ROW_OVERHEAD_BYTES = 1
 /** The growth of writes that only delete. Callers need only its sign, so the old values are not read. */
 const GROWTH_OF_DELETES = -1
@@ -26,8 +26,8 @@ export function storeGrowthBytes(
     if (isChangefeedHintKey(key)) continue // no store keeps it
     const old = newest(key)?.value ?? null
     bytes += rowBytes(key, value) - rowBytes(key, old)
-    // Removing members may first add a record, and free their parts only later. Subtract an allowance for
-    // that record, so that the removal counts as shrinking the store.
+    // Removing members from a collection may first add a record, and free their parts only later. Subtract an
+    // allowance for that record, so that the removal counts as shrinking the store.
     if (memberCount(value) < memberCount(old)) bytes -= key.length + PACKED_COLLECTION_BYTES_MAX
   }
   return bytes

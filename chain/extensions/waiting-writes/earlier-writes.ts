@@ -20,7 +20,7 @@ export function holdWriteBehindEarlierOnes(
   if (waitingWrites.count === 0 || identity === null) return false
   waitingWrites.noteAnswered(identity)
   if (identity.after === undefined) return false
-  // An honest client names only lower numbers. Others could make writes wait for each other for ever.
+  // A correct client names only lower request numbers. Higher ones could make writes wait for each other.
   if (identity.after.some((number) => number >= identity.requestNumber)) return false
   const earlier = waitingWrites.namedBy(identity)
   if (earlier.length === 0) return false
@@ -30,8 +30,8 @@ export function holdWriteBehindEarlierOnes(
     waiting.earlier.add(earlierWrite)
     earlierWrite.later.add(waiting)
   }
-  // Recall its keys now, so that the recalls of a pipeline take one round trip together. A transaction may
-  // only read some of its keys, and its user may have no right to write those.
+  // Recall the write's keys now, so that all recalls of a pipeline share one round trip. Skip the keys that a
+  // transaction only reads, because its user may have no right to write them.
   const keys = command.type === 'transaction' ? command.writes.map(({ key }) => key) : keysOfCommand(command)
   for (const key of keys) {
     recallForWrite(replica, { key }, null, out)

@@ -99,8 +99,8 @@ function refuse({ request }: ClientWrite, refusal: Failure | null, out: ReplicaO
 export function releaseWritesThatFit(replica: Replica, out: ReplicaOutbox): void {
   const { waitingWrites } = replica
   if (waitingWrites.count === 0) return
-  // These writes bypass the scheduler, because only the entry of one shows whether the next one fits. A
-  // replica that is no longer the head resumes all, so that they are refused.
+  // These writes bypass the scheduler, because each must be appended before we know whether the next one
+  // fits. A replica that is no longer the head resumes all of them, so that they are refused.
   for (const { write } of waitingWrites.withReason('disk-space')) {
     if (isServingHead(replica) && isSpaceWindowFull(replica)) break
     resumeWrite(replica, write.request, out)
@@ -153,7 +153,7 @@ function mayRelease(replica: Replica, { reason, epoch, earlier, cachedKeys }: Wa
 
 /**
  * Redirects the clients of these writes if the next configuration has come or is late, or if the replica has
- * stopped serving. All are redirected with the oldest, so that no later write runs without the earlier ones.
+ * stopped serving. The oldest write decides for all, so that no later write runs without the earlier ones.
  */
 function redirectIfWaitIsOver(replica: Replica, writes: readonly WaitingWrite[], out: ReplicaOutbox): void {
   const [oldest] = writes

@@ -12,7 +12,7 @@ declare module '../../events.ts' {
     'released-write': { readonly type: 'released-write'; readonly request: RequestId }
   }
   interface ReplicaOutbox {
-    /** Tells a client that its write waits because of a conflict, so that it goes on with its other writes. */
+    /** Tells a client that its write waits because of a conflict, so that it can send its other writes. */
     onWriteHeld?(request: RequestId): void
   }
 }
@@ -39,7 +39,7 @@ export function holdWrite(
   const kind = KIND_OF_REASON[reason]
   const released = waitingWrites.get(write.request)
   if (released?.kind === 'conflict' && kind === 'conflict') {
-    // Its keys stay without delegations, and the writes that must follow it stay behind it.
+    // Keep the write in the queue, so that its keys get no delegations and later writes stay behind it.
     waitingWrites.holdAgain(released, reason)
     return released
   }
@@ -56,10 +56,10 @@ export function holdWrite(
   return waitingWrites.add(write, reason, nowMs, config?.epoch ?? NO_EPOCH)
 }
 
-/** Releases writes in their order. One event may release thousands, so they come back through the scheduler. */
+/** Releases writes in order. One event may release thousands, so they come back through the scheduler. */
 export function releaseWrites(replica: Replica, writes: readonly WaitingWrite[], out: ReplicaOutbox): void {
   const held = writes.filter(({ isReleased }) => !isReleased)
-  // Mark all before the first one runs, so that no gate holds it behind the others.
+  // Mark all writes before the first one runs, so that no gate holds that one behind the others.
   for (const waiting of held) replica.waitingWrites.markReleased(waiting)
   for (const { write } of held) {
     if (out.defer === undefined) resumeWrite(replica, write.request, out)
@@ -67,18 +67,18 @@ export function releaseWrites(replica: Replica, writes: readonly WaitingWrite[],
   }
 }
 
-/** Handles a waiting write as if it had just arrived, and then releases the writes that have waited for it. */
+/** Handles a waiting write as if it had just arrived, and then releases the writes that waited for it. */
 export function resumeWrite(replica: Replica, request: RequestId, out: ReplicaOutbox): void {
   const { waitingWrites } = replica
   const waiting = waitingWrites.get(request)
   if (waiting === undefined) return // it was cancelled
   waitingWrites.markReleased(waiting)
-  // A write that has timed out may take effect at any time. But it should not undo its client's next write.
+  // Refuse a write that its client has given up. It could otherwise overwrite that client's next write.
   // Mutant: abandoned-write-overtakes
   const isGivenUp = waitingWrites.isGivenUp(waiting)
   if (isGivenUp) out.reply(request, newFailure('OUT_OF_ORDER', 'the client gave up on this write'))
   else onWrite(replica, waiting.write, out)
-  if (!waiting.isReleased) return // it has met another conflict
+  if (!waiting.isReleased) return // `onWrite` has held it again, for another conflict
   waitingWrites.delete(waiting)
   const ready = [...waiting.later].filter(({ earlier }) => earlier.size === 0)
   releaseWrites(replica, ready, out)

@@ -1,9 +1,9 @@
 /**
  * Keeps a stream of large writes from delaying small ones. Commits are a prefix of the log, so a write waits
- * for all entries before it. The head therefore lets only a few large entries be uncommitted at a time. It
- * holds further ones, and small ones pass.
+ * for all entries before it. The head therefore lets only a *window* of a few large entries be uncommitted at
+ * a time. It holds further large writes, and lets small writes pass.
  *
- * A write must be evaluated before its size is known: SETBIT has a few bytes, and its entry the whole value.
+ * A write's size is known only after its evaluation: a SETBIT is tiny, but its entry holds the whole value.
  */
 import type { KeyWrite } from '../../../protocol/entry.ts'
 import type { ClientWrite, ReplicaOutbox } from '../../events.ts'

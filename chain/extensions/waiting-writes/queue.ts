@@ -56,11 +56,11 @@ export interface WaitingWrite {
   /** The waiting writes of its session that must come before it, and those that must come after it. */
   readonly earlier: Set<WaitingWrite>
   readonly later: Set<WaitingWrite>
-  /** How many of its evaluations have written a cached key. */
-  evaluations: number
+  /** How many evaluations of this write were discarded because they had written a cached key. */
+  evaluationCount: number
 }
 
-/** The number of some writes, and the size of their commands. */
+/** The number of waiting writes of one kind, and the size of their commands. */
 interface Usage {
   count: number
   bytes: number
@@ -79,9 +79,9 @@ export class WaitingWriteQueue {
   readonly #byKey = new Map<Key, Set<WaitingWrite>>()
   /** The newest attempt of each write that has a session and waits because of a conflict. */
   readonly #byIdentity = new Map<string, WaitingWrite>()
-  /** Each session's count of waiting writes, and the request number below which its client awaits none. */
+  /** Each session's count of waiting writes, and the highest `answeredBelow` that its client has sent. */
   readonly #sessions = new Map<SessionId, { count: number; answeredBelow: number }>()
-  /** The writes that have met cached keys in more than one evaluation. */
+  /** The writes that have written cached keys in more than one evaluation, as a script may do. */
   readonly #unpredictable = new Set<WaitingWrite>()
   readonly #heldCounts = new Map<WaitReason, number>()
   readonly #usage: Record<WaitKind, Usage> = {
@@ -128,7 +128,7 @@ export class WaitingWriteQueue {
       cachedKeys: new Set(),
       earlier: new Set(),
       later: new Set(),
-      evaluations: 0,
+      evaluationCount: 0,
     }
     this.#byRequest.set(write.request, waiting)
     addToIndex(this.#byReason, reason, waiting)
@@ -190,7 +190,7 @@ export class WaitingWriteQueue {
     return this.#byReason.get(reason) ?? []
   }
 
-  /** Whether a write would overtake those that wait for `reason`. One that was released from them does not. */
+  /** Whether a write would overtake the writes that wait for `reason`. False if it is itself one of them. */
   wouldOvertake({ request }: ClientWrite, reason: WaitReason): boolean {
     if (this.count === 0 || !this.#byReason.has(reason)) return false
     return this.get(request)?.reason !== reason
@@ -203,7 +203,7 @@ export class WaitingWriteQueue {
     )
   }
 
-  /** Notes which writes a client has given up, as a later write of its session says. */
+  /** Notes a new write's `answeredBelow`. The client has given up its waiting writes below that number. */
   noteAnswered({ session, answeredBelow }: ExactlyOnceWriteId): void {
     const known = this.#sessions.get(session)
     if (known !== undefined) known.answeredBelow = Math.max(known.answeredBelow, answeredBelow)
@@ -223,7 +223,7 @@ export class WaitingWriteQueue {
 
   /** Notes that an evaluation of a write has written these cached keys, and was discarded. */
   addEvaluation(waiting: WaitingWrite, cachedKeys: readonly Key[]): void {
-    if (++waiting.evaluations > 1) this.#unpredictable.add(waiting)
+    if (++waiting.evaluationCount > 1) this.#unpredictable.add(waiting)
     for (const key of cachedKeys) waiting.cachedKeys.add(key)
   }
 
@@ -241,8 +241,8 @@ export class WaitingWriteQueue {
   }
 
   /**
-   * Whether a new delegation of this key could make a write wait again. A script may write other keys in each
-   * run, so no key is safe once it has done that.
+   * Whether a new delegation of this key could make a write wait again. A script may write different keys in
+   * each run. While such a script waits, this is true for every key.
    */
   blocks(key: Key): boolean {
     // Mutant: script-chases-delegations

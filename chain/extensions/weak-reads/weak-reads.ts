@@ -4,7 +4,7 @@
  * client has already seen.
  *
  * An expired key is treated like any other stale data: it is returned until its deletion arrives. Only a
- * `bounded-age` read limits for how long.
+ * `bounded-age` read limits for how long it is returned.
  */
 
 import {
@@ -35,10 +35,7 @@ import { versionAtCommitPoint, versionOfLastEntry } from '../slots/version-shift
 
 declare module '../../state.ts' {
   interface ReplicaExtensionState {
-    /**
-     * Eventual and bounded reads that wait for this replica to catch up, because their client has already
-     * seen a newer version.
-     */
+    /** Weak reads that wait for this replica to catch up, because their client has seen a newer version. */
     readsAwaitingCatchUp: ReadAwaitingCatchUp[]
   }
 }
@@ -49,8 +46,8 @@ interface ReadAwaitingCatchUp extends WaitingRead {
 }
 
 /**
- * Answers an eventual or bounded read. If the client has already seen a newer version than this replica has,
- * the read waits until the replica has caught up.
+ * Answers a weak read. If the client has already seen a newer version than this replica has, the read waits
+ * until the replica has caught up.
  */
 export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbox): void {
   const waiting = toWaitingRead(replica, read)
@@ -67,8 +64,8 @@ export function onWeakRead(replica: Replica, read: ClientRead, out: ReplicaOutbo
  * client has seen.
  *
  * Dirty entries count only if this replica is certainly still a member. After a failover, the same seq may be
- * given to another write (docs/internals/PROTOCOL.md, trap 6). So a removed replica could have a dirty entry with the
- * right number but the wrong content.
+ * given to another write (docs/internals/PROTOCOL.md, trap 6). So a removed replica could have a dirty entry
+ * with the right number but the wrong content.
  */
 export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean {
   if (atLeast <= versionAtCommitPoint(replica)) return true
@@ -80,14 +77,11 @@ export function hasVersionSeenByClient(replica: Replica, atLeast: Seq): boolean 
   )
 }
 
-/**
- * Answers an eventual or bounded read with the newest versions that its bound allows, committed or not (CRAQ
- * §2.4).
- */
+/** Answers a weak read with the newest versions that its bound allows, committed or not (CRAQ §2.4). */
 export function answerWeakRead(replica: Replica, read: WaitingRead, out: ReplicaOutbox): void {
   const { command, options } = read
   const { consistency } = options
-  if (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
+  if (consistency.type === 'bounded-age' && !hasRecentContact(replica, consistency.maxAgeMs))
     return fallBackToStrongRead(replica, read, out)
   // If the keys are moving to another chain, use a strong read. That chain may already have written them, and
   // only the strong read checks this, so only it can report a correct version.
@@ -148,9 +142,7 @@ function visibleDirtyVersion(
   return versions[count - 1] ?? null
 }
 
-/**
- * Returns how many of a key's dirty versions, counted from the oldest, a read with this consistency may see.
- */
+/** Returns how many of a key's dirty versions, counted from the oldest, this consistency lets a read see. */
 function countVersionsWithinBound(
   replica: Replica,
   versions: readonly DirtyVersion[],
@@ -179,7 +171,7 @@ function countVersionsWithinBound(
  * Whether a message from the predecessor has arrived within the last `maxAgeMs`. The head has no predecessor,
  * so it needs a valid lease instead.
  */
-function heardWithin(replica: Replica, maxAgeMs: number): boolean {
+function hasRecentContact(replica: Replica, maxAgeMs: number): boolean {
   if (isHead(replica)) return isLeaseValid(replica)
   return replica.upstream?.linked === true && replica.nowMs - replica.upstream.heardAt <= maxAgeMs
 }
@@ -225,13 +217,13 @@ function isBehind(replica: Replica, { options, hasFoundExpired }: ReadAwaitingCa
   if (!hasVersionSeenByClient(replica, atLeast)) return true
   const mustBeStrong =
     hasFoundExpired === true ||
-    (consistency.type === 'bounded-age' && !heardWithin(replica, consistency.maxAgeMs))
+    (consistency.type === 'bounded-age' && !hasRecentContact(replica, consistency.maxAgeMs))
   return mustBeStrong && atLeast > versionAtCommitPoint(replica)
 }
 
 /**
- * Fails the eventual and bounded reads that have waited too long for a version that their client has already
- * seen. There are two possible causes. This replica may lag, and then another replica may have the version.
+ * Fails the weak reads that have waited too long for a version that their client has already seen. There are
+ * two possible causes. This replica may lag, and then another replica may have the version.
  * Or the client saw an uncommitted write that was later lost (docs/internals/PROTOCOL.md, trap 19).
  */
 export function timeOutWeakReads(replica: Replica, out: ReplicaOutbox): void {

@@ -2,6 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises'
 import type { InferredOptionTypes } from 'yargs'
 import { parseCoordinatorAddresses } from '../../../client/coordinator/addresses.ts'
 import type { CoordinatorClient } from '../../../client/coordinator/client.ts'
+import { formatCount } from '../../../runtime/number-text.ts'
 import { readClusterMetadata } from '../../../server/node/cluster/cluster-metadata.ts'
 import { probeCoordinators } from '../../../server/node/cluster/coordinator-probe.ts'
 import { countBackupKeys, isWholeBackup } from '../../backup/backup-file.ts'
@@ -36,8 +37,8 @@ import { ProgressIndicator } from '../../records/progress.ts'
 import { surveyServerStatuses } from '../../recover/from-servers.ts'
 import { allowIncompleteOption, formatBackupChainTable, warnAndSetExitCodeIfNotWhole } from './verify.ts'
 
-/** Coordinators that have no leader get this long to elect one. */
-const ELECTION_MS = 5000
+/** The time to wait for coordinators that have no leader to elect one. */
+const ELECTION_WAIT_MS = 5000
 const ELECTION_POLL_MS = 250
 
 const options = {
@@ -90,7 +91,7 @@ export const takeBackupCommand = defineCommand({
     if (!isWholeBackup(backup.head)) return
     const record = () => recordOrWarn(target, backup)
     if (args.keep === undefined) return record()
-    // The retention reads the new file back, so a file that it finds damaged is not recorded.
+    // `deleteOldBackups` verifies the new file, so record the backup only after that has succeeded.
     await deleteOldBackups(backup.path, args.keep, { report: printToStderr, onVerified: record })
   },
 })
@@ -102,7 +103,7 @@ function checkKeepOption({ keep, path }: Arguments): void {
   if (!namesDirectory(path)) throw new UsageError(`--keep needs a directory, and ${path} is not one`)
 }
 
-/** A backup is whole even if it cannot be recorded, so the exit status stays 0. */
+/** Records the backup's time in the cluster. A failure is only a warning, because the backup is whole. */
 async function recordOrWarn(target: ClusterTarget, { path, head }: BackupResult): Promise<void> {
   if (!isStoredInFile(path))
     return printToStderr('catenary: LASTSAVE and the metrics do not count a backup into a pipe or a device')
@@ -160,8 +161,8 @@ async function backUpWithoutCoordinators(
   // survey only once.
   const survey = args['allow-stale'] ? await surveyServerStatuses(target) : null
   const readCluster = async () => toBackupClusterInfo(survey ?? (await surveyServerStatuses(target)))
-  const sources = survey === null ? {} : { findSurvivors: async () => survey.statuses }
-  return takeWithProgress(args, target, readCluster, sources)
+  const takeOptions = survey === null ? {} : { findSurvivors: async () => survey.statuses }
+  return takeWithProgress(args, target, readCluster, takeOptions)
 }
 
 /** Returns why the coordinators cannot tell us about this cluster, or null if they can. */
@@ -170,7 +171,7 @@ async function whyCoordinatorsAreUnusable(target: DiscoveredClusterTarget): Prom
   const addresses = coordinators.length === 0 ? [] : parseCoordinatorAddresses(coordinators).addresses
   let probes = await probeCoordinators(addresses, tls)
   const isElecting = () => probes.some(({ answers }) => answers) && !probes.some(({ serves }) => serves)
-  const endMs = performance.now() + ELECTION_MS
+  const endMs = performance.now() + ELECTION_WAIT_MS
   while (isElecting() && performance.now() < endMs) {
     await sleep(ELECTION_POLL_MS)
     probes = await probeCoordinators(addresses, tls)
@@ -189,15 +190,15 @@ async function takeWithProgress(
   args: Arguments,
   target: DiscoveredClusterTarget,
   readCluster: () => Promise<BackupClusterInfo>,
-  sources: Pick<TakeOptions, 'znodes' | 'readRestores' | 'findSurvivors'>,
+  takeOptions: Pick<TakeOptions, 'znodes' | 'readRestores' | 'findSurvivors'>,
 ): Promise<BackupResult> {
   const credentials = toHttpCredentials(target)
   const progress = new ProgressIndicator('copying', null)
-  // The incomplete file is removed when the process ends.
+  // Exit in the normal way after a signal, because that removes the incomplete file.
   waitForInterrupt().then(exitWithSignalStatus)
   return takeBackup(resolveBackupPath(args.path, new Date()), readCluster, {
     ...credentials,
-    ...sources,
+    ...takeOptions,
     callbacks: {
       onKeys: (count) => progress.addRecords(count),
       onTrouble: (text) => printToStderr(`catenary: ${text}; trying again`),
@@ -220,7 +221,7 @@ function printResult(args: Arguments, { head, ...backup }: BackupResult): void {
   else {
     print(formatBackupChainTable(backup.chains))
     print(
-      `${isPiped ? 'standard output' : backup.path}: ${countBackupKeys(backup.chains)} keys, ${backup.znodes} znodes, ${backup.bytes} bytes, sha256 ${backup.end.sha256}`,
+      `${isPiped ? 'standard output' : backup.path}: ${formatCount(countBackupKeys(backup.chains), 'key')}, ${backup.znodes} znodes, ${backup.bytes} bytes, sha256 ${backup.end.sha256}`,
     )
   }
   warnAndSetExitCodeIfNotWhole(head, args['allow-incomplete'])

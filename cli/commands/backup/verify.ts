@@ -1,3 +1,4 @@
+import { formatCount } from '../../../runtime/number-text.ts'
 import type { BackupBlock, BackupHeader } from '../../../server/data/backup/format.ts'
 import {
   type BackupInput,
@@ -42,7 +43,7 @@ export const verifyBackupCommand = defineCommand({
     else {
       printToStdout(formatBackupChainTable(chains))
       printToStdout(
-        `${backup.name} is intact: started ${head.begunAt}, ${countBackupKeys(chains)} keys, ${bytes} bytes, sha256 ${end.sha256}`,
+        `${backup.name} is intact: started ${head.begunAt}, ${formatCount(countBackupKeys(chains), 'key')}, ${bytes} bytes, sha256 ${end.sha256}`,
       )
     }
     warnAndSetExitCodeIfNotWhole(head, args['allow-incomplete'])
@@ -51,7 +52,7 @@ export const verifyBackupCommand = defineCommand({
 
 /**
  * Says why a backup is not whole, if it is not, and sets the exit status.
- * @param allowIncomplete - accepts missing users and znodes, but never keys that may be wrong.
+ * @param allowIncomplete - accepts missing users and znodes, but not warnings about the keys.
  */
 export function warnAndSetExitCodeIfNotWhole(header: BackupHeader, allowIncomplete: boolean): void {
   const warnings = describeBackupWarnings(header)
@@ -65,8 +66,8 @@ export function warnAndSetExitCodeIfNotWhole(header: BackupHeader, allowIncomple
 }
 
 /**
- * Reads a whole backup and shows the progress.
- * @throws if the backup is corrupt.
+ * Verifies a backup and shows the progress.
+ * @throws if the backup is damaged.
  */
 export function verifyWithProgress(
   backup: BackupInput,

@@ -47,7 +47,8 @@ export const chainAddCommand = defineCommand({
     const { ids: servers, wait } = args
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const metadata = await readClusterMetadata(client)
-      const nodes = await readClusterNodes(client).catch(() => []) // Apache ZooKeeper may list no members
+      // This read fails with Apache ZooKeeper if that does not list its own members.
+      const nodes = await readClusterNodes(client).catch(() => [])
       const removed = nodes.find(({ name, isRemoved }) => isRemoved && servers.includes(name))
       if (removed !== undefined)
         throw new Error(
@@ -57,13 +58,14 @@ export const chainAddCommand = defineCommand({
       const unknown: string[] = []
       for (const server of servers) {
         const wasExcluded = await endDrainAndProbation(client, metadata, server)
-        // Refuse a server that is not registered, unless it was drained or on probation: it may be restarting.
+        // An unregistered server is an error. But one that was drained or on probation may be restarting.
         if (!metadata.servers.has(server) && !wasExcluded) unknown.push(server)
       }
       if (unknown.length > 0) {
-        const how = nodes.length > 0 ? 'catenary node' : `catenary server --id ${unknown[0]} --data DIRECTORY`
+        const command =
+          nodes.length > 0 ? 'catenary node' : `catenary server --id ${unknown[0]} --data DIRECTORY`
         throw new Error(
-          `${unknown.join(', ')} not running (${describeRegisteredServers(metadata)}): start it with ${how}; the manager then adds it by itself`,
+          `${unknown.join(', ')} not running (${describeRegisteredServers(metadata)}): start it with ${command}; the manager then adds it by itself`,
         )
       }
 

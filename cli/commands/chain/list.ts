@@ -1,8 +1,7 @@
 import type { ChainZnode } from '../../../coordinator/manager-process/chain-znode.ts'
 import { formatAddress } from '../../../protocol/address.ts'
 import { awaitsSecondMember } from '../../../protocol/chain-config.ts'
-import type { ServerRegistration } from '../../../protocol/cluster.ts'
-import { desiredChainLength } from '../../../protocol/cluster.ts'
+import { desiredChainLength, type ServerRegistration } from '../../../protocol/cluster.ts'
 import {
   type ClusterMetadata,
   chainsWithServer,
@@ -42,11 +41,12 @@ function chainTable({ chains, servers, options }: ClusterMetadata): string {
     const serving = config.members.filter(
       (member) => member.serving && servers.get(member.server)?.incarnation === member.incarnation,
     ).length
+    const isDown = serving === 0 || awaitsSecondMember(config)
     return [
       chain,
       config.epoch,
       formatChainMembers(config.members, config.joining),
-      `${serving} of ${desiredChainLength(options, config.chain)}${serving === 0 || awaitsSecondMember(config) ? ': down' : ''}`,
+      `${serving} of ${desiredChainLength(options, config.chain)}${isDown ? ': down' : ''}`,
       slotsText(config),
     ]
   })
@@ -63,12 +63,12 @@ function serverTable(metadata: ClusterMetadata): string {
   const unregistered = metadata.chains
     .flatMap(({ config }) => config?.members.map((member) => member.server as string) ?? [])
     .filter((server) => !metadata.servers.has(server))
-  const rows = [...metadata.servers.values()].map((server) => [
-    server.server,
-    formatAddress(server),
-    zoneText(server),
-    chainsText(metadata, server.server),
-    metadata.drains.includes(server.server) ? 'is being drained' : '',
+  const rows = [...metadata.servers.values()].map((registration) => [
+    registration.server,
+    formatAddress(registration),
+    zoneText(registration),
+    chainsText(metadata, registration.server),
+    metadata.drains.includes(registration.server) ? 'is being drained' : '',
   ])
   const unregisteredRows = [...new Set(unregistered)].map((server) => [
     server,

@@ -106,7 +106,7 @@ async function waitUntilResetIsHandled(client: CoordinatorClient, chain: string)
   })
 }
 
-/** Lists all servers with the data that they have of the chain, the most complete first. */
+/** Lists all servers, and what each has stored of the chain. The newest copy comes first. */
 export function formatChainResetCandidates(metadata: ClusterMetadata, { chain, config }: ChainZnode): string {
   const candidates = [...metadata.servers.values()].map((registration) => ({
     server: registration.server,
@@ -171,7 +171,7 @@ async function confirm(chain: string): Promise<void> {
   if (!process.stdin.isTTY) throw new UsageError('there is no terminal to ask for confirmation: give --yes')
   const terminal = createInterface({ input: process.stdin, output: process.stderr })
   terminal.once('SIGINT', () => process.exit(EXIT_CODE_INTERRUPTED))
-  const closed = once(terminal, 'close').then(() => '')
+  const closed = once(terminal, 'close').then(() => '') // Ctrl-D counts as an empty answer
   const question = `Type the name of the chain (${chain}) to continue, or anything else to cancel: `
   const typed = await Promise.race([terminal.question(question), closed])
   terminal.close()

@@ -35,19 +35,19 @@ export const listCoordinatorsCommand = defineCommand({
   handler: async (args) => {
     const target = await discoverCluster(resolveClusterTarget(args))
     const { tls } = target
-    const named = await probeCoordinators(
+    const firstProbes = await probeCoordinators(
       parseCoordinatorAddresses(requireCoordinatorAddresses(target)).addresses,
       tls,
     )
-    if (!named.some(({ serves }) => serves)) return printWithoutMajority(named, args.json)
+    if (!firstProbes.some(({ serves }) => serves)) return printWithoutMajority(firstProbes, args.json)
     const { config, nodes } = await withCoordinatorSession(target, args, async (client) => ({
       config: await readEnsembleConfig(client),
-      nodes: await readClusterNodes(client).catch(() => []), // unlike the members, they need a login
+      nodes: await readClusterNodes(client).catch(() => []), // reading the nodes may need a login
     }))
     const others = ensembleClientAddresses(config).filter(
-      (address) => !named.some(({ client }) => client === formatAddress(address)),
+      (address) => !firstProbes.some(({ client }) => client === formatAddress(address)),
     )
-    const probes = [...named, ...(await probeCoordinators(others, tls))]
+    const probes = [...firstProbes, ...(await probeCoordinators(others, tls))]
     printMembers(config, nodes, probes, args.json)
     await warnOfOtherEnsembles(target, config, probes)
   },
@@ -74,13 +74,13 @@ async function warnOfOtherEnsembles(
  * Prints only the coordinators that an option or a data server names. The full list of coordinators cannot be
  * read while they have no leader.
  */
-function printWithoutMajority(members: readonly CoordinatorProbeResult[], json: boolean): void {
-  const rows = members.map(({ client, state }) => [client, state])
-  if (json) printJson({ majority: false, members })
+function printWithoutMajority(probes: readonly CoordinatorProbeResult[], json: boolean): void {
+  const rows = probes.map(({ client, state }) => [client, state])
+  if (json) printJson({ majority: false, members: probes })
   else printToStdout(formatTable(['clients', 'state'], rows))
-  const count = members.filter(({ answers }) => answers).length
+  const count = probes.filter(({ answers }) => answers).length
   printErrorAndSetExitCode(
-    `no majority: ${count} of the ${members.length} known coordinators answer, and none has a leader. Start the others. If they are lost for good, see \`catenary coordinator recover --help\``,
+    `no majority: ${count} of the ${probes.length} known coordinators answer, and none has a leader. Start the others. If they are lost for good, see \`catenary coordinator recover --help\``,
   )
 }
 

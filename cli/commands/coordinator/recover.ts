@@ -30,7 +30,7 @@ import {
 } from '../../recover/from-servers.ts'
 import { updateSurvivingCoordinatorZnodes } from '../../recover/surviving-tree.ts'
 
-/** A recovery finds nothing by itself: the operator names the servers and the new coordinators. */
+/** A recovery has no `--url` or `--servers`: the operator gives `--from-servers` and `--coordinator`. */
 const { url: _url, servers: _servers, ...loginOptions } = clusterTargetOptions
 
 const options = {
@@ -157,10 +157,10 @@ async function forceNewCluster(args: Arguments): Promise<void> {
 
   if (args.json) return printJson(ensemble)
   const { member, left: formerMembers, znodes } = ensemble
-  const client = parseMemberAddresses(member)?.client
-  const next = node === null ? 'Start it as before' : 'Its node has started it again'
+  const clientAddress = parseMemberAddresses(member)?.client
+  const startText = node === null ? 'Start it as before' : 'Its node has started it again'
   printToStdout(
-    `${id} is an ensemble of its own now, with ${znodes} znodes. ${next}. It grows again as nodes join, or by \`catenary coordinator add\`${client ? ` with --coordinator ${formatAddress(client)}` : ''}`,
+    `${id} is an ensemble of its own now, with ${znodes} znodes. ${startText}. It grows again as nodes join, or by \`catenary coordinator add\`${clientAddress ? ` with --coordinator ${formatAddress(clientAddress)}` : ''}`,
   )
   if (formerMembers.length > 0) printToStdout(describeFormerMembers(formerMembers))
 }

@@ -10,7 +10,10 @@ import {
   DEFAULT_FOUR_LETTER_WORDS,
   FOUR_LETTER_WORDS,
 } from '../../../coordinator/zookeeper/four-letter-words.ts'
-import { CONFIGURABLE_PACKET_BYTES_MAX } from '../../../protocol/zookeeper/packet-splitter.ts'
+import {
+  CONFIGURABLE_PACKET_BYTES_MAX,
+  DEFAULT_PACKET_BYTES_MAX,
+} from '../../../protocol/zookeeper/packet-splitter.ts'
 import { checkBoundPorts } from '../../../runtime/binding.ts'
 import { DamagedFilesError } from '../../../storage/files/damaged-files-error.ts'
 import { defineCommand } from '../../command.ts'
@@ -79,7 +82,7 @@ const options = {
       'ZooKeeper’s maxClientCnxns: connections per client address; 0 means no limit',
     ),
     'jute-max-buffer': numberOptionWithDefault(
-      1_048_575,
+      DEFAULT_PACKET_BYTES_MAX,
       'ZooKeeper’s jute.maxbuffer: longest packet of a client in bytes, at most 16777216. It must be the same at all members',
     ),
     'four-letter-words': stringOptionWithDefault(
@@ -95,7 +98,7 @@ const options = {
       'ZooKeeper’s znode.container.checkIntervalMs: interval for deleting unused containers and TTL znodes',
     ),
     'max-tree-bytes': numberOptionWithDefault(
-      536_870_912,
+      512 * 1024 * 1024,
       'Memory limit for all znodes in bytes. Beyond it, only the cluster itself can add data',
     ),
   }),
@@ -136,10 +139,11 @@ export const runCoordinatorCommand = defineCommand({
       )
     const manager = args.manager ? parseNewClusterOptions(args) : null
     const members = parseEnsembleMembers(args.members, '--members')
-    const own = members.find((member) => member.id === args.id)
-    const host = own?.host ?? '127.0.0.1'
+    const ownMember = members.find((member) => member.id === args.id)
+    const host = ownMember?.host ?? '127.0.0.1'
     const binding = parseBindOptions(args)
-    if (own !== undefined) checkBoundPorts(binding, [own.peerPort, own.clientPort, args['http-port']])
+    if (ownMember !== undefined)
+      checkBoundPorts(binding, [ownMember.peerPort, ownMember.clientPort, args['http-port']])
     await refuseInsecureBind(args, host, '--members: this coordinator’s host')
     return runServerUntilSignal(args['log-level'], async (logger) => {
       const { startCoordinatorProcess } = await import('../../../coordinator/process/coordinator-process.ts')
@@ -164,16 +168,16 @@ export const runCoordinatorCommand = defineCommand({
         gatherMs: args['gather-time'],
         logger,
       }
-      const restarts = new RestartWithRoom({
+      const restarter = new RestartWithRoom({
         path: args.data,
         logger,
         start: (onFailure) => startCoordinatorProcess({ ...settings, onFailure }),
         onFatal: crashOnBug,
       })
       const isChildOfNode = args.closed // only a node passes --closed
-      if (isChildOfNode) await reportToNode(restarts)
-      await restarts.running
-      return restarts
+      if (isChildOfNode) await reportToNode(restarter)
+      await restarter.running
+      return restarter
     })
   },
 })
@@ -181,13 +185,13 @@ export const runCoordinatorCommand = defineCommand({
 const REPORT_EVERY_MS = 250
 
 /** Sends the coordinator's status to its node, which is the parent process: once now, and then regularly. */
-async function reportToNode(restarts: { readonly running: Promise<CoordinatorProcess> }): Promise<void> {
+async function reportToNode(restarter: { readonly running: Promise<CoordinatorProcess> }): Promise<void> {
   const send = (report: CoordinatorReport) =>
     new Promise((resolve) => (process.send === undefined ? resolve(null) : process.send(report, resolve)))
   const sendReport = async () => {
     let running: CoordinatorProcess
     try {
-      running = await restarts.running
+      running = await restarter.running
     } catch (error) {
       // `RestartWithRoom` and our caller handle a failed start. The node only needs to learn of damage.
       if (error instanceof DamagedFilesError) await send({ unsynced: error.finding, loss: error.finding })
@@ -206,6 +210,10 @@ async function reportToNode(restarts: { readonly running: Promise<CoordinatorPro
 }
 
 const INT32_MAX = 0x7fffffff
+/** The lowest value of `--jute-max-buffer`. */
+const PACKET_BYTES_MIN = 1024
+/** Matches a user, a colon, and a SHA-1 in base64. */
+const SUPER_DIGEST_PATTERN = /^[^:]+:[A-Za-z0-9+/]{27}=$/
 
 /**
  * Reads the coordinator's limits and timeouts from the command line.
@@ -235,7 +243,7 @@ function parseListenerSettings(args: InferredOptionTypes<typeof options>): Zooke
       `--four-letter-words: "${unknown}" is unknown; use any of ${FOUR_LETTER_WORDS.join(',')}, or *`,
     )
   const superDigest = args['super-digest']
-  if (superDigest !== undefined && !/^[^:]+:[A-Za-z0-9+/]{27}=$/.test(superDigest))
+  if (superDigest !== undefined && !SUPER_DIGEST_PATTERN.test(superDigest))
     throw new Error(
       `--super-digest: give a user, a colon, and the SHA-1 of user:password in base64, not "${superDigest}"`,
     )
@@ -244,7 +252,7 @@ function parseListenerSettings(args: InferredOptionTypes<typeof options>): Zooke
     minSessionTimeoutMs: minMs,
     maxSessionTimeoutMs: maxMs,
     maxClientConnections: integerOption('max-client-connections', 0),
-    packetBytesMax: integerOption('jute-max-buffer', 1024, CONFIGURABLE_PACKET_BYTES_MAX),
+    packetBytesMax: integerOption('jute-max-buffer', PACKET_BYTES_MIN, CONFIGURABLE_PACKET_BYTES_MAX),
     treeBytesMax: integerOption('max-tree-bytes', 1, Number.MAX_SAFE_INTEGER),
     fourLetterWords: words,
     ...(superDigest === undefined ? {} : { superDigest }),

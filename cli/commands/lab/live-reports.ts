@@ -9,7 +9,10 @@ import { clientSection, describeUnanswered, holderSection } from '../../top/form
 import type { ClusterActivity } from '../../top/merge-reports.ts'
 import { collectHealthForLiveView } from '../health.ts'
 
-/** The logins of a search delay the polls of the same process, and can leave a gap in the page's charts. */
+/**
+ * How often to search for new processes. A search logs in at each server, which delays the page's status
+ * polls and can leave a gap in its charts.
+ */
 const SEARCH_EVERY_MS = 60_000
 
 /** @param targetAt - returns the cluster and its login, given the addresses that its processes report now. */
@@ -29,7 +32,7 @@ const toLiveActivity = (activity: ClusterActivity): LiveActivity => ({
     title,
     head,
     rows: rows.slice(0, ACTIVITY_LIMITS.rowsMax),
-    // Each process has cut its own report at this length, too.
+    // Each process also cuts its own report at this length, so a table of exactly this length may lack rows.
     isCut: rows.length >= ACTIVITY_LIMITS.rowsMax,
   })),
 })

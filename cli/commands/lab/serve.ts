@@ -12,7 +12,7 @@ export const labPortOption = {
   },
 } as const
 
-/** Serves a page until Ctrl-C. If no port was asked for and the default one is taken, it takes a free one. */
+/** Serves a page until Ctrl-C. If no port was asked for and the default one is taken, it uses a free one. */
 export async function serveLabPageUntilInterrupt({
   port,
   ...options

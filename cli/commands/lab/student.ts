@@ -19,8 +19,7 @@ export async function withStudentFileErrorReporting(
   { json = false },
   work: () => Promise<void>,
 ): Promise<void> {
-  // Turn signals into a normal exit. The student's processes are stopped at exit, but not if a signal kills
-  // us.
+  // Turn signals into a normal exit, because only a normal exit stops the student's processes.
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) process.once(signal, exitWithSignalStatus)
   try {
     await work()

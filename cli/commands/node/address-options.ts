@@ -1,7 +1,7 @@
 /** The options that say where a node keeps its data and listens. */
 
 import type { InferredOptionTypes } from 'yargs'
-import { parseHostPort, unbracketedHost } from '../../../protocol/address.ts'
+import { PORT_MAX, parseHostPort, unbracketedHost } from '../../../protocol/address.ts'
 import type { Address } from '../../../protocol/transport.ts'
 import {
   DEFAULT_NODE_PORTS,
@@ -15,9 +15,9 @@ import { numberOption, requiredStringOption } from '../../options/option-kinds.t
 import { UsageError } from '../../options/parse-values.ts'
 import { splitCommaList } from '../../options/shared-options.ts'
 
-const portOption = (name: keyof NodePorts, describe: string) =>
+const portOption = (name: keyof NodePorts, description: string) =>
   ({
-    ...numberOption(describe),
+    ...numberOption(description),
     requiresArg: true,
     defaultDescription: String(DEFAULT_NODE_PORTS[name]),
   }) as const
@@ -47,7 +47,7 @@ export function parseNodeAddressOptions(
   args: InferredOptionTypes<typeof nodeAddressOptions>,
 ): NodeAddressOptions {
   if (args.data === '') throw new UsageError('--data: name a directory')
-  for (const name of NODE_PORT_OPTION_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, 65_535)
+  for (const name of NODE_PORT_OPTION_NAMES) requireIntegerInRange(args[name] ?? 0, `--${name}`, 0, PORT_MAX)
   return { host: unbracketedHost(args.host), ports: args, binding: parseBindOptions(args) }
 }
 

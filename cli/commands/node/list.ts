@@ -39,7 +39,7 @@ export const listNodesCommand = defineCommand({
           host,
           data: describeServer(metadata, name),
           coordinator: describeCoordinator(
-            probes.find((one) => one.client === coordinator),
+            probes.find((probe) => probe.client === coordinator),
             metadata.servers.has(name),
           ),
         }))
@@ -53,11 +53,11 @@ export function describeServer(metadata: ClusterMetadata, server: string): strin
   if (incarnation === undefined) return 'down'
   const chains = chainsWithServer(metadata, server)
   if (chains.length === 0) return metadata.drains.includes(server) ? 'drained' : 'spare'
-  const memberships = chains.flatMap(({ members }) => members.filter((one) => one.server === server))
+  const memberships = chains.flatMap(({ members }) => members.filter((member) => member.server === server))
   // A chain that is down still lists the member as it was before its restart.
-  if (memberships.some((one) => one.incarnation !== incarnation)) return 'restarted, not serving yet'
+  if (memberships.some((member) => member.incarnation !== incarnation)) return 'restarted, not serving yet'
   const servedChains = chains.filter(({ members }) =>
-    members.some((one) => one.server === server && one.serving),
+    members.some((member) => member.server === server && member.serving),
   )
   const servedText = servedChains.length === 1 ? servedChains[0]?.chain : `${servedChains.length} chains`
   if (servedChains.length === chains.length) return `serves ${servedText}`

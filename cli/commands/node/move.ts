@@ -1,4 +1,4 @@
-import { unbracketedHost } from '../../../protocol/address.ts'
+import { PORT_MAX, unbracketedHost } from '../../../protocol/address.ts'
 import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { type MovedNode, moveNode } from '../../../server/node/move-node.ts'
 import { NodeDirectory } from '../../../server/node/node-directory.ts'
@@ -50,7 +50,7 @@ export const moveNodeCommand = defineCommand({
   },
 })
 
-/** Compares `--nodes` with the coordinators that this node knows. */
+/** Prints the entries of `--nodes` that this node does not need, and the coordinators that have no entry. */
 function printUnusedAndMissingAddresses(directory: NodeDirectory, nodes: readonly MovedNode[]): void {
   const { number: ownNumber, coordinators } = directory.state
   for (const { number } of nodes)
@@ -59,9 +59,9 @@ function printUnusedAndMissingAddresses(directory: NodeDirectory, nodes: readonl
         `This node knows no coordinator on ${serverIdForNode(number)}, so it does not need that address.`,
       )
 
-  const named = [ownNumber ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
+  const namedIds = [ownNumber ?? 0, ...nodes.map(({ number }) => number)].map(coordinatorIdForNode)
   for (const { id, host } of coordinators)
-    if (!named.includes(id))
+    if (!namedIds.includes(id))
       printToStdout(`--nodes does not name ${id}, so this node still looks for it at ${host}.`)
 }
 
@@ -75,8 +75,8 @@ function parseMovedNodes(text: string): MovedNode[] {
       throw new UsageError(
         `--nodes: "${part}" is not like n1=10.1.0.1, n1=[fd00::1] or n1=10.1.0.1:2881:2181`,
       )
-    const parsePort = (word = '') =>
-      requireIntegerInRange(Number(word), `--nodes: a port of n${number}`, 1, 65_535)
+    const parsePort = (digits = '') =>
+      requireIntegerInRange(Number(digits), `--nodes: a port of n${number}`, 1, PORT_MAX)
     return {
       number: Number(number),
       host: unbracketedHost(host),

@@ -34,7 +34,7 @@ export const removeNodeCommand = defineCommand({
     const { remaining, node, hasDeletedSecret } = await withDiscoveredCoordinatorSession(
       { ...args, endless: true },
       (client, target) =>
-        // The session may be at the coordinator that leaves. Every step can be repeated.
+        // Our session may be connected to the coordinator that is removed. Every step is safe to repeat.
         retryOnSessionLossOrMissingZnode(() => remove(client, removal, target)),
     ).catch((cause: Error) => {
       throw removal.hasBegun ? new Error(`${cause.message}\n${halfDoneText(args.node)}`, { cause }) : cause
@@ -70,10 +70,10 @@ const keptSecretText = ({ name }: ClusterNode) =>
  * How long a node gets to confirm that it has deleted the secret. We wait even for a node without a session,
  * because it may only be slow, or may have lost the session when its coordinator was removed.
  */
-const CONFIRM_MS = 15_000
+const CONFIRM_TIMEOUT_MS = 15_000
 const POLL_EVERY_MS = 100
 
-/** Returns the node, the names of those that remain, and whether the node has deleted its secret. */
+/** Removes the node. Returns it, the names of the remaining nodes, and whether it has deleted its secret. */
 async function remove(
   client: CoordinatorClient,
   removal: Removal,
@@ -101,8 +101,8 @@ async function remove(
 }
 
 async function awaitDeletedSecret(client: CoordinatorClient, node: ClusterNode): Promise<boolean> {
-  printToStdout(`Waiting up to ${CONFIRM_MS / 1000} s for ${node.name} to delete the secret.`)
-  const untilMs = performance.now() + CONFIRM_MS
+  printToStdout(`Waiting up to ${CONFIRM_TIMEOUT_MS / 1000} s for ${node.name} to delete the secret.`)
+  const untilMs = performance.now() + CONFIRM_TIMEOUT_MS
   for (;;) {
     const { roster } = await readEnsembleAndRoster(client)
     if (roster.some(({ number, hasDeletedSecret }) => number === node.number && hasDeletedSecret)) return true

@@ -62,8 +62,8 @@ export const runNodeCommand = defineCommand({
     'Port 0 takes a free port. A node remembers its ports and that it uses TLS, but not --bind, --bind-ports and --tls-names.',
   hostsStore: true,
   handler: async (args) => {
-    const { join: token, 'join-file': file, 'token-file': tokenFile = null, 'log-level': level } = args
-    if ([token, file, args.peers].filter((one) => one !== undefined).length > 1)
+    const { join: token, 'join-file': joinFile, 'token-file': tokenFile = null, 'log-level': level } = args
+    if ([token, joinFile, args.peers].filter((one) => one !== undefined).length > 1)
       throw new UsageError('give only one of --join, --join-file and --peers')
     const peers = parsePeerOptions(args)
     const tlsNames = parseTlsNames(args['tls-names'] ?? '')
@@ -75,13 +75,13 @@ export const runNodeCommand = defineCommand({
     const pretty = createPrettyLogStream()
     process.once('exit', pretty.flush)
     const log = level === undefined ? pretty : stderr
-    const fromFile = file === undefined ? null : { file }
+    const joinByFile = joinFile === undefined ? null : { file: joinFile }
     const start: Parameters<typeof runServerUntilSignal>[1] = async (logger) => {
       const { startNode } = await import('../../../server/node/start-node.ts')
       return startNode({
         dataPath: args.data,
         ...address,
-        join: token === undefined ? fromFile : { token },
+        join: token === undefined ? joinByFile : { token },
         peers,
         tokenFile,
         isRedisProxy: args['redis-proxy'],
@@ -113,10 +113,13 @@ function parsePeerOptions(args: InferredOptionTypes<typeof options>): NodeSetupO
   return { addresses: parsePeers({ ...args, peers }), secretFile }
 }
 
+/** Matches a DNS name, which may begin with the wildcard `*.`. */
+const HOST_NAME = /^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/
+
 /** @throws {UsageError} */
 function parseTlsNames(text: string): string[] {
   const names = splitCommaList(text).map(unbracketedHost)
-  const invalid = names.find((name) => isIP(name) === 0 && !/^(\*\.)?[\w-]{1,63}(\.[\w-]{1,63})*$/.test(name))
+  const invalid = names.find((name) => isIP(name) === 0 && !HOST_NAME.test(name))
   if (invalid !== undefined)
     throw new UsageError(`--tls-names: "${invalid}" is neither a host name nor an IP address`)
   return names

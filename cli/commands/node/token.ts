@@ -39,10 +39,10 @@ const listTokensCommand = defineCommand({
   examples: { '$0 node token list': '' },
   handler: async (args) => {
     const tokens = await withDiscoveredCoordinatorSession(args, listTokens)
-    const rows = tokens.map(({ id, host, expires }) => ({
+    const rows = tokens.map(({ id, host, expires: expiresAtSeconds }) => ({
       id,
       host,
-      expires: new Date(expires * 1000).toISOString().replace('.000', ''),
+      expires: new Date(expiresAtSeconds * 1000).toISOString().replace('.000', ''),
     }))
     if (args.json) printJson(rows)
     else if (rows.length === 0) printToStdout('No token is valid.')
@@ -58,9 +58,9 @@ const revokeTokenCommand = defineCommand({
   examples: { '$0 node token revoke 4f2a9c01b7e3': 'an id from `catenary node token list`' },
   handler: async (args) => {
     const id = looksLikeToken(args.token) ? parseJoinToken(args.token, 'revoke').id : args.token
+    const isWellFormed = /^[\da-f]+$/.test(id)
     const isRevoked =
-      /^[\da-f]+$/.test(id) &&
-      (await withDiscoveredCoordinatorSession(args, (client) => revokeToken(client, id)))
+      isWellFormed && (await withDiscoveredCoordinatorSession(args, (client) => revokeToken(client, id)))
     if (!isRevoked) throw new Error('there is no such token: `catenary node token list` shows the valid ones')
     printToStdout(`The token ${id} is revoked.`)
   },

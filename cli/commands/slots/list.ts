@@ -44,7 +44,7 @@ export const listSlotsCommand = defineCommand({
 
 type ChainUsages = Awaited<ReturnType<typeof fetchChainUsages>>
 
-/** Counts the keys and bytes of each chain, and of each of its ranges. They are null if it does not answer. */
+/** Counts the keys and bytes of each chain and each range. A chain that does not answer has null counts. */
 async function fetchChainUsages(target: DiscoveredClusterTarget, metadata: ClusterMetadata) {
   const chains = []
   for (const { chain, config } of metadata.chains) {
@@ -52,13 +52,13 @@ async function fetchChainUsages(target: DiscoveredClusterTarget, metadata: Clust
       printToStderr(message)
       return null
     })
-    const sizeOf = (slots: readonly SlotRange[]) => ({
+    const usageOf = (slots: readonly SlotRange[]) => ({
       slots,
       keys: sizes ? sumOverSlots(slots, sizes.keys) : null,
       bytes: sizes ? sumOverSlots(slots, sizes.bytes) : null,
     })
     const { slots = [], moving = null } = config ?? {}
-    chains.push({ chain, ...sizeOf(slots), ranges: slots.map((range) => sizeOf([range])), moving })
+    chains.push({ chain, ...usageOf(slots), ranges: slots.map((range) => usageOf([range])), moving })
   }
   return chains
 }

@@ -36,9 +36,9 @@ export const moveSlotsCommand = defineCommand({
     await withDiscoveredCoordinatorSession({ ...args, endless: wait }, async (client) => {
       const slots = parseSlotRanges(args.slots)
       const metadata = await readClusterMetadata(client)
-      const known = metadata.chains.map(({ chain }) => chain)
-      if (!known.includes(asChainId(to)))
-        throw new Error(`there is no chain ${to}; the chains are ${known.join(', ')}`)
+      const chainIds = metadata.chains.map(({ chain }) => chain)
+      if (!chainIds.includes(asChainId(to)))
+        throw new Error(`there is no chain ${to}; the chains are ${chainIds.join(', ')}`)
       if (!isChainMeantToExist(metadata.options, asChainId(to)))
         throw new Error(`${to} is being removed, and takes no slots`)
       await client.ensurePath(CLUSTER_ZNODE_PATHS.slotOrders)
@@ -67,8 +67,8 @@ function describeMissingSlots(
   slots: readonly SlotRange[],
 ): string | null {
   const { chains, notes, slotOrders } = metadata
-  const own = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
-  const missing = subtractRanges(slots, own)
+  const owned = chains.find(({ chain }) => chain === to)?.config?.slots ?? []
+  const missing = subtractRanges(slots, owned)
   if (missing.length === 0) return null
   if (!slotOrders.some((order) => order.to === to))
     throw new Error(`the order was cancelled: ${to} lacks slots ${formatSlotRanges(missing)}`)

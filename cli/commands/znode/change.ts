@@ -69,7 +69,7 @@ export const createZnodeCommand = defineCommand({
   },
 })
 
-/** Without `--acl`, a znode of the cluster gets the session's access list, and any other is open to all. */
+/** Without `--acl`, a znode of the cluster gets the session's default list, and any other is open to all. */
 function chooseAcl(path: string, aclText: string | undefined): { acl?: readonly Acl[] } {
   if (aclText !== undefined) return { acl: parseAclText(aclText) }
   return isClusterOwnedZnodePath(path) ? {} : { acl: OPEN_ACL_UNSAFE }

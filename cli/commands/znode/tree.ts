@@ -49,9 +49,7 @@ interface TreeEntry {
   readonly isLastChildByLevel: readonly boolean[]
 }
 
-/**
- * Lists a znode and all below it in byte order, parents first. Those that are deleted meanwhile are left out.
- */
+/** Lists a znode and its descendants by name, parents first. Descendants deleted meanwhile are skipped. */
 export async function* walkZnodeTree(
   client: CoordinatorClient,
   path: string,
@@ -63,7 +61,8 @@ export async function* walkZnodeTree(
     yield { path, znode: await client.getData(path), isLastChildByLevel }
     if (isLastChildByLevel.length < depth) names = [...(await client.getChildren(path))].sort()
   } catch (error) {
-    if (isLastChildByLevel.length === 0 || !isCoordinatorError(error, 'NO_NODE')) throw error
+    const isRoot = isLastChildByLevel.length === 0
+    if (isRoot || !isCoordinatorError(error, 'NO_NODE')) throw error
   }
   for (const [i, name] of names.entries())
     yield* walkZnodeTree(client, childPath(path, name), depth, [
@@ -72,7 +71,7 @@ export async function* walkZnodeTree(
     ])
 }
 
-/** One line of the tree: `│  └─ n1*  {"server":"n1"...` */
+/** Formats one line of the tree, such as `│  └─ n1*  {"server":"n1"...` */
 export function formatZnodeTreeLine({ path, znode, isLastChildByLevel }: TreeEntry, width: number): string {
   const indents = isLastChildByLevel.slice(0, -1).map((isLast) => (isLast ? '   ' : '│  '))
   const connector = isLastChildByLevel.at(-1) ? '└─ ' : '├─ '

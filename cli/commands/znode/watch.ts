@@ -78,11 +78,11 @@ async function watchRecursively(client: CoordinatorClient, path: string, json: b
       })
     }
   })
-  const stop = await addWatch()
+  const removeWatch = await addWatch()
   printToStderr(`Watching ${path} and everything below it. Ctrl-C stops this.`)
   await waitForInterrupt()
   stopListening()
-  stop()
+  removeWatch()
 }
 
 /** Describes the changes of a znode's data between two reads. */
@@ -110,14 +110,14 @@ export class ZnodeChildrenChangeDescriber {
     this.#previous = names ?? []
     if (previous === null)
       return names === null || names.length === 0 ? [] : [{ type: 'children', children: names }]
-    const now = new Set(names)
-    const before = new Set(previous)
+    const currentNames = new Set(names)
+    const previousNames = new Set(previous)
     return [
       ...previous
-        .filter((child) => !now.has(child))
+        .filter((child) => !currentNames.has(child))
         .map((child) => ({ type: 'child-deleted' as const, child })),
-      ...[...now]
-        .filter((child) => !before.has(child))
+      ...[...currentNames]
+        .filter((child) => !previousNames.has(child))
         .map((child) => ({ type: 'child-created' as const, child })),
     ]
   }

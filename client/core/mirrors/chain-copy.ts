@@ -15,7 +15,15 @@ import type {
 } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
 import { SeenPositions } from '../../../protocol/history.ts'
-import { asMillis, asSeq, type ChainId, type Key, type LogPosition, NO_EPOCH } from '../../../protocol/ids.ts'
+import {
+  asMillis,
+  asSeq,
+  type ChainId,
+  type Key,
+  type LogPosition,
+  NEVER_EXPIRES,
+  NO_EPOCH,
+} from '../../../protocol/ids.ts'
 import { rangesContainSlot, type SlotRange, slotOfKey } from '../../../protocol/slots.ts'
 import { delegatedUntilMs } from '../delegated-reads.ts'
 import type { PendingRequest } from '../state.ts'
@@ -30,7 +38,7 @@ export interface ChainLayout {
   readonly generation: number
 }
 
-/** The keys that were read so far. They replace the mirror's only when they show one state of the chain. */
+/** The keys that were read so far. They enter the mirror only when they show one state of the chain. */
 interface Snapshot {
   readonly items: MirrorItems
   after: Key | null
@@ -44,7 +52,7 @@ interface Snapshot {
 interface PageRequest {
   readonly request: PendingRequest
   readonly round: number
-  readonly atMs: number
+  readonly sentAtMs: number
 }
 
 const NEVER = Number.NEGATIVE_INFINITY
@@ -55,7 +63,7 @@ const PAGE_KEYS = 1_024
 /** How long a replica without changes may hold a request. The head renews a delegation sooner. */
 const WAIT_MS = asMillis(500)
 /** The pause after a request that has failed. */
-const PAUSE_MS = 100
+const RETRY_PAUSE_MS = 100
 
 export class ChainCopy {
   readonly layout: ChainLayout
@@ -76,9 +84,9 @@ export class ChainCopy {
   #position: LogPosition | null = null
   /** The newest version that any item of this copy may show. */
   #changedUpTo = 0
-  /** The round of the delegation that the head believes to be in use, and that head. */
+  /** The delegation that we have not returned yet: its round, and the head that granted it. */
   #delegation: { readonly round: number; readonly server: string | null } | null = null
-  /** The newest wall-clock time of a replica, and a moment before it on the client's monotonic clock. */
+  /** The wall-clock time in the newest reply, and when its request was sent, by our monotonic clock. */
   #clock = { wallMs: 0, atMs: NEVER }
   #pageRequest: PageRequest | null = null
   /** A request for the changes up to `wantedVersion`, which does not wait for the head's next page. */
@@ -126,7 +134,7 @@ export class ChainCopy {
   // Mutant: mirror-shows-expired
   mayHaveExpired({ expiresAtWallMs }: { readonly expiresAtWallMs: number }, nowMs: number): boolean {
     const { wallMs, atMs } = this.#clock
-    return expiresAtWallMs !== 0 && nowMs >= delegatedUntilMs(atMs, expiresAtWallMs - wallMs)
+    return expiresAtWallMs !== NEVER_EXPIRES && nowMs >= delegatedUntilMs(atMs, expiresAtWallMs - wallMs)
   }
 
   /** Takes the answers that have come, and sends the next requests. */
@@ -151,7 +159,7 @@ export class ChainCopy {
   /** Sends the requests that are due. */
   sendRequests(context: MirrorContext): void {
     if (this.isLost || context.mirror.error !== null || context.state.nowMs < this.#pausedUntilMs) return
-    // A mirror that is read again does not wait until the replica ends its request.
+    // The mirror is being read again and needs a delegation, so cancel the long poll that asks for none.
     // Mutant: mirror-wakes-late
     if (this.#snapshot === null && this.#pageRequest?.round === NO_ROUND && isBeingRead(context)) {
       cancelOwnRead(context, this.#pageRequest.request)
@@ -168,19 +176,20 @@ export class ChainCopy {
     if (this.#snapshot?.hasMorePages) {
       const { after } = this.#snapshot
       const scan = { type: 'scan', prefix: mirror.handle.prefix, after, limit: PAGE_KEYS, lastMove } as const
-      this.#pageRequest = { request: beginOwnRead(context, chain, scan), round: NO_ROUND, atMs: state.nowMs }
+      const request = beginOwnRead(context, chain, scan)
+      this.#pageRequest = { request, round: NO_ROUND, sentAtMs: state.nowMs }
       return
     }
     const wantsDelegation = isBeingRead(context)
     if (!wantsDelegation || state.nowMs >= this.#untilMs) this.returnDelegation(context)
-    // The ids of calls are unique, so that no `returned` message of a cached key can be taken for this round.
+    // A round takes a call id, so that the head cannot confuse its `returned` message with a cached key's.
     const round = wantsDelegation ? state.nextCall++ : NO_ROUND
     // Once the snapshot is complete, ask for an immediate reply, because the reply installs the snapshot. An
     // idle chain that grants no delegation would otherwise hold the request.
     const isComplete = this.#snapshot !== null && (this.#position?.seq ?? 0) >= this.#changedUpTo
     const returnsBelow = this.#delegation?.round ?? round
     const request = this.#requestChanges(context, { round, returnsBelow }, isComplete ? asMillis(0) : WAIT_MS)
-    this.#pageRequest = { request, round, atMs: state.nowMs }
+    this.#pageRequest = { request, round, sentAtMs: state.nowMs }
   }
 
   /** @param rounds.returnsBelow - the request gives back the delegations of all rounds below this one. */
@@ -202,7 +211,7 @@ export class ChainCopy {
     })
   }
 
-  /** Each page shows another version. All changes since the lowest of them are applied on top afterwards. */
+  /** Adds a page to the snapshot. Pages differ in version, so the changefeed starts at the lowest one. */
   #onSnapshotPage({
     keys,
     values,
@@ -232,7 +241,8 @@ export class ChainCopy {
       this.#changedUpTo = Math.max(change.seq, this.#changedUpTo)
       if (this.#snapshot !== null) this.#snapshot.items.set(change.key, itemOf(change))
       else {
-        // The head does not wait for a key that it believes to have expired here, or to be a collection.
+        // Treat the key as dirty until the next delegation. The head commits a write without waiting for us
+        // if it believes that our item has expired, or is a collection.
         // Mutant: mirror-catch-up-is-clean
         this.#dirty.add(context.mirror.items.nameOf(change.key))
         applyChange(context, change.key, itemOf(change))
@@ -247,10 +257,10 @@ export class ChainCopy {
   #onRound(context: MirrorContext, page: ChangefeedPage, pageRequest: PageRequest): void {
     this.#onChanges(context, page)
     if (pageRequest.round !== NO_ROUND) this.refusal = page.cacheRefusal ?? null
-    // Only a missing grant lasts. Other refusals end by themselves, and a mirror that asks for no delegation
-    // would never learn of that.
+    // Keep only `no-grant`, which lasts until the user's permissions change. Other refusals end by
+    // themselves, and a mirror that asks for no delegation would never learn that they have ended.
     else if (this.refusal !== 'no-grant') this.refusal = null
-    if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.atMs }
+    if (page.mirror !== undefined) this.#clock = { wallMs: page.mirror.wallMs, atMs: pageRequest.sentAtMs }
     if (this.#snapshot !== null && this.#isNewest(page)) this.#install(context, this.#snapshot)
     this.#adoptDelegation(context, page, pageRequest)
   }
@@ -270,21 +280,19 @@ export class ChainCopy {
       this.#sendReturned(context, { round: pageRequest.round, server })
       return this.returnDelegation(context)
     }
-    if (delegation === undefined || !this.#isNewest(page) || pageRequest.atMs <= state.distrustedAtMs)
+    if (delegation === undefined || !this.#isNewest(page) || pageRequest.sentAtMs <= state.distrustedAtMs)
       return this.returnDelegation(context)
     if (server !== this.#delegation?.server) this.returnDelegation(context)
     this.#delegation = { round: pageRequest.round, server }
     // Mutant: mirror-lease-from-the-reply
-    const sinceMs = pageRequest.atMs
+    const sinceMs = pageRequest.sentAtMs
     this.#untilMs = delegatedUntilMs(sinceMs, delegation.ms)
     this.#dirty.clear()
     // Mutant: mirror-reads-dirty-key
     for (const key of delegation.dirty) this.#dirty.add(mirror.items.nameOf(key))
   }
 
-  /**
-   * Makes the mirror's keys of this copy's slots equal to the snapshot. Only the differences are reported.
-   */
+  /** Replaces the mirror's keys in this copy's slots by the snapshot. Only the differences are reported. */
   #install(context: MirrorContext, { items }: Snapshot): void {
     const { byName } = context.mirror.items
     for (const [name, { key }] of byName)
@@ -299,10 +307,10 @@ export class ChainCopy {
   #onFailure(context: MirrorContext, error: StoreError): void {
     if (invalidatesMirror(error)) context.mirror.error ??= error
     this.isLost ||= error.code === 'POSITION_LOST'
-    this.#pausedUntilMs = context.state.nowMs + PAUSE_MS
+    this.#pausedUntilMs = context.state.nowMs + RETRY_PAUSE_MS
   }
 
-  /** Stops using the delegation, and tells its head, which the next request may not reach. */
+  /** Stops using the delegation, and tells its head at once, because the next request may go elsewhere. */
   returnDelegation(context: MirrorContext): void {
     // Mutant: mirror-uses-returned-lease
     this.#untilMs = NEVER
@@ -319,7 +327,7 @@ export class ChainCopy {
       out.send(server, { type: 'returned', call: round, chain: this.layout.chain, key: mirror.handle.prefix })
   }
 
-  /** Ends the requests. The head may have answered one of them with a delegation, or may be about to. */
+  /** Cancels the requests, and returns the delegations, including one that a pending request may get. */
   end(context: MirrorContext): void {
     const pending = this.#pageRequest
     this.returnDelegation(context)

@@ -5,33 +5,33 @@ import type { ChainCopy } from './chain-copy.ts'
 import { MirrorListing } from './listing.ts'
 import type { MirrorContext } from './own-reads.ts'
 
-/** A mirror that was last known to be current this long ago asks its chains. */
+/** A mirror begins a probe when it was last known to be current this long ago. */
 const PROBE_AFTER_MS = 1_000
 /** A mirror is cut off when it has waited this long for a proof that it is current. */
 const CUT_OFF_AFTER_MS = 1_000
-/** A longer gap between two events counts as this much, because a busy process has not read its answers. */
+/** A gap between two events adds at most this much to the wait, because a busy process reads no answers. */
 const GAP_MS_MAX = 100
 
 /**
  * Tracks when a mirror was last known to be current. A page of changes is no proof of that, because its
- * replica may be behind, or cut off from its chain. Only a delegation or a finished listing is. So a mirror
- * that has neither makes a listing of its own, the *probe*.
+ * replica may be behind, or cut off from its chain. Only a delegation or a finished listing proves it. So a
+ * mirror that has neither makes a listing of its own, the *probe*.
  */
 export class MirrorFreshness {
-  /** The copy has every write that was acknowledged before this time of the monotonic clock. */
+  /** The mirror has every write that was acknowledged before this time of the monotonic clock. */
   currentAtMs = Number.NEGATIVE_INFINITY
   #probe: MirrorListing | null = null
   #waitedMs = 0
   #advancedAtMs = 0
 
-  /** Notes a proof that the copy was current at `atMs`. */
+  /** Notes a proof that the mirror was current at `atMs`. */
   confirm(state: ClientState, atMs: number): void {
     this.#waitedMs = 0
     // A proof from before a suspension has an unknown age, and one from before a restore is about other data.
     if (atMs > state.distrustedAtMs) this.currentAtMs = Math.max(this.currentAtMs, atMs)
   }
 
-  /** Begins a probe if one is due, and advances it. @returns when it began if it has finished, or null. */
+  /** Begins a probe if one is due, and advances it. @returns its start time once it has finished, or null. */
   advanceProbe(context: MirrorContext, copies: readonly ChainCopy[]): number | null {
     const { nowMs, outages } = context.state
     if (this.#probe !== null) this.#waitedMs += Math.min(nowMs - this.#advancedAtMs, GAP_MS_MAX)

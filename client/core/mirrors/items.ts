@@ -1,8 +1,8 @@
 import { isCollectionRoot } from '../../../protocol/collections.ts'
 import type { VersionedValue } from '../../../protocol/commands.ts'
-import type { Key } from '../../../protocol/ids.ts'
+import { type Key, NEVER_EXPIRES } from '../../../protocol/ids.ts'
 
-/** A key of a mirror. It never changes, except that its owner may note its decoded value. */
+/** A key of a mirror with its value. It never changes, except that `decoded` may cache the decoded value. */
 export interface MirrorItem extends VersionedValue {
   readonly key: Key
   readonly isCollection: boolean
@@ -13,7 +13,7 @@ interface ExpiryClock {
   mayHaveExpired(item: { readonly expiresAtWallMs: number }, nowMs: number): boolean
 }
 
-/** The memory of an item without its key and value: its objects, and its places in the tables and lists. */
+/** The memory of an item without its key and value: its objects, and its entries in the tables and lists. */
 const ITEM_BYTES = 448
 /** The memory that decoded JSON needs beyond its text, for each object or array, and for each member. */
 const DECODED_BYTES = { container: 32, member: 16 } as const
@@ -58,7 +58,7 @@ export class MirrorItems {
     return key.slice(this.#prefixLength)
   }
 
-  /** Stores an item, or deletes the key. @returns false if it was absent, and still is. */
+  /** Stores an item, or deletes the key. @returns false if it deletes a key that was absent. */
   set(key: Key, item: MirrorItem | null): boolean {
     const name = this.nameOf(key)
     const old = this.byName.get(name)
@@ -77,7 +77,7 @@ export class MirrorItems {
   #add(item: MirrorItem): void {
     this.bytes += estimateBytes(item)
     if (item.isCollection) this.collectionCount++
-    if (item.expiresAtWallMs === 0) return
+    if (item.expiresAtWallMs === NEVER_EXPIRES) return
     this.expiring.add(item)
     this.#earliest.expiresAtWallMs = Math.min(this.#earliest.expiresAtWallMs, item.expiresAtWallMs)
   }
@@ -89,7 +89,7 @@ export class MirrorItems {
     if (item.expiresAtWallMs === this.#earliest.expiresAtWallMs) this.#earliest.isExact = false
   }
 
-  /** Whether any item may have expired. It visits the items only when the time of a replaced one has come. */
+  /** Whether any item may have expired. It scans the items only if `#earliest` is due and not exact. */
   mayAnyHaveExpired(clock: ExpiryClock, nowMs: number): boolean {
     const earliest = this.#earliest
     if (this.expiring.size === 0 || !clock.mayHaveExpired(earliest, nowMs)) return false

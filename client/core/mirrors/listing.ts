@@ -15,10 +15,10 @@ interface Goal {
 const KEYS_PER_READ = 256
 
 /**
- * The barrier behind `sync` and `entries`. A copy that has a delegation and only clean keys can be shown at
- * once. Otherwise the listing asks the chain for its commit point, and waits until the copy has reached it.
- * So it never waits for a write that another mirror holds up. The keys that may have expired are then read
- * at the chain, which makes the head delete them.
+ * A listing waits until a mirror is current, so that `sync` and `entries` may show all its keys. A copy that
+ * has a delegation and only clean keys can be shown at once. Otherwise the listing asks the chain for its
+ * commit point, and waits until the copy has reached it. So it never waits for a write that another mirror
+ * delays. The keys that may have expired are then read at the chain, which makes the head delete them.
  */
 export class MirrorListing {
   readonly beganAtMs: number

@@ -6,7 +6,7 @@
 import { lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
 import type { CacheRefusal } from '../../../protocol/commands.ts'
 import { StoreError } from '../../../protocol/errors.ts'
-import { asKey, NO_SEQ } from '../../../protocol/ids.ts'
+import { asKey, NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
 import { withJitter } from '../../../protocol/jitter.ts'
 import { SLOT_COUNT } from '../../../protocol/slots.ts'
 import { completeRequest, dispatchRequest, failRequest } from '../attempts.ts'
@@ -22,7 +22,7 @@ import { isUnfinished, type MirrorContext } from './own-reads.ts'
 
 /** The pause before a mirror without a copy tries again. It doubles with each failure. */
 const RETRY_MS = { min: 500, max: 30_000 } as const
-/** Each attempt to copy too many keys reads up to the limit. So a higher limit begins with a longer pause. */
+/** An attempt that ends with TOO_LARGE has read `bytesMax` bytes, so the pause grows with `bytesMax`. */
 const RETRY_BYTES_PER_MS = 8 * 1024
 /** The limit on listings that run at a time. Further calls of `sync` wait, and then share one. */
 const LISTINGS_MAX = 8
@@ -41,9 +41,9 @@ export class MirrorState implements ClientMirror {
   #routerChangeCount: number | null = null
   /** The reads that were sent to the chain. The mirror answers one if its key becomes clean first. */
   #reads: PendingRequest[] = []
-  /** The running listings, each with the calls that were made before it began. */
+  /** The running listings, each with the calls of `sync` that were made before it began. */
   readonly #listings = new Map<MirrorListing, readonly PendingRequest[]>()
-  /** The calls that wait for the next listing. A running one may miss writes from before these calls. */
+  /** The calls of `sync` that wait for the next listing. A running one may miss writes that precede them. */
   readonly #waitingSyncs: PendingRequest[] = []
   readonly #freshness = new MirrorFreshness()
   #retry = { atMs: 0, pauseMs: 0 }
@@ -80,13 +80,14 @@ export class MirrorState implements ClientMirror {
     this.readAtMs = nowMs
     const item = this.items.byName.get(name) ?? null
     // Nearly always all copies can answer, so that the key's slot need not be computed.
-    if (this.hasAllSlots && (item === null || (item.expiresAtWallMs === 0 && !item.isCollection))) {
+    const isPlain = item === null || (item.expiresAtWallMs === NEVER_EXPIRES && !item.isCollection)
+    if (this.hasAllSlots && isPlain) {
       let isCovered = true
       for (const copy of this.#copies) isCovered &&= copy.covers(name, nowMs)
       if (isCovered) return item
     }
     const key = asKey(this.handle.prefix + name)
-    const copy = this.#copies.find((one) => one.owns(key))
+    const copy = this.#copies.find((candidate) => candidate.owns(key))
     if (copy === undefined || !copy.covers(name, nowMs)) return undefined
     return item === null || copy.mayShow(item, nowMs) ? item : undefined
   }
@@ -178,7 +179,7 @@ export class MirrorState implements ClientMirror {
     this.condition = CURRENT
   }
 
-  /** Gives the copy up, and plans the next attempt at a random time, so that a fleet spreads out. */
+  /** Drops all keys, and plans the next attempt with jitter, so that clients do not retry together. */
   #dropCopyAndPause(context: MirrorContext, error: StoreError): void {
     const { nowMs, rng } = context.state
     const hadRecovered = this.hasCopy && nowMs - this.#retry.atMs > RETRY_MS.max
@@ -221,7 +222,7 @@ export class MirrorState implements ClientMirror {
 
   #checkSize(): void {
     const snapshotBytes = this.#copies.reduce((sum, copy) => sum + copy.snapshotBytes, 0)
-    // Keys that are read again will replace those of the copy, so they do not add to them.
+    // If the mirror has a copy, the snapshots will replace its items, so the two sizes do not add up.
     const bytes = this.hasCopy ? Math.max(this.items.bytes, snapshotBytes) : this.items.bytes + snapshotBytes
     if (bytes <= this.handle.bytesMax) return
     const message = `mirror ${JSON.stringify(this.handle.prefix)}: its keys need more than ${this.handle.bytesMax} bytes; raise bytesMax, or mirror a longer prefix`
@@ -244,7 +245,7 @@ export class MirrorState implements ClientMirror {
 
 /**
  * Returns the chains that have slots. A chain is left out while a newer configuration of another one claims
- * some of its slots, because its own is then outdated.
+ * some of its slots, because its own configuration is then outdated.
  */
 function layoutsOf({ configs, generation }: RequestRouter): ChainLayout[] {
   const layouts: ChainLayout[] = []

@@ -1,4 +1,4 @@
-/** The reads that a mirror makes for itself. The state machine routes and repeats them like any other. */
+/** The reads that a mirror makes for itself. The state machine routes and retries them like other reads. */
 import { type ChangefeedCommand, type ReadCommand, STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
 import { ERRORS, StoreError } from '../../../protocol/errors.ts'
 import type { ChainId } from '../../../protocol/ids.ts'

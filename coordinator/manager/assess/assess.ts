@@ -15,14 +15,14 @@ import { assessRoom } from './room.ts'
  * Assesses the servers for one chain. A server's condition is the first problem that is found, in this order:
  * a fault, a nearly full disk, slowness.
  *
- * Call it once for each chain in a plan, because it advances the hearings (see `isHearingOpen`) and probations in
- * `chain.state`. Spares are assessed lazily, because a cluster may have many and most chains need none.
+ * Call it once for each chain in a plan, because it advances the hearings (see `isInHearing`) and probations
+ * in `chain.state`. Spares are assessed lazily, because a cluster may have many and most chains need none.
  */
 export function assessChain(chain: ChainContext): AssessedChain {
   const { view, config } = chain
   const members = config.members.map((member): ListedServer => ({ role: 'member', ...member }))
   const listed = config.joining ? [...members, asNonMember(config.joining, 'joiner')] : members
-  const { faultOf, tie } = findFaults(chain, listed)
+  const { faultOf, dispute } = findFaults(chain, listed)
   const isHealthyAndStaying = (who: ListedServer) => !who.leaving && faultOf(who) === null
 
   const spares = once(() =>
@@ -42,7 +42,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
     return {
       condition,
       grade: condition?.grade ?? 'fine',
-      isInHearing: !who.leaving && who.role !== 'spare' && isHearingOpen(chain, who, condition),
+      isInHearing: !who.leaving && who.role !== 'spare' && isInHearing(chain, who, condition),
       mayBeHead: mayBeHead(view, who.server),
       probation: reviewProbation(chain, who, condition),
       whyRetiring: whyRetiring(view, who.server),
@@ -58,14 +58,14 @@ export function assessChain(chain: ChainContext): AssessedChain {
   // The probation of a spare advances only when that spare is assessed.
   if (hasRunningProbation(chain)) assessedSpares()
 
-  const isTieInHearing = tie !== null && isHearingOpen(chain, tie.who, tie.condition)
+  const isDisputeInHearing = dispute !== null && isInHearing(chain, dispute.who, dispute.condition)
   return {
     members: servers.filter(({ role }) => role === 'member'),
     staying: servers.filter(({ role, leaving }) => role === 'member' && !leaving),
     newcomer: servers.find(({ serving, leaving }) => !serving && !leaving),
     spares: assessedSpares,
-    dispute: tie === null || isTieInHearing ? null : toDispute(tie, servers),
-    isInHearing: isTieInHearing || servers.some((one) => one.isInHearing),
+    dispute: dispute === null || isDisputeInHearing ? null : toDispute(dispute, servers),
+    isInHearing: isDisputeInHearing || servers.some((one) => one.isInHearing),
     isCut: (a, b) => isLinkCut(view, a, b),
     ...delays,
     ...chain,
@@ -78,7 +78,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
  *
  * 1. A server's own fault, which its own report or its silence shows.
  * 2. The faults of staying members that `blameStayingMembers` concludes from the reports of others.
- * 3. The blame for a stall of the chain, if it falls on exactly one member. Otherwise it is returned as `tie`.
+ * 3. The blame for a stall of the chain, if it falls on exactly one member. Shared blame is a `dispute`.
  *
  * A spare can only have a fault of its own, which `faultOf` looks up at its first call for that spare.
  */
@@ -99,14 +99,14 @@ function findFaults(chain: ChainContext, listed: readonly ListedServer[]) {
     if (!faults.has(who)) faults.set(who, findOwnFault(chain, who))
     return faults.get(who) ?? null
   }
-  return { faultOf, tie: hasOneCulprit ? null : stall }
+  return { faultOf, dispute: hasOneCulprit ? null : stall }
 }
 
 /**
  * Whether the manager still waits for further reports before it acts on a condition. That wait is called a
  * hearing. The first call begins it.
  */
-const isHearingOpen = (chain: ChainContext, who: ListedServer, condition: Condition | null): boolean =>
+const isInHearing = (chain: ChainContext, who: ListedServer, condition: Condition | null): boolean =>
   condition?.hearingMs !== undefined && !hasLasted(chain, who, `${condition.cause}`, condition.hearingMs)
 
 function toDispute(

@@ -19,14 +19,14 @@ import { isLinkCut, reportedLinkHealth, reportsUnreachable } from './reports.ts'
 export interface Blame {
   readonly who: ListedServer
   readonly condition: Condition
-  /** The accusers of `who` against which the evidence is just as strong. */
+  /** The members that accuse `who` and are accused by it, with equally strong evidence. */
   readonly tiedWith: readonly ListedServer[]
 }
 
 /**
  * Blames the member that most other members cannot reach. On a tie, it is the one that is cut off from more
- * servers, spares included, and then one that does not serve yet.
- * A frozen member accuses nobody, so its accusers are safe.
+ * servers, spares included, and then one that does not serve yet. A frozen member accuses nobody, so its
+ * accusers are not blamed.
  *
  * @param members - the staying members with which nothing else is wrong.
  */
@@ -81,7 +81,7 @@ function chooseHearingMs(
     return isAlone && !isConfirmed ? longHearingMs : hearingMs
   }
   if (isConfirmed) return 0
-  // Without a third server, a second report could only lead to a tie, in which the later member leaves.
+  // Without a third server, a second report could only cause a tie. The member nearer the tail then leaves.
   if (otherServers.length === 0) return who === members.at(-1) ? 0 : hearingMs
   // If they accuse each other, both are alive. Only a spare can tell which is cut off, and spares are probed
   // less often.
@@ -113,7 +113,7 @@ function blameStuckLink(
 /**
  * Returns the faults that a leaving member reports about the serving members that stay. The leaving member is
  * usually the faulty one, so its report counts only if it finds all of them dead or frozen. If one of them
- * accuses it too, both were alive a moment ago, and the earlier decision stands.
+ * accuses it too, both were alive a moment ago, and the decision that it leaves stands.
  */
 export function blameStayingMembers(
   chain: ChainContext,
@@ -127,7 +127,7 @@ export function blameStayingMembers(
       reportsUnreachable(view, leaver.server, who.server) &&
       !reportsUnreachable(view, who.server, leaver.server)
     return (
-      findRefusedBy(chain, [leaver], who) ??
+      findGoneFault(chain, [leaver], who) ??
       (isFrozen ? cutOffFrom([leaver], hearingDurations(chain).hearingMs) : null)
     )
   }
@@ -140,17 +140,17 @@ export function blameStayingMembers(
 }
 
 /**
- * Returns the condition of a server whose process one of the members has found gone, or null. Two servers
+ * Returns the condition `gone` if `who` refuses the connections of a member, and otherwise null. Two servers
  * that refuse each other are both alive, with a firewall between them.
  */
-export function findRefusedBy(
+export function findGoneFault(
   { view }: ChainContext,
   members: readonly ServerIncarnation[],
   who: ServerIncarnation,
 ): Condition | null {
-  const refuses = (from: ServerIncarnation, to: ServerIncarnation) =>
+  const reportsRefusal = (from: ServerIncarnation, to: ServerIncarnation) =>
     reportedLinkHealth(view, from.server, to.server)?.state === 'refuses'
-  const reporter = members.find((other) => refuses(other, who) && !refuses(who, other))
+  const reporter = members.find((other) => reportsRefusal(other, who) && !reportsRefusal(who, other))
   return reporter ? { grade: 'gone', why: `is gone: it refuses connections from ${reporter.server}` } : null
 }
 

@@ -8,7 +8,7 @@ import { protocolVersionOf, type ServerIncarnation } from '../../../protocol/cha
 import type { ServerId } from '../../../protocol/ids.ts'
 import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
 import { isMemberAlive, isServerDraining, type ManagerClusterView, reportedDamage } from '../view.ts'
-import { cutOffFrom, findRefusedBy, hearingDurations, stuckNeighbourOf } from './blame.ts'
+import { cutOffFrom, findGoneFault, hearingDurations, stuckNeighbourOf } from './blame.ts'
 import { hungMemberWaitMs } from './futile-replacements.ts'
 import type { Condition, ListedServer } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
@@ -32,7 +32,7 @@ const FAULTS: readonly FaultCheck[] = [
 
   function refusedConnection(chain, who) {
     if (who.leaving && hasReported(chain, who)) return null
-    return findRefusedBy(chain, registeredMembersNotLeaving(chain.view, chain.config), who)
+    return findGoneFault(chain, registeredMembersNotLeaving(chain.view, chain.config), who)
   },
 
   // The manager first waits for the reports of the other members, in case their disks hang too.
@@ -89,7 +89,7 @@ const FAULTS: readonly FaultCheck[] = [
   },
 
   function recentlyFailedJoin({ state, config, reports }, { server, role }) {
-    if (role !== 'spare' || !state.backoffs.has(`${config.chain}/${server}`)) return null
+    if (role !== 'spare' || !state.joinBackoffs.has(`${config.chain}/${server}`)) return null
     const refusal = reports.find((one) => one.server === server)?.refusal ?? 'could not join'
     return cannotJoin(`${refusal}, and will be tried again`)
   },
@@ -125,7 +125,7 @@ export const whyUnfitAsHead = (view: ManagerClusterView, server: ServerId): stri
 export const mayBeHead = (view: ManagerClusterView, server: ServerId): boolean =>
   whyUnfitAsHead(view, server) === null
 
-/** A report in the present epoch shows that the server's process and disk have worked since that began. */
+/** Whether the server has reported in this epoch, which shows that its process and disk worked recently. */
 const hasReported = (chain: ChainContext, who: ListedServer): boolean =>
   reportedReplicaState(chain, who) !== undefined
 

@@ -13,7 +13,7 @@ const WHOLE_COPY_BYTES_MIN = 1024 * 1024
 const ENTRY_BYTES = 128
 /** This fraction of a partial copy counts as missing, because its rows may not have been compared yet. */
 const UNCOMPARED_SHARE = 1 / 4
-/** A server may go ahead of a joiner this often without a wait. */
+/** A server that has displaced a joiner may begin this many joins before it is held back. */
 const JOINS_WITHOUT_WAIT = 2
 
 /** Returns the size of the largest store among the members. */
@@ -52,7 +52,7 @@ export function estimateBytesToCopy(chain: ChainContext, who: ListedServer): num
     chainBytes - oldCopyBytes,
     (chainBytes * missedEntries) / Math.max(1, chainLastSeq),
   )
-  // However old a whole copy is, it counts as better than an empty disk, because some rows may still be right.
+  // Even a very old copy counts as better than an empty disk, because some rows may still be right.
   return Math.min(wholeCopyBytes - 1, grownBytes + missedEntries * ENTRY_BYTES)
 }
 
@@ -77,13 +77,13 @@ export function trackOutrun(chain: ChainContext, who: ListedServer): boolean {
 }
 
 /**
- * Returns for how long a spare must run before it may go ahead of others again, or 0 if it has. Otherwise a
- * server that keeps crashing would starve a joiner:
+ * Returns for how long a spare must run before it may go ahead of others again, or 0 if it may do so now.
+ * Without this wait, a server that keeps crashing would starve a joiner:
  * 1. n3 is copying. n2 returns, lacks less, and displaces n3.
  * 2. n2 crashes before it serves, and registers again at once. It still lacks less, so it is chosen again.
  *
- * This call also keeps the spare's timer running (`hasLasted`). A plan that does not assess the spares lets it
- * begin again.
+ * This call also keeps the spare's timer running (`hasLasted`). The timer restarts after a plan that does
+ * not assess the spares.
  */
 // Mutant: crashing-server-starves-joiner
 export function trackHoldBackMs(chain: ChainContext, who: ListedServer): number {

@@ -28,18 +28,18 @@ const DISTANCE_TOLERANCE = 1.7
  */
 const LOAD_TOLERANCE = 4
 
-/** A part that is no longer slow regains its whole patience in this time. */
+/** Once a part is no longer slow, the share of the patience that it has used up falls to 0 in this time. */
 const SLOWNESS_FADES_MS = 2_000
 
 type Part = readonly [ListedServer] | readonly [ListedServer, ListedServer]
 
 /**
- * Returns the delay of any chain of these servers, and a function that finds a slow one. A member is slow if
- * it or a link to a neighbour is, and any other server if it or its link to the tail is.
+ * Returns functions that give the delay of any chain of these servers, and the slowness of one server. A
+ * slow link to a neighbour counts against a member. A slow link to the tail counts against any other server.
  *
  * @param staying - the staying members, and then the joiner.
- * @param candidates - returns these and the spares, as far as they have room. Only those that are healthy are
- * compared.
+ * @param candidates - returns those of `staying` and of the spares that have room on their disks. Only the
+ * healthy ones are compared.
  */
 export function assessDelays(
   chain: ChainContext,
@@ -120,7 +120,7 @@ function trackSlowParts(
     const delayMs = attributableDelayOf(view, part)
     const stored = state.slowness.get(config.chain)?.get(key)
     if (delayMs < slowMs && stored === undefined) continue
-    // A record that was compared with a chain of another length begins again.
+    // Discard a record whose baseline was a chain of another length.
     const previous = stored?.size === quickest().size ? stored : undefined
     const progress = advancePatience(previous, view.nowMs)
     // The load of a joiner must not excuse the member that it is to replace.
@@ -130,7 +130,7 @@ function trackSlowParts(
       config.joining !== null &&
       previous.toleratedMs < quickest().toleratedMs
     const baseline = keepsEarlierBaseline ? previous : quickest()
-    // The slower a part is, the sooner the manager loses its patience.
+    // The slower a part is, the shorter is its patience.
     const patienceMs = Math.max(
       slowPatienceMinMs,
       (slowPatienceMaxMs * slowMs) / (delayMs - baseline.quickestMs),
@@ -203,7 +203,7 @@ const partsOf = (servers: readonly ListedServer[]): Part[] =>
     ...(one.role === 'member' ? servers.slice(i + 1).map((other) => [one, other] as const) : []),
   ])
 
-/** The quickest chain that the servers could form: its length, its delay, and the delay that a part may have. */
+/** The length and delay of the quickest possible chain, and the delay from which a part counts as slow. */
 type Baseline = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
 
 /**
@@ -246,8 +246,8 @@ const partDelayOf = (view: ManagerClusterView, [a, b]: Part): number =>
   b === undefined ? serverDelayOf(view, a.server) : linkDelayOf(view, a.server, b.server)
 
 /**
- * Returns the delay of a server's disk or event loop. A busy server notices the end of a sync as late as it
- * answers a probe. That part is load, which would move on to the next head, so it does not count.
+ * Returns the delay of a server's disk or event loop. A busy server notices the end of a sync late, by as
+ * much as it delays probes. That time is not counted, because a replacement would get the same load.
  */
 function serverDelayOf(view: ManagerClusterView, server: ServerId): number {
   const report = reportedHealth(view, server)

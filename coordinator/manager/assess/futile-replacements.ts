@@ -41,9 +41,9 @@ export const slowMemberWaitMs = (chain: ChainContext): number =>
   waitAfterStreakMs(chain.state.limits, lastProbationOfStreak(chain)?.record)
 
 /**
- * Returns how much longer than usual a member's disk may hang before the member is replaced. If all disks hang
- * now and then, only a longer hang than theirs shows a failure. So the wait is the streak's longest hang. There
- * is no wait if the member shows any other sign of a failure.
+ * Returns how much longer than usual a member's disk may hang before the member is replaced. If all disks
+ * hang now and then, only a longer hang than theirs shows a failure. So the wait is the streak's longest
+ * hang. There is no wait if the member shows any other sign of a failure.
  */
 export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number {
   const { view, state, config } = chain
@@ -58,8 +58,8 @@ export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number
 }
 
 /**
- * Measures each hang of a member's disk, even if the member is demoted meanwhile. The streak keeps the longest
- * hang that has ended. A hang that outlasts the longest possible wait counts as a failure, and is not kept.
+ * Measures each hang of a member's disk, even if the member is demoted meanwhile. The streak keeps the
+ * longest hang that has ended. A hang that outlasts the longest possible wait is a failure, and is not kept.
  *
  * @param running - the server's probation, if one is running.
  */
@@ -77,8 +77,8 @@ function keepLongestHang(probation: ProbationTimers, hangMs: number): void {
 }
 
 /**
- * Adds a demoted member that seems well now to the streak, if it has recovered as soon as it was idle. A server
- * does not count twice in a row, because a chain does gain if it loses its only bad server.
+ * Adds a demoted member to the streak if it has recovered soon after it became idle. A server does not count
+ * twice in a row, because a chain does gain if it loses its only bad server.
  */
 export function noteRecovery(chain: ChainContext, probation: ProbationTimers): void {
   const { record, sinceMs } = probation

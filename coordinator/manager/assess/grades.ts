@@ -64,7 +64,7 @@ export interface AssessedServer extends ListedServer {
   readonly holdBackMs: number
 }
 
-/** Each of these returns what the slow servers and links of a chain add to a write, in milliseconds. */
+/** Functions that return the delay that a chain's slow servers and links add to a write, in milliseconds. */
 export interface Delays {
   readonly provenDelayOf: (members: readonly ListedServer[]) => number
   /** This also counts the delays that have not yet lasted long enough to be proven. */
@@ -84,10 +84,11 @@ export interface AssessedChain extends ChainContext, Delays {
   readonly dispute: { readonly among: readonly AssessedServer[]; readonly condition: Condition } | null
   /** Whether a hearing is running for the dispute, a staying member or the joiner. */
   readonly isInHearing: boolean
+  /** Whether either of two servers reports that it cannot reach the other. */
   readonly isCut: (a: Member, b: Member) => boolean
 }
 
-/** Whether a chain of these members seems slower than is proven yet. */
+/** Whether a chain of these members has a delay that is suspected, but not proven yet. */
 export const isDelayInDoubt = (delays: Delays, members: readonly ListedServer[]): boolean =>
   delays.suspectedDelayOf(members) > delays.provenDelayOf(members)
 

@@ -20,7 +20,7 @@ import { haveMembersAmpleRoom } from './room.ts'
 
 /** The evidence of a demotion is cut to this many characters, because all records must fit into one znode. */
 const WHY_LENGTH_MAX = 400
-/** A server must be well for this last share of its probation. */
+/** A probation ends only if the server has been well during this final share of it. */
 const WELL_SHARE = 1 / 4
 
 const keyOf = (chain: ChainId, server: ServerId) => `${chain}/${server}`
@@ -77,23 +77,23 @@ export function updateProbations(view: ManagerClusterView, state: PlannerState):
   state.hasReadProbations = true
   for (const [key, { record, sinceMs }] of probations) {
     const config = view.chains.get(record.chain)?.config
-    const isIdle = record.isOver || !view.servers.has(record.server) || !config || config.removed
+    const isInactive = record.isOver || !view.servers.has(record.server) || !config || config.removed
     const retentionMs = limits.probationForgottenMs + waitAfterStreakMs(limits, record)
     const isOld = view.nowMs - sinceMs >= retentionMs + (record.isOver ? 0 : record.lengthMs)
-    if ((isIdle && isOld) || view.orders.lifts?.includes(record.server)) probations.delete(key)
+    if ((isInactive && isOld) || view.orders.lifts?.includes(record.server)) probations.delete(key)
   }
 }
 
 /**
  * Returns the servers whose orders to lift a probation are done. An order stays until the stored records are
- * gone, because the next manager would continue those.
+ * deleted, because the next manager would otherwise continue those probations.
  */
 export const liftedProbations = ({ orders, probations = [] }: ManagerClusterView): ServerId[] =>
   (orders.lifts ?? []).filter((server) => !probations.some((record) => record.server === server))
 
 /**
- * Ends a server's probation if its time has passed and its probes have been good for the last part of it, or
- * if the chain has taken the server back.
+ * Ends a server's probation if its time has passed and the server has been well during its last part, or if
+ * the chain has taken the server back.
  *
  * @returns the cause of the probation, or null if none holds now.
  */
@@ -120,7 +120,7 @@ export function reviewProbation(
   return who.role === 'spare' && isSuspended(chain, cause) ? null : cause
 }
 
-/** Notes since when a server on probation has been well, and when it first is after it has left its chain. */
+/** Records since when a server on probation has been well. Its first recovery may extend the streak. */
 function trackRecovery(
   chain: ChainContext,
   { incarnation, role, leaving }: ListedServer,

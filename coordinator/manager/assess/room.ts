@@ -70,7 +70,7 @@ export function haveMembersAmpleRoom(chain: ChainContext): boolean {
   return countAmple(chain, listed) >= AMPLE_MEMBERS_TO_LEAVE
 }
 
-/** Classifies a member by the level that it reports, and a spare by an estimate of its room after the copy. */
+/** Classifies a member by the level that it reports, and a spare by its estimated room after the copy. */
 export function classifyRoom(chain: ChainContext, { server, role }: ListedServer): RoomClass {
   // A joiner's report is ignored, because it may count an old copy that the join is about to replace. A
   // joiner that really runs out of room aborts the join itself.

@@ -7,7 +7,7 @@
  * bytes, heads and tails, compared in this order. These sums cannot fall for ever, so balancing ends, and no
  * move is undone while the chains keep their sizes. Moving a head may take several rotations of its chain.
  * After each rotation the manager chooses the best move again, which gains at least as much as the remaining
- * ones would.
+ * rotations would.
  */
 
 import { toServerIds } from '../../../protocol/chain-config.ts'
@@ -36,8 +36,8 @@ export type BalancingMove = {
 } & ({ readonly joins: AssessedServer } | { readonly head: ServerId })
 
 /**
- * A replacement copies the data, so it must gain one of the first elements of `placementCost`: sites, zones,
- * members or bytes. A better spread of heads or tails is not worth that.
+ * A replacement copies the data, so it must lower one of the first four elements of `placementCost`: sites,
+ * zones, members or bytes. A better spread of heads or tails is not worth a copy.
  */
 const GAINS_WORTH_A_COPY = 4
 
@@ -61,7 +61,7 @@ function replacementMoves(chain: AssessedChain, presentCost: readonly number[]):
         members: [...chain.members.filter((one) => one !== leaves), joins],
         description: `${joins.server} joins ${chain.config.chain}, and ${leaves.server} leaves it`,
         aims: MEMBER_AIMS,
-        effort: chain.members.length, // more than any change of the head takes
+        effort: chain.members.length, // more than the rotations of any change of the head
         countedGains: GAINS_WORTH_A_COPY,
       })
       if (move !== null) moves.push({ joins, ...move })

@@ -17,9 +17,7 @@ import {
 import { countInZoneOf, placementCost } from './placement.ts'
 import { countServersInSite, countStrays, rankSiteForTail, siteOfServer } from './sites.ts'
 
-/**
- * Returns the best members for the chain, if any spare may join. The newcomers come last, the next one first.
- */
+/** Returns the best members among the present ones and the spares. Newcomers come last, in joining order. */
 export function chooseMembers(chain: AssessedChain, staying: Lineup = chain.staying): Lineup {
   const joiner = chain.newcomer?.role === 'joiner' ? [chain.newcomer] : []
   const spares = reachesAll(MEMBER_AIMS, chain, staying) ? [] : bestSpares(chain)
@@ -49,7 +47,7 @@ export function chooseJoiner(chain: AssessedChain): AssessedServer | undefined {
   return bestSpares(chain, quicker).find(helpsAsMuch) ?? joiner
 }
 
-/** Returns the first spare of the best chain. One that is held back joins only if no other one helps. */
+/** Returns the first spare of the best chain. A spare that is held back joins only if no other helps. */
 function chooseNextSpare(chain: AssessedChain): AssessedServer | undefined {
   const isSpare = ({ role }: AssessedServer) => role === 'spare'
   const first = chooseMembers(chain).find(isSpare)
@@ -92,7 +90,7 @@ export function chooseAmong(chain: AssessedChain, servers: Lineup): Lineup {
     }
   }
 
-  // A newcomer begins to serve only if the chain commits. Otherwise it cannot replace the last member.
+  // A newcomer begins to serve only if the chain commits. So a chain that cannot must keep a serving member.
   const canCommit = present.some((one) => isFit(one) || one.grade === 'damaged')
   const isReachable = ({ members }: Candidate) =>
     members.length <= chain.wanted && (canCommit || members.some(({ serving }) => serving))
@@ -168,13 +166,13 @@ export const rotationsOf = (members: Lineup): Reordering[] =>
   }))
 
 /**
- * Returns the best order that one reordering can reach, or nothing if the present one is perfect. Repeating
- * that puts the sites in order. A *stray* is a member that is apart from the others of its site (sites.ts).
+ * Returns the best reordering, or undefined if the present order reaches all aims. A *stray* is a member that
+ * is apart from the others of its site (sites.ts). Repeated reorderings put the sites in order:
  * 1. Each rejoin lowers the number of strays. While there are strays, some rotation of the chain allows such
  *    a rejoin: the one whose tail ends the longest piece of a stray's site.
  * 2. Without strays, some rotation of the chain is in order.
  *
- * The site of a member that joins again keeps another one, so two members in two sites serve meanwhile.
+ * A member rejoins only if its site has another member, so two members in two sites serve meanwhile.
  */
 export function chooseOrder(chain: AssessedChain, mayRejoin: boolean): Reordering | undefined {
   if (reachesAll(ORDER_AIMS, chain, chain.members)) return undefined

@@ -14,6 +14,7 @@ export type Lineup = readonly AssessedServer[]
 interface Aim {
   /** A few words by which the manager's decisions and the docs refer to the aim. */
   readonly name: string
+  /** The aim as a sentence, for the docs. */
   readonly aim: string
   /** Returns 0 or false if these members reach the aim. Otherwise a higher number is worse. */
   readonly missed: (members: Lineup, chain: AssessedChain) => number | boolean
@@ -90,7 +91,7 @@ export const MEMBER_AIMS: readonly Aim[] = [
   },
 ]
 
-/** A member that is apart from the others of its site (sites.ts) costs more than a wrong head, which costs 1. */
+/** The cost of a member that is apart from the others of its site (sites.ts). A wrong head costs only 1. */
 const STRAY_COST = 2
 
 /** The aims that decide the order of the members. They count once the members are settled. */
@@ -128,7 +129,7 @@ export const costOf = (aims: readonly Aim[], chain: AssessedChain, members: Line
 export const reachesAll = (aims: readonly Aim[], chain: AssessedChain, members: Lineup): boolean =>
   aims.every(({ missed }) => !missed(members, chain))
 
-/** Returns the name of the aim that makes one chain better than another, or null if it is not better. */
+/** Returns the name of the aim that makes `better` cost less than `worse`, or null if it does not. */
 export function decidingAim(
   chain: AssessedChain,
   { better, worse }: Record<'better' | 'worse', Lineup>,

@@ -33,7 +33,7 @@ export const serversEligibleForNewChain = (view: ManagerClusterView): ServerRegi
     .filter((one) => protocolVersionOf(one) >= protocolVersionOf(view.options))
     .sort((a, b) => compareTuples([a.server], [b.server]))
 
-const zoneCount = (servers: readonly ServerRegistration[]) => new Set(servers.map(failureDomain)).size
+const countZones = (servers: readonly ServerRegistration[]) => new Set(servers.map(failureDomain)).size
 
 const registrationsOf = (view: ManagerClusterView, servers: readonly ServerId[]) =>
   servers.flatMap((server) => view.servers.get(server) ?? [])
@@ -48,12 +48,12 @@ export function countInZoneOf(
   return zones.filter((other) => other === zone).length
 }
 
-/** Returns how many zones a chain of `members` members could use. A placement limits that in each site. */
-function zonesPossible(view: ManagerClusterView, members: number): number {
+/** Returns how many zones a chain of this length could use. A placement limits that in each site. */
+function countUsableZones(view: ManagerClusterView, length: number): number {
   const servers = serversEligibleForNewChain(view)
   const { placement = [] } = view.options
-  if (placement.length === 0) return Math.min(members, zoneCount(servers))
-  const zonesIn = (site: string) => zoneCount(servers.filter((server) => server.site === site))
+  if (placement.length === 0) return Math.min(length, countZones(servers))
+  const zonesIn = (site: string) => countZones(servers.filter((server) => server.site === site))
   return placement.reduce((sum, { site, members: wanted }) => sum + Math.min(wanted, zonesIn(site)), 0)
 }
 
@@ -64,7 +64,7 @@ function zonesPossible(view: ManagerClusterView, members: number): number {
 export function wouldMoreServersHelpPlacement(view: ManagerClusterView): boolean {
   const servers = serversEligibleForNewChain(view)
   const hasZones = servers.some((server) => failureDomain(server) !== '')
-  return view.options.chainCount > 1 || (hasZones && zoneCount(servers) < view.options.replicationFactor)
+  return view.options.chainCount > 1 || (hasZones && countZones(servers) < view.options.replicationFactor)
 }
 
 /** Returns a warning for operators if the chain does not have the members that the placement asks for. */
@@ -91,8 +91,8 @@ export function zoneSpreadWarning(view: ManagerClusterView, config: ChainConfig)
   const staying = config.members.filter(({ server, leaving }) => !leaving && !isServerDraining(view, server))
   const registrations = registrationsOf(view, toServerIds(staying))
   const length = desiredChainLength(view.options, config.chain)
-  const possible = zonesPossible(view, length)
-  const used = zoneCount(registrations)
+  const possible = countUsableZones(view, length)
+  const used = countZones(registrations)
   if (used >= possible || registrations.length < length) return null
   return `${config.chain} has its members in ${used} of ${possible} zones that it could use; catenary rebalance moves some of them`
 }
@@ -147,7 +147,7 @@ export function buildInitialChainConfig(
 }
 
 /**
- * Orders the members of a new chain so that those of one site are neighbours. So are those of one zone,
+ * Orders the members of a new chain so that those of one site are neighbours. It also groups them by zone,
  * unless the chain's tail would then be on a server that is the tail of more chains.
  */
 function groupBySiteAndZone(chosen: readonly ServerRegistration[], loads: ServerLoads): ServerRegistration[] {
@@ -175,7 +175,7 @@ export function placementCost({ view, loads, config }: ChainContext, members: re
   const others = members.map((server) => loads.of(server, config.chain))
   return [
     countMembersMissingInSites(view, members),
-    members.length - zoneCount(registrationsOf(view, members)),
+    members.length - countZones(registrationsOf(view, members)),
     others.reduce((sum, { replicas }) => sum + replicas, 0),
     loads.weight(config.chain) * others.reduce((sum, { stored }) => sum + stored, 0),
     others[0]?.heads ?? 0,

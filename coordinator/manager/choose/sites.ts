@@ -25,7 +25,7 @@ export function countAvoidablySharedHosts(view: ManagerClusterView, servers: rea
   return Math.max(0, possible - used)
 }
 
-/** Returns a server's failure domain. Zones of different sites differ, even if they have the same name. */
+/** Returns a server's zone, prefixed with its site, because two sites may use the same zone names. */
 export const failureDomain = ({ site, zone }: Pick<ServerRegistration, 'site' | 'zone'>): string =>
   site === undefined ? zone : `${site}/${zone}`
 
@@ -47,7 +47,7 @@ export const countMembersMissingInSites = (view: ManagerClusterView, servers: re
 
 /**
  * Ranks a site as the home of the next tail. Lower is better. Sites that lack members come first, and among
- * them the site of the present tail, because it stays in one piece.
+ * them the site of the present tail, because that site then stays in one piece.
  */
 export function rankSiteForTail(
   view: ManagerClusterView,

@@ -3,8 +3,8 @@ import { mayGoBackToRelease04 } from '../../../protocol/release-0-4.ts'
 import type { ChainConfigProposal } from '../view.ts'
 
 /**
- * Lets a configuration begin a new history (`protocol/history.ts`) if the chain goes on from what a disk
- * holds, because that disk may be an old copy. A new or upgraded chain gets its first history.
+ * Begins a new history (`protocol/history.ts`) if the proposal restores or resets a chain, because the disk
+ * that it goes on from may be an old copy. A new or upgraded chain gets its first history.
  */
 export function withNewHistoryIfDue(proposal: ChainConfigProposal, newId: () => number): ChainConfigProposal {
   const { config, step } = proposal

@@ -43,12 +43,12 @@ export interface Restorer {
    * - `alone`: no second last member has returned in time, so it may lack acknowledged writes.
    */
   readonly basis: 'compared' | 'trusted' | 'alone'
-  /** Set if the list of last members may be old, and the absent ones have not returned in time. */
+  /** Set if the list of last members may be old, and the members that are away have not returned in time. */
   readonly isInDoubt?: true
 }
 
 /**
- * Returns the next step of a chain that is down or was down, or `wait` if it is down and must stay as it is.
+ * Returns the next step that restores a chain, `wait` if the chain is down and must not change, or null.
  */
 export function restoreFromLastMembers(chain: AssessedChain): ChainConfigChange | 'wait' | null {
   // Mutant: last-one-dropped
@@ -61,7 +61,7 @@ const liveServingMembers = ({ members }: AssessedChain): AssessedServer[] =>
 
 /**
  * Whether the chain must be restored from its last members. A member that knows of damage cannot stand in for
- * a last member that is away, because that one has the same writes and may be whole.
+ * a last member that is away, because that one has the same writes and may be intact.
  */
 export function isChainDown(chain: AssessedChain): boolean {
   const { config } = chain
@@ -111,8 +111,8 @@ function replaceHungMembers(chain: AssessedChain): ChainConfigChange | null {
   const back = lastMembersBack(view, config).filter((registration) => !hasHungDisk(view, registration))
   const restorer = back.length === 0 ? null : chooseRestorer(chain, back)
   if (restorer === null) return null
-  // If a hung member cannot reach that server, it may have died again. It is alive if its session outlasts
-  // two timeouts.
+  // If a hung member cannot reach the restorer, the restorer may have died again. It counts as alive once its
+  // session has outlasted two session timeouts.
   const mayHaveDied = hung.some((member) =>
     reportsUnreachable(view, member.server, restorer.registration.server),
   )
@@ -205,7 +205,7 @@ function restorerOfUnusedChain(
   return beginsAnew && registration !== undefined ? { registration, basis: 'trusted' } : null
 }
 
-/** Chooses among the last members that are back. If none may restore the chain yet, it says why. */
+/** Chooses among the last members that are back. If none qualifies, adds the reason to `chain.waiting`. */
 function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[]): Restorer | null {
   const { config, view } = chain
   const candidates = back
@@ -221,10 +221,10 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
   }
   if (lastMembersOf(config).length === 1 || !rebuildsDamagedMembers(view.options.replication))
     return { registration, basis: 'trusted' }
-  // An empty or damaged member counts: if only one disk is bad, it is that one, and the chosen one is
-  // whole. A server that is too old does not, because its log may be the only whole one.
+  // An empty or damaged member counts as the second one: if only one disk is bad, the chosen log is intact.
+  // A server with an old protocol version does not count, because it may have the only intact log.
   // Mutant: first-back-restores
-  const areTwoBack = back.filter((one) => !isTooOld(chain, one)).length >= 2
+  const areTwoBack = back.filter((one) => !hasOldProtocol(chain, one)).length >= 2
   if (areTwoBack && doubt === null) return { registration, basis: 'compared' }
   if (hasWaitedAlone(chain, registration, 'returned'))
     return { registration, basis: areTwoBack ? 'compared' : 'alone', ...(doubt && { isInDoubt: true }) }
@@ -239,9 +239,8 @@ function chooseRestorer(chain: AssessedChain, back: readonly ServerRegistration[
 
 /**
  * Returns the sort key that puts the newest log first. The last entry decides, as in Raft (§5.4.1). The
- * length alone would not do, because an old copy may have many entries that never committed. Nor does the
- * epoch in which the server became a member count, because a log that was cut short may still have that
- * record.
+ * length alone is not enough, because an old copy may have many entries that never committed. The epoch in
+ * which the server became a member is ignored, because a log that was cut short may still record that epoch.
  */
 // Mutant: longest-log-restores
 function newestLogFirst({ config }: AssessedChain, { holds }: ServerRegistration): number[] {
@@ -252,8 +251,8 @@ function newestLogFirst({ config }: AssessedChain, { holds }: ServerRegistration
 /**
  * Whether a server has served until its coordinator session expired, and has run ever since. It then has
  * every acknowledged write, whatever its disk holds. A machine that was set back together with its memory
- * believes that too, so no other member may have a newer log. The commit points of the others would not do:
- * the tail may have answered a write whose ack they never got.
+ * makes the same claim, so we also check that no other member has a newer log. Comparing only commit points
+ * is not enough: the tail may have answered a write whose ack the others never got.
  */
 function hasNeverStopped(
   chain: AssessedChain,
@@ -282,24 +281,24 @@ const hasWaitedAlone = (
   state: 'returned' | 'restored',
 ): boolean => chain.wanted === 1 || hasLasted(chain, who, state, goOnAloneAfterMs(chain.view.options))
 
-/** No other member could follow a server with an older protocol version than the chain's. */
-const isTooOld = ({ config }: AssessedChain, registration: ServerRegistration): boolean =>
+/** Whether a server has an older protocol version than the chain. No other member could follow it then. */
+const hasOldProtocol = ({ config }: AssessedChain, registration: ServerRegistration): boolean =>
   protocolVersionOf(registration) < protocolVersionOf(config)
 
 /**
  * Returns why a server's data may not restore the chain, or null if it may. The epoch on its disk may be
- * older than the configuration's, because it may have died before it saw the newest ones. But it must not be
- * newer.
+ * older than the configuration's, because the server may have died before it saw the newest configurations.
+ * But that epoch must not be newer.
  */
 function whyNotChosen(chain: AssessedChain, registration: ServerRegistration): string | null {
   const { config, view } = chain
-  if (isTooOld(chain, registration)) return 'with an older version of the protocol: upgrade it'
+  if (hasOldProtocol(chain, registration)) return 'with an older version of the protocol: upgrade it'
   const held = registration.holds[config.chain]
   if (!held || held.epoch < 1) return 'without the data'
   if (held.unreadable !== undefined) return `cannot read entry ${held.unreadable} of its log`
   if (held.epoch > config.epoch)
     return `its data has seen epoch ${held.epoch}, newer than the configuration (${config.epoch}): the coordinator has lost changes`
-  // The only last member serves its other keys, because no other server has every acknowledged write.
+  // A sole last member serves its undamaged keys, because no other server has every acknowledged write.
   const isBestCopy = lastMembersOf(config).length === 1 && !held.mayLackWrites
   if (held.damage !== undefined && !isBestCopy && rebuildsDamagedMembers(view.options.replication))
     return `its data is damaged (${held.damage})`

@@ -5,12 +5,12 @@
  * Let C be the newest configuration that any server reports. It is safe to continue from C if every member of
  * C has reported, and each still remembers the configurations that it has obeyed:
  * 1. Suppose that a later configuration D had acknowledged a write. A write needs every member of D, so each
- *    of them obeyed D, and had it on its disk before.
+ *    of them obeyed D, and had stored D on its disk before that write.
  * 2. A server begins to serve in a chain only by a handoff from a member that serves, and both obey the epoch
  *    of that handoff. So the first newcomer after C got its handoff from a member of C, which then remembers
  *    an epoch later than C.
- * 3. All members of C have reported, and none remembers one. So there was no newcomer, D has only members of
- *    C, and by (1) these would remember D. They do not.
+ * 3. All members of C have reported, and none remembers a later epoch. So there was no newcomer, D has only
+ *    members of C, and by (1) these would remember D. They do not.
  *
  * The last members of a chain that was down count as members of C, because any of them may restore it.
  * An operator's reset is the only exception to (2): it lets a server serve without a handoff. It is
@@ -23,9 +23,9 @@ import { asEpoch, type ChainId, type ServerId } from '../../../protocol/ids.ts'
 /** The report of one data server about its chains. */
 export interface ServerChainsReport {
   readonly server: ServerId
-  /** The newest configuration of each chain that it knows or remembers. */
+  /** The newest configuration of each chain that the server knows. */
   readonly configurations: readonly ChainConfig[]
-  /** Chains whose data it holds, each with the newest epoch that the data has seen. */
+  /** The chains whose data the server holds, each with the newest epoch that the data has seen. */
   readonly held: ReadonlyMap<ChainId, number>
 }
 

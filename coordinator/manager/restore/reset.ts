@@ -20,7 +20,7 @@ type ResetOutcome = { readonly config: ChainConfig; readonly reason: string } | 
  * Carries out an operator's reset: the named server goes on alone, with whatever it holds. This is the only
  * way to restore a chain from a damaged server, or from one that was not among its last members. Data that
  * only the replaced members had is lost. A reset is refused while a member can serve the chain, because that
- * member may have newer data. It waits for the leases of the former members, like every drop.
+ * member may have newer data. Like every drop, a reset waits until the former members' leases have expired.
  *
  * @param index - the chain's position among all chains. It decides the slots if the configuration is lost.
  */
@@ -33,7 +33,7 @@ export function planForcedChainReset(
   const { config, reset } = chainView
   if (!reset) return { refused: `${chain}: no reset was ordered` }
   if (config?.removed) return { refused: `reset of ${chain}: the chain has been removed` }
-  // A group without a leader would go on with its old members beside the new one.
+  // Without a leader, the old members of a quorum would go on serving beside the new member.
   if (hasFixedMembers(view.options.replication) && isLeaderless(view.options.replication))
     return { refused: `reset of ${chain}: the members of a quorum without a leader never change` }
 
@@ -77,8 +77,8 @@ function resetToServer(
     Math.max(config?.epoch ?? 0, ...epochs) + (isInDoubt ? FORCED_RECOVERY_EPOCH_JUMP : 1),
   )
 
-  const former = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
-  const replacedMembers = former.filter((server) => server !== target.server).join(', ') || 'nobody'
+  const formerMembers = config === null ? [] : (config.lastMembers ?? toServerIds(config.members))
+  const replacedMembers = formerMembers.filter((server) => server !== target.server).join(', ') || 'nobody'
   // A member that has served until now, or that the manager has chosen, lacks no acknowledged write.
   const hasAllWrites = config?.members.some(
     (member) => member.serving && member.server === target.server && isMemberAlive(view, member),

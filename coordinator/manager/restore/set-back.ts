@@ -33,10 +33,10 @@ export function whyLastMembersMayBeOld(view: ManagerClusterView, config: ChainCo
   if (back.length === lastMembersOf(config).length) return null
   if (!rebuildsDamagedMembers(view.options.replication)) return null
   for (const chain of new Set([config.chain, ...back.flatMap(({ holds }) => Object.keys(holds))])) {
-    const other = view.chains.get(asChainId(chain))?.config
-    if (!other) continue
+    const searchedConfig = view.chains.get(asChainId(chain))?.config
+    if (!searchedConfig) continue
     for (const registration of back) {
-      const sign = findSignOfOldData(view, other, registration)
+      const sign = findSignOfOldData(view, searchedConfig, registration)
       if (sign !== null) return sign
     }
   }
@@ -53,7 +53,7 @@ function findSignOfOldData(
   const { server, holds } = who
   if (!lastMembersOf(config).includes(server)) return null
   const member = findMember(config, server)
-  // A member that serves clients has not returned, and its registration lags behind its log.
+  // Skip a member that still serves clients: it never stopped, and its registration lags behind its log.
   if (member !== null && isMemberAlive(view, member) && !awaitsSecondMember(config)) return null
   const held = holds[chain]
   if (held === undefined) return hasNeverOwnedSlots(config) ? null : `${server} has no data of ${chain}`

@@ -34,7 +34,7 @@ export function planEvenSlotMoves(
   })
 }
 
-/** The last `count` slots of some ranges; none if `count` is not above 0. */
+/** Returns the last `count` slots of the ranges, or none if `count` is 0 or negative. */
 function lastSlots(ranges: readonly SlotRange[], count: number): SlotRange[] {
   const taken: SlotRange[] = []
   let remaining = count

@@ -2,8 +2,8 @@
  * Tracks the progress of a slot move, and decides when it has stalled (docs/internals/shards.md). A move
  * that stays stalled until its deadline is undone, and begins again after a pause.
  *
- * The deadline and the pause double with each attempt. So a move that is only slow ends at last, and a move
- * that cannot end disturbs its chains less and less often.
+ * The deadline and the pause double with each attempt. So a move that is only slow ends eventually, and a
+ * move that cannot end disturbs its chains less and less often.
  */
 import { headOf, type SlotMove } from '../../../protocol/chain-config.ts'
 import { formatSlotRanges, rangesContainRanges } from '../../../protocol/slots.ts'
@@ -86,7 +86,7 @@ export function currentSlotMoveStatus(state: PlannerState): SlotMoveStatusNote |
   const { move, steps, copiedBytes, idleMs } = state.moveProgress
   const { from, to, handover } = move
   const deadlineMs = deadlineMsOf(state, move)
-  // A repeated attempt counts as stalled until it shows progress, so that an alert does not end in between.
+  // A repeated attempt counts as stalled until it shows progress, so that an alert stays on meanwhile.
   const isStalled =
     idleMs >= Math.min(state.limits.moveStalledMs, deadlineMs / 2) ||
     (failedAttempts(state, move) > 0 && steps === 0 && !handover)

@@ -1,6 +1,6 @@
 /**
  * Moves slots between chains, as operators have ordered (docs/internals/shards.md). The chains copy the
- * keys themselves. The planner begins a move, orders the handover, and ends the move or undoes it. To
+ * keys themselves. The planner begins a move, starts the handover, and ends the move or undoes it. To
  * begin and to end, it writes the configurations of both chains in one transaction, so a slot always belongs
  * to exactly one chain.
  */
@@ -30,6 +30,12 @@ import {
   type ManagerClusterView,
 } from '../view.ts'
 import { describeSlotMove } from './move-progress.ts'
+
+/**
+ * Stands for the version of a handover that a recovery has lost. It is so high that no client wrongly
+ * concludes that it has seen all changes of the source chain.
+ */
+const UNKNOWN_HANDOVER_VERSION = Number.MAX_SAFE_INTEGER - 1
 
 interface SlotPlan {
   readonly proposal: ChainConfigProposal | null
@@ -156,7 +162,7 @@ function describeLaggingMember(
   return null
 }
 
-/** Ends a move, undoes it if it is overdue or no longer ordered, or orders its handover. */
+/** Ends a move, undoes it if it is overdue or no longer ordered, or starts its handover. */
 function continueMove(
   view: ManagerClusterView,
   chains: ReadonlyMap<ChainId, VersionedConfig>,
@@ -216,9 +222,9 @@ function slotsWith(chain: VersionedConfig, move: SlotMove): ChainConfig['slots']
 }
 
 /**
- * Returns the order to the old chain to give the slots up, if it is time for that. Writes of the slots wait
- * from then on, so the move must be able to end soon: the copy has caught up, and no member of either chain
- * is about to change.
+ * Proposes that the source chain hands the slots over, or returns null if that is not due. Writes to the
+ * slots wait from then on, so the move must be able to end soon: the copy has caught up, and no member of
+ * either chain is about to change.
  */
 function proposeHandover(
   view: ManagerClusterView,
@@ -253,17 +259,17 @@ function proposeHandover(
  */
 function outcomeAtOneChain(from: ChainConfig, to: ChainConfig, move: SlotMove): 'end' | 'cancel' | null {
   if (from.moving?.number === move.number && to.moving?.number === move.number) return null
-  const isOverAtTarget = from.moving?.number === move.number
-  const finished = isOverAtTarget ? to : from
+  const hasTargetFinished = from.moving?.number === move.number
+  const finished = hasTargetFinished ? to : from
   if (lastSlotMoveNumber(finished) < move.number) return 'cancel'
   const ownsSlots = intersectRanges(finished.slots, move.slots).length > 0
-  const haveSlotsMoved = isOverAtTarget ? ownsSlots : !ownsSlots
+  const haveSlotsMoved = hasTargetFinished ? ownsSlots : !ownsSlots
   return haveSlotsMoved ? 'end' : 'cancel'
 }
 
 /**
  * Whether a move of hash slots can end: every member of both chains reports that it has the handover of the
- * slots on its disk. The reports count only if the giving chain's epoch has not changed since the handover.
+ * slots on its disk. The reports count only if the source chain's epoch has not changed since the handover.
  * Otherwise that chain may have lost the handover in a power cut, and accepted more writes to those slots.
  */
 // Mutant: moved-before-whole
@@ -293,9 +299,7 @@ function withGivenUpTo(view: ManagerClusterView, from: ChainConfig, move: SlotMo
     view.chains
       .get(move.to)
       ?.reports.find((one) => one.took?.move === move.number && one.took.epoch === from.epoch) ?? {}
-  // After a recovery, we may not know the version at which the slots were handed over. Use a huge version
-  // then, so that no client wrongly concludes that it has seen all changes of this chain.
-  return { ...from, givenUpTo: took?.version ?? Number.MAX_SAFE_INTEGER - 1 }
+  return { ...from, givenUpTo: took?.version ?? UNKNOWN_HANDOVER_VERSION }
 }
 
 function withMoveEnded(

@@ -25,7 +25,7 @@ const LOAD_TOLERANCE = 0.1
 /** A chain has reached the mean load if it differs from it by at most this fraction. */
 const NEAR_MEAN_TOLERANCE = LOAD_TOLERANCE / 10
 /**
- * How many hash slots a move may skip because they are too heavy. The limit exists because each skipped slot
+ * How many hash slots a move may skip because they are too heavy. There is a limit because each skipped slot
  * splits a range of slots, and every client must know all ranges.
  */
 const SKIPPED_SLOTS_MAX = 3
@@ -89,8 +89,8 @@ function transferSlots(
       if (skippedCount > SKIPPED_SLOTS_MAX) break
       continue
     }
-    // Moving a slot of weight 0 is useful only to keep a range of slots contiguous. So `movedCount` ends at the
-    // last slot that has weight, and later slots in `taken` do not move.
+    // Moving a slot of weight 0 is useful only to keep a range of slots contiguous. So `movedCount` ends at
+    // the last slot that has weight, and later slots in `taken` do not move.
     taken.push(slot)
     if (weight > 0) movedCount = taken.length
     giver.weight -= weight

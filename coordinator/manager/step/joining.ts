@@ -16,7 +16,7 @@ import { explainLeaving } from './leaving.ts'
 /** Makes a spare the joiner, if the best chain includes one. */
 export function beginJoin(chain: AssessedChain): ChainConfigChange | null {
   const { config, staying } = chain
-  // A leaving member may rejoin in a moment and still has its data, whereas another server would copy all.
+  // A leaving member may rejoin in a moment and still has its data, while a spare would copy everything.
   if (chain.newcomer || staying.length < chain.members.length) return null
   const spare = chooseJoiner(chain)
   if (spare === undefined) return null
@@ -34,7 +34,10 @@ function describePurpose(chain: AssessedChain): string {
   return ` for the aim "${aim}", to replace ${replaced.server}${why ? `, which ${why}` : ''}`
 }
 
-/** Tells operators why a server is joining, and why one that lacks less is not. Returns null if none joins. */
+/**
+ * Tells operators why a server is joining, and why any spare with less data to copy is held back. Returns
+ * null if no server is joining.
+ */
 export function describeRunningJoin(chain: AssessedChain): string | null {
   const { config, newcomer: joiner } = chain
   if (joiner?.role !== 'joiner') return null
@@ -54,7 +57,7 @@ export const joinStep = ({ server, incarnation }: AssessedServer, reason: string
   reason,
 })
 
-/** Ends a join that is no longer needed, changes to the chosen joiner, or appends one that has caught up. */
+/** Ends a join that is no longer needed, replaces the joiner, or appends a joiner that has caught up. */
 export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
   const { config, newcomer: joiner } = chain
   if (joiner?.role !== 'joiner') return null
@@ -78,7 +81,7 @@ export function advanceJoin(chain: AssessedChain): ChainConfigChange | null {
       `${server} cannot catch up with the writes: ${chosen.server} joins ${config.chain} instead`,
     )
   if (chosen !== joiner) {
-    // The joiner's copy has no finite size if it cannot finish, because no member has one of the rows.
+    // `bytesToCopy` is infinite if the joiner cannot finish, because it needs a row that no member has.
     const why = Number.isFinite(joiner.bytesToCopy)
       ? 'lacks less'
       : 'may have a row that the members have lost'

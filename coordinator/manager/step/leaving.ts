@@ -29,8 +29,8 @@ const isServing = ({ serving }: AssessedServer): boolean => serving
 const leastUnfitness = (servers: Lineup): number => Math.min(...servers.filter(isServing).map(unfitness))
 
 /**
- * Lets leaving members stay if they are fitter than all others, and asks those to leave instead. Both happen
- * in one configuration, so that the old evidence cannot mark the same member again.
+ * Lets leaving members stay if they are fitter than all others, and asks the others to leave instead. Both
+ * happen in one configuration, so that the old evidence cannot make the same member leave again.
  */
 // Mutant: last-carrier-leaves
 export function keepBetterLeavers(chain: AssessedChain): ChainConfigChange | null {
@@ -79,8 +79,8 @@ function settleDispute(chain: AssessedChain): ChainConfigChange | null {
     return [...costOf(MEMBER_AIMS, chain, best), chain.suspectedDelayOf(best)]
   })
   if (loser === undefined) return null
-  const unreached = staying.filter((one) => isFit(one) && chain.isCut(one, loser))
-  const why = `is cut off from ${formatServerIds(unreached, ' and ')}`
+  const cutOff = staying.filter((one) => isFit(one) && chain.isCut(one, loser))
+  const why = `is cut off from ${formatServerIds(cutOff, ' and ')}`
   return askToLeave(chain, [{ ...loser, condition: { ...dispute.condition, why } }], why)
 }
 
@@ -206,8 +206,8 @@ function mayFinishItsWrites(chain: AssessedChain, member: AssessedServer): boole
 
 /**
  * Returns the staying members that may have died together with the leaving ones. A sign of life is a report
- * in the present epoch, because that epoch began with the mark or after it. While this list is not empty, the
- * manager drops no member, because a dropped member is not allowed to restore the chain. For example:
+ * in the present epoch, because that epoch began no earlier than the request to leave. While this list is not
+ * empty, the manager drops no member, because a dropped member may not restore the chain. For example:
  * 1. n1, n2 and n3 are killed at the same moment. The session of n1 expires first.
  * 2. Without n1, the chain would be n2 -> n3, and soon n3 alone. Then only n3 could restore it.
  * 3. If all three stay in the chain, any of them can restore it, because each has every acknowledged write.

@@ -30,7 +30,7 @@ export function replaceHead(chain: AssessedChain): ChainConfigChange | 'wait' | 
 }
 
 /**
- * Whether the first member of a configuration may not be the head, another one may, and it can rotate now.
+ * Whether the first member is unfit to be the head, another member is fit, and the chain can rotate now.
  */
 export function mustYield(
   { view, state }: Pick<AssessedChain, 'view' | 'state'>,
@@ -95,8 +95,8 @@ export function reorder(chain: AssessedChain): ChainConfigChange | null {
 }
 
 /**
- * Whether the chain may do without a member for a moment. If one may not be the head, the chain could rotate
- * meanwhile, and the member would return to the wrong place.
+ * Whether a member may leave the chain to join it again. All members must be fit to be the head. Otherwise
+ * the chain could rotate meanwhile, and the member would return to the wrong position.
  */
 const canSpareMember = ({ view, config, members, wanted }: AssessedChain): boolean =>
   isChainSteady(view, config) && members.length === wanted && members.every((one) => one.mayBeHead)

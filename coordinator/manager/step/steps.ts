@@ -54,11 +54,11 @@ export const STEPS: readonly Step[] = [
   },
   {
     when: 'A joiner is unfit, or has not been needed for some time. Or a spare is chosen in its place. Or it has caught up.',
-    effect: 'Its join ends. Or the spare joins first. Or it becomes the last member.',
+    effect: 'Its join ends. Or the spare joins first. Or the joiner is appended.',
     take: advanceJoin,
   },
   {
-    when: 'The best chain has no place for a member, and nor has the best one of those that serve now.',
+    when: 'A member is neither in the best chain, nor in the best chain that the serving members can form.',
     effect: 'It leaves. So a slow, full or drained member that is still needed is replaced first.',
     take: askSurplusMemberToLeave,
   },
@@ -68,7 +68,7 @@ export const STEPS: readonly Step[] = [
     take: replaceHead,
   },
   {
-    when: 'The best chain has a spare, and nobody joins or leaves.',
+    when: 'The best chain includes a spare, and no server is joining or leaving.',
     effect: 'The spare joins.',
     take: beginJoin,
   },
@@ -95,9 +95,9 @@ export function nextChainConfigChange(chain: AssessedChain): ChainConfigChange |
 }
 
 /**
- * The version is part of the configuration, because an entry must be readable by every member, also by one
- * that joins later (docs/internals/wire.md). The members are checked again, because one may have been
- * downgraded while the operator's command was on its way.
+ * Raises a chain's protocol version to the cluster's. The version is part of the configuration, because even
+ * a member that joins later must be able to read every entry (docs/internals/wire.md). The members are
+ * checked again, because one may have been downgraded while the operator's command was on its way.
  */
 function raiseProtocolVersion({ view, config }: AssessedChain): ChainConfigChange | null {
   const protocolVersion = protocolVersionOf(view.options)
@@ -132,7 +132,7 @@ function explainOutrunServers(chain: AssessedChain, joiner: AssessedServer): voi
   }
 }
 
-/** Continues a sentence that begins with the member's id. Returns null if nothing is wrong with the member. */
+/** Continues a sentence that begins with the member's id. Returns null if the member has no flaw. */
 function whyFlawedMemberStays(chain: AssessedChain, member: AssessedServer): string | null {
   const { config, staying, newcomer, wanted } = chain
   const { condition, whyRetiring } = member
@@ -166,7 +166,7 @@ function whyNotChosen(spare: AssessedServer): string {
   return spare.isOutrun ? 'was too slow, too' : 'would not improve the chain'
 }
 
-/** Returns a remark that names the aim by which the staying members are better than `worse`, if one does. */
+/** Returns a remark that names the aim by which the staying members are better than `worse`, or ''. */
 function describeDecidingAim(chain: AssessedChain, worse: Lineup): string {
   const aim = decidingAim(chain, { better: chain.staying, worse })
   return aim === null ? '' : ` (the aim "${aim}" decides)`

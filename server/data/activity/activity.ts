@@ -31,13 +31,13 @@ export class ClientActivity {
   /** The counts for the next report, or null while nobody waits for one. */
   window: ActivityWindow | null = null
   /**
-   * When the input that is being handled began to wait, or else to run. Requests share it, which saves reading
-   * the clock.
+   * The start time of the input that is being handled: when it was queued, or when its handling began if it
+   * did not wait. All its requests share this time, which saves reading the clock.
    */
   inputBeganMs = 0
   readonly #environment: Pick<DataServerEnvironment, 'clock' | 'timers'>
   #slowRequests: SlowRequest[] = []
-  #slowCount = 0
+  #nextSlowRequestId = 0
   #nextReport: Promise<ActivityReport> | null = null
 
   constructor(environment: Pick<DataServerEnvironment, 'clock' | 'timers'>) {
@@ -56,7 +56,7 @@ export class ClientActivity {
   addSlowRequest(caller: Caller, { operation, key, durationMs }: EndedRequest): void {
     if (this.#slowRequests.length === ACTIVITY_LIMITS.slowRequestsMax) this.#slowRequests.pop()
     this.#slowRequests.unshift({
-      id: this.#slowCount++,
+      id: this.#nextSlowRequestId++,
       endedAtWallMs: this.#environment.clock.wallMs,
       durationMs,
       client: identifyCaller(caller),
@@ -70,7 +70,7 @@ export class ClientActivity {
   }
 
   /**
-   * Counts clients and keys for one window, and then reports. Callers that come meanwhile share that window.
+   * Counts clients and keys for one window, and then reports. Calls made meanwhile share that window.
    *
    * @param random - returns a number from 0 to 1, to choose the samples.
    */

@@ -16,7 +16,7 @@ interface ClosedClient {
 
 /**
  * Knows the open connections of all listeners, to tell who still uses an old password. It also remembers such
- * clients for a while after they have left, because some connect anew for each request.
+ * clients for a while after they have left, because some open a new connection for each request.
  */
 export class ConnectedCallers {
   readonly #open = new Set<Caller>()

@@ -21,7 +21,7 @@ export class HttpActivity {
     this.#activity = activity
   }
 
-  /** Notes the login of a request for a path other than those of keys, such as `/metrics`. */
+  /** Notes the login of a request that is not about keys, such as one for `/metrics`. */
   onLogin(principal: Principal, request: IncomingMessage): void {
     this.#setCaller(request.socket, { ...callerWithoutLogin(request), principal })
   }

@@ -19,8 +19,8 @@ export interface BegunRequest {
 export class NativeActivity {
   readonly #activity: ClientActivity
   readonly #connected = new Map<string, Caller>()
-  /** The result of the last lookup. Requests come in batches, so most need none. */
-  #last: { readonly client: string; readonly caller: Caller | null } | null = null
+  /** The result of the last lookup. Requests come in batches from one client, so most can reuse it. */
+  #lastLookup: { readonly client: string; readonly caller: Caller | null } | null = null
   /** The requests that were answered in this iteration. Their replies leave at its end. */
   #answered: BegunRequest[] = []
 
@@ -32,7 +32,7 @@ export class NativeActivity {
     const caller = createCaller(client, origin)
     this.#connected.set(client, caller)
     this.#activity.connections.onOpened(caller)
-    this.#last = null
+    this.#lastLookup = null
   }
 
   onDisconnected(client: string): void {
@@ -98,11 +98,11 @@ export class NativeActivity {
    * forwarder's name, because only a process of the cluster counts as one.
    */
   #findCaller(client: string): Caller | null {
-    if (this.#last?.client === client) return this.#last.caller
+    if (this.#lastLookup?.client === client) return this.#lastLookup.caller
     const caller = this.callerOf(client)
     const isForwarder = caller.principal?.member && caller.name === FORWARDER_NAME
-    this.#last = { client, caller: isForwarder ? null : caller }
-    return this.#last.caller
+    this.#lastLookup = { client, caller: isForwarder ? null : caller }
+    return this.#lastLookup.caller
   }
 }
 

@@ -8,7 +8,7 @@ import {
 } from '../../../protocol/activity.ts'
 import { type Caller, copyStart, identifyCaller } from './caller.ts'
 
-/** This many events are all counted. Of the next as many, one in two is sampled, then one in three, and so on. */
+/** The sampling rate falls after each step of this many events: from 1 to 1/2, then to 1/3, and so on. */
 const EVENTS_PER_STEP = 2048
 /** The table of clients and the table of keys each have at most this many rows. */
 const TABLE_ROWS_MAX = 2048
@@ -16,7 +16,7 @@ const CLIENTS_OF_KEY_MAX = 8
 
 interface ClientCounts {
   client: ClientIdentity
-  /** The lead of the connection that `client` names over the client's other connections, in requests. */
+  /** The vote counter of `addRequests`: by how many requests the connection in `client` leads the others. */
   lead: number
   requests: number
   writes: number
@@ -110,8 +110,9 @@ export class ActivityWindow {
 }
 
 /**
- * Returns a function that says for how many events the next one stands, or 0 if it is skipped. The choice is
- * random, because a fixed stride would always miss the same key of a client that repeats a sequence.
+ * Returns a function that is called once per event, and returns the event's weight: n if it was sampled at a
+ * rate of 1/n, and 0 if it is skipped. The choice is random, because a fixed stride would always miss the
+ * same key of a client that repeats a sequence.
  */
 function createSampler(random: () => number): () => number {
   let eventCount = 0
@@ -135,7 +136,10 @@ function findClientCounts(table: BoundedTable<ClientCounts>, caller: Caller): Cl
   }))
 }
 
-/** Counts requests. If one connection sends most of a client's, the row names it (Boyer-Moore majority vote). */
+/**
+ * Adds requests to a client's row. If one connection sends most of the client's requests, the row shows the
+ * address of that connection (Boyer-Moore majority vote).
+ */
 function addRequests(table: BoundedTable<ClientCounts>, caller: Caller, count: number): ClientCounts {
   const counts = findClientCounts(table, caller)
   counts.requests += count

@@ -49,11 +49,11 @@ interface ChainBackup {
  */
 const BACKUPS_MAX = 2
 /** A client that reads nothing for this long is disconnected. */
-const STALLED_MS = 30_000
+const STALL_TIMEOUT_MS = 30_000
 /** The timeout of the strong read with which a backup begins. */
-const CATCH_UP_MS = 3000
+const CATCH_UP_TIMEOUT_MS = 3000
 /** One iteration of the event loop reads at most this many items. */
-const PAGE_ITEMS_MAX = 1024
+const ITERATION_ITEMS_MAX = 1024
 
 interface BackupRouteOptions {
   readonly server: DataServer
@@ -105,7 +105,7 @@ export function backupRoute(options: BackupRouteOptions): RouteHandler {
   }
 }
 
-/** Streams a backup that has begun. If that fails, it tells the reader why. */
+/** Streams a backup that has begun. If that fails, it tells the client why. */
 async function sendBackup(
   response: ServerResponse,
   backup: ChainBackup,
@@ -149,9 +149,9 @@ function refuse(response: ServerResponse, status: number, why: string): void {
   response.writeHead(status, PLAIN_TEXT).end(`${why}\n`)
 }
 
-/** Tells the reader why its backup ends early, if it still reads. */
+/** Tells the client why its backup ends early, if the client is still reading. */
 function endWithError(response: ServerResponse, why: string): void {
-  // A reader that has stalled would never take the end of the answer.
+  // A client that has stalled would never read the end of the response.
   if (response.destroyed || response.writableNeedDrain) response.destroy()
   else if (!response.headersSent) refuse(response, 503, why)
   else {
@@ -167,7 +167,7 @@ function endWithError(response: ServerResponse, why: string): void {
  * @throws if this server cannot be sure.
  */
 async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
-  // Check the replica first. Some of its problems would make the read wait, and the timeout would hide them.
+  // Check the replica first. Some of its problems would make the read wait, and be reported as a timeout.
   requireSource(server, chain)
   const answered = new Promise<string | null>((resolve) => {
     server.tellTime()
@@ -176,7 +176,7 @@ async function catchUp(server: DataServer, chain: ChainId): Promise<void> {
     const command = { type: 'scan', prefix: asKey(''), after: GREATEST_KEY, limit: 1 } as const
     server.local.read(chain, command, (result) => resolve(result.type === 'failure' ? result.message : null))
   })
-  const timeout = sleep(CATCH_UP_MS, 'the chain does not answer', { ref: false })
+  const timeout = sleep(CATCH_UP_TIMEOUT_MS, 'the chain does not answer', { ref: false })
   const problem = await Promise.race([answered, timeout])
   if (problem === null) return
   if (server.damage.reasonFor(chain) !== null) throw new Error(problem)
@@ -256,6 +256,7 @@ function beginBackup(
 /**
  * Streams the items, one block in each event loop iteration. After each block it pauses for as long as that
  * block took, so that a backup uses at most half of one core.
+ * @returns the number of items.
  */
 async function streamItems(
   response: ServerResponse,
@@ -265,28 +266,28 @@ async function streamItems(
   const disconnect = new AbortController()
   response.once('close', () => disconnect.abort(new Error('the reader has disconnected')))
   response.write(encodeJsonBlock('chain', header))
-  let items = 0
+  let itemCount = 0
   const source = itemsToBackUp(snapshot, header.slots)
   for (;;) {
     const begunMs = performance.now()
-    const page = nextPage(source)
-    if (page === null) break
-    items += page.length
-    const block = encodeItemBlock(page)
+    const blockItems = nextBlockItems(source)
+    if (blockItems === null) break
+    itemCount += blockItems.length
+    const block = encodeItemBlock(blockItems)
     const tookMs = performance.now() - begunMs
     if (!response.write(block)) {
-      const signal = AbortSignal.any([disconnect.signal, AbortSignal.timeout(STALLED_MS)])
+      const signal = AbortSignal.any([disconnect.signal, AbortSignal.timeout(STALL_TIMEOUT_MS)])
       await once(response, 'drain', { signal })
     }
     await sleep(tookMs)
     disconnect.signal.throwIfAborted()
   }
-  return items
+  return itemCount
 }
 
 /**
- * Reads all that a backup would hold. A damaged store does this first, so that the client gets nothing of a
- * backup that cannot end.
+ * Reads all items of a backup, and sends none. This runs first if the store is damaged, so that the client
+ * gets an error instead of a backup that stops halfway.
  */
 async function readWithoutSending(
   response: ServerResponse,
@@ -295,7 +296,7 @@ async function readWithoutSending(
 ): Promise<void> {
   const heartbeat = createHttpProcessingHeartbeat(response)
   const source = itemsToBackUp(snapshot, slots)
-  for (let begunMs = performance.now(); nextPage(source) !== null; begunMs = performance.now()) {
+  for (let begunMs = performance.now(); nextBlockItems(source) !== null; begunMs = performance.now()) {
     await sleep(performance.now() - begunMs)
     heartbeat()
   }
@@ -305,14 +306,14 @@ async function readWithoutSending(
  * Takes the items of one block.
  * @returns null at the end.
  */
-function nextPage(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
-  const page: StoredItem[] = []
-  for (let count = 0, bytes = 0; count < PAGE_ITEMS_MAX && bytes < ITEM_BLOCK_TARGET_BYTES; count++) {
+function nextBlockItems(source: Iterator<StoredItem | null, void>): StoredItem[] | null {
+  const items: StoredItem[] = []
+  for (let count = 0, bytes = 0; count < ITERATION_ITEMS_MAX && bytes < ITEM_BLOCK_TARGET_BYTES; count++) {
     const next = source.next()
-    if (next.done === true) return count === 0 ? null : page
+    if (next.done === true) return count === 0 ? null : items
     if (next.value === null) continue
-    page.push(next.value)
+    items.push(next.value)
     bytes += next.value.key.length + next.value.value.length
   }
-  return page
+  return items
 }

@@ -38,7 +38,7 @@ export const BACKUP_MAGIC_BYTES = Buffer.from('CTNRYBK1', 'latin1')
 export const BACKUP_FORMAT_VERSION = 3
 /**
  * The format of a file that is stale, or was taken during a restore. Its blocks are those of format 3. The
- * number keeps releases that would overlook these warnings from reading it.
+ * higher number makes older releases refuse the file, because they would overlook these warnings.
  */
 export const BACKUP_FORMAT_WITH_WARNINGS = 4
 /** The HTTP status of a server that has too many backups running. */
@@ -79,7 +79,7 @@ export const backupHeaderSchema = v.object({
   znodesLeftOut: v.exactOptional(countSchema),
   /** Set if some chain had no member that could confirm its copy. */
   isStale: v.exactOptional(v.literal(true)),
-  /** The chains of which a stale backup has found no copy. They are not among `chains`. */
+  /** The chains for which a stale backup has found no copy. They are not among `chains`. */
   chainsLeftOut: v.exactOptional(v.array(v.string())),
   /** The restores into the cluster that had not ended. Absent if there were none. */
   unfinishedRestores: v.exactOptional(v.array(unfinishedRestoreSchema)),
@@ -114,7 +114,7 @@ export const backupChainHeaderSchema = v.object({
   keys: countSchema,
   /** The slots that the chain owned at that time. Absent in backups of older releases. */
   slots: v.exactOptional(slotRangesSchema),
-  /** The format of the chain's items. Absent if the server had an earlier build, which sends parts. */
+  /** The format of the chain's items. Absent before format 3, when collections were saved as stored. */
   format: v.exactOptional(v.literal(BACKUP_FORMAT_VERSION)),
   /** Set if the copy is not confirmed. `epoch` and `seq` then name an entry that may never commit. */
   isStale: v.exactOptional(v.literal(true)),
@@ -198,7 +198,7 @@ export function encodeItemBlock(items: readonly StoredItem[]): Buffer {
   return encodeBlock('items', payload)
 }
 
-/** @throws {BackupDamagedError} the lengths do not fit. */
+/** @throws {BackupDamagedError} if an item reaches beyond the end of the payload. */
 export function* decodeItemBlock(payload: Buffer): Generator<StoredItem, void> {
   for (let at = 0; at < payload.length; ) {
     if (at + ITEM_HEADER_BYTES > payload.length) throw new BackupDamagedError('an item is cut off')
@@ -230,8 +230,8 @@ export const collectionTypeOfItem = ({ value }: StoredItem): CollectionType | nu
   decodeCollectionRoot(value)?.type ?? null
 
 /**
- * Returns the item for one member. Its key is one that no client can write. The items of a list have no name,
- * and a member of a sorted set has its score as text.
+ * Returns the item for one member. Its key is one that no client can write. A member of a list has an
+ * empty name. The value of a member of a sorted set is its score as text.
  */
 export const buildCollectionMemberItem = (name: string, value: Uint8Array): StoredItem => ({
   key: asKey(RESERVED_KEYS_START + name),
@@ -257,7 +257,7 @@ export function countItemsAndKeysInBlock(payload: Buffer): { readonly items: num
 
 /**
  * Reads a block of JSON.
- * @throws {BackupDamagedError} it does not fit the schema.
+ * @throws {BackupDamagedError} if it does not fit the schema.
  */
 export function parseJsonBlock<Data>(schema: Schema<Data>, block: BackupBlock): Data {
   const refuse = (problem: string) => new BackupDamagedError(`a block "${block.type}" is damaged: ${problem}`)
@@ -267,7 +267,7 @@ export function parseJsonBlock<Data>(schema: Schema<Data>, block: BackupBlock): 
 /**
  * Splits a stream into blocks. It keeps only one block in memory at a time.
  * @param offset - position of the stream in the file, for error messages.
- * @throws {BackupDamagedError} a checksum is wrong, or the stream ends within a block.
+ * @throws {BackupDamagedError} if a checksum is wrong, or the stream ends within a block.
  */
 export async function* readBlocks(
   stream: AsyncIterable<Buffer>,

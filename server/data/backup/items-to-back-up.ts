@@ -1,6 +1,6 @@
 /**
- * Reads what a backup holds of a chain. A collection is saved as its members, and not as its parts. So a
- * backup does not depend on how collections are stored, and holds nothing that waits for its deletion.
+ * Reads what a backup holds of a chain. A collection is saved as its members, and not as the rows (parts) in
+ * which it is stored. So a backup does not depend on that layout, and has no parts of deleted collections.
  */
 
 import type { StoredItem } from '../../../chain/store/clean-store.ts'
@@ -25,7 +25,7 @@ import { buildCollectionHeaderItem, buildCollectionMemberItem } from './format.t
  * caller can pause among many such keys.
  *
  * @param slots - the slots that the chain owns. During and after a slot move, the store has other keys, too.
- * @throws {DamagedRowError} if a row is damaged or missing. A missing row shows only after the last item.
+ * @throws {DamagedRowError} if a row is damaged or missing. A missing row is detected only at the end.
  */
 export function* itemsToBackUp(
   snapshot: UncountedSnapshot,

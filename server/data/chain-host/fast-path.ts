@@ -29,7 +29,7 @@ export class ChainFastPath implements FastReadPath {
     const found = readAtOnce(this.#replica, key)
     if (found === undefined) return found
     this.hasReaders = true
-    if (this.#keyCounters.size > 0) this.#count([key])
+    if (this.#keyCounters.size > 0) this.#countKeys([key])
     return found
   }
 
@@ -37,18 +37,18 @@ export class ChainFastPath implements FastReadPath {
     const values = readManyAtOnce(this.#replica, keys)
     if (values === undefined) return values
     this.hasReaders = true
-    if (this.#keyCounters.size > 0) this.#count(keys)
+    if (this.#keyCounters.size > 0) this.#countKeys(keys)
     return values
   }
 
   run(keys: readonly Key[], run: (view: ProgramStoreView) => boolean): boolean {
     if (!runAtOnce(this.#replica, keys, run)) return false
     this.hasReaders = true
-    if (this.#keyCounters.size > 0) this.#count(keys)
+    if (this.#keyCounters.size > 0) this.#countKeys(keys)
     return true
   }
 
-  #count(keys: readonly Key[]): void {
-    for (const count of this.#keyCounters) count(keys)
+  #countKeys(keys: readonly Key[]): void {
+    for (const counter of this.#keyCounters) counter(keys)
   }
 }

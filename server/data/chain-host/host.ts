@@ -113,7 +113,7 @@ export class ChainHost extends ChainOutboxHost {
   }
 
   get clientsAwaitingPages(): readonly string[] {
-    const { isDue, active } = this.replica.changefeed.waiting
+    const { isDue, active } = this.replica.changefeed.requests
     return isDue ? active.flatMap(({ sender }) => sender?.client ?? []) : []
   }
 

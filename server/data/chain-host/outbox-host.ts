@@ -64,7 +64,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   /** Whether this iteration has had a reader that needs the server's lease. */
   #needsLease = false
   /** Whether this iteration has had a reader that has asked for a delegation. */
-  #isCaching = false
+  #hasCachingReader = false
   #isDiscarding = false
   /** Whether the replica has paused for its store, and so needs a flush when the store has written a batch. */
   #awaitsStore = false
@@ -77,7 +77,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     if (needsLease(event, this.replica)) this.noteReader()
     if (event.type === 'message' && event.message.type === 'snapshot-page')
       for (const { key, value } of event.message.items) this.server.space.spend(key.length + value.length)
-    if (asksForDelegation(event) && isHead(this.replica)) this.#isCaching = true
+    if (asksForDelegation(event) && isHead(this.replica)) this.#hasCachingReader = true
     super.step(event)
     if (event.type !== 'tick') return
     if (this.replica.damage !== null || this.replica.damagedRows.size > 0) this.#discardIfReplaced()
@@ -87,13 +87,14 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     const { damagedRows } = this.replica
     if (damagedRows.has(row)) return
     this.run({ type: 'damaged-row', row, reason })
-    // Every flush may meet the same row, such as a record of a slot move. So only a new mark causes a flush.
-    if (damagedRows.has(row)) this.touch()
+    // Request a flush only if the row has just been marked as damaged. Every flush may read the same row,
+    // such as the record of a slot move, so the flushes would otherwise never end.
+    if (damagedRows.has(row)) this.scheduleFlush()
   }
 
   /**
-   * Deletes damaged data that will not be rebuilt, because other servers have brought the chain to full
-   * strength. Otherwise the mark would stay for ever.
+   * Deletes damaged data that will not be rebuilt, because the chain has enough members on other servers.
+   * Otherwise the store would stay marked as damaged for ever.
    */
   #discardIfReplaced(): void {
     const { replica, server } = this
@@ -117,13 +118,13 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
       .catch(server.environment.onBug)
   }
 
-  /** Whether the chain has all the members that it wants, and this server is none of them. */
+  /** Whether the chain has all the members that it wants, and this server is not one of them. */
   #isReplaced(): boolean {
     const { server } = this
     const replicationFactor = server.environment.savedState?.options?.replicationFactor ?? Infinity
     const wantedMemberCount = Math.max(COPIES_BEFORE_DISCARD_MIN, replicationFactor)
     const { members = [], joining = null, epoch = 0 } = this.config ?? {}
-    // A configuration from the disk may be older than this replica's last time as a member.
+    // A configuration from the disk may be outdated. Trust it only if it is newer than our last membership.
     if (epoch <= this.store.meta.memberEpoch) return false
     const areAllServingElsewhere = members.every((member) => member.serving && member.server !== server.id)
     return areAllServingElsewhere && joining === null && members.length >= wantedMemberCount
@@ -135,9 +136,9 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   }
 
   override flush(): void {
-    if (this.#needsLease) this.server.options.onReader?.(this.#isCaching)
+    if (this.#needsLease) this.server.options.onReader?.(this.#hasCachingReader)
     this.#needsLease = false
-    this.#isCaching = false
+    this.#hasCachingReader = false
     super.flush()
   }
 
@@ -226,7 +227,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
 
   /**
    * Whether the replica must pause for its store. If so, it gets a flush when the store has written a batch.
-   * One batch is being written and the next one is filled, so a second batch that waits shows a slow disk.
+   * One batch is being written and the next one is filled, so a second waiting batch means a slow disk.
    */
   isStoreBehind(): boolean {
     this.#awaitsStore = this.store.waitingBatchCount > 1 || this.server.space.mustPause
@@ -235,7 +236,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
 
   override onStoreFlushed(applied: LogPosition, memberEpoch: Epoch): void {
     super.onStoreFlushed(applied, memberEpoch)
-    if (this.#awaitsStore) this.touch()
+    if (this.#awaitsStore) this.scheduleFlush()
   }
 
   reportRow(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
@@ -282,7 +283,7 @@ function needsLease(event: ChainHostEvent, replica: Replica): boolean {
   if (event.type === 'read') return event.options.consistency.type !== 'eventual'
   if (event.type === 'message')
     return event.message.type === 'version-query' || event.message.type === 'slots-query'
-  return event.type === 'changes' || (event.type === 'tick' && replica.changefeed.waiting.count > 0)
+  return event.type === 'changes' || (event.type === 'tick' && replica.changefeed.requests.count > 0)
 }
 
 /**
@@ -292,8 +293,8 @@ function needsLease(event: ChainHostEvent, replica: Replica): boolean {
  */
 export function describeStoredData(replica: Replica): ReplicaHost['held'] {
   const { store, log, incoming, damage, servedAs } = replica
-  // A chain that was never written has no entry, but must also be able to restart after a power cut. And a
-  // power cut may cost a new member the record of its membership, but none of the entries that it confirmed.
+  // Either epoch may be missing. A chain that was never written has no entry. After a power cut, a new member
+  // may have lost the record of its membership, but it still has the entries that it confirmed.
   const epoch = asEpoch(Math.max(store.meta.memberEpoch, log.lastPosition.epoch))
   if (epoch === 0 || incoming !== null) return null
   return {

@@ -9,10 +9,7 @@ import { type ChainConfig, headOf } from '../../../protocol/chain-config.ts'
 import { type Epoch, NO_SEQ, type Seq, type ServerId } from '../../../protocol/ids.ts'
 import type { Logger } from '../../../runtime/logger.ts'
 
-/**
- * A configuration change is logged together with how long writes were stalled. If no write commits within
- * this time, it is logged without that duration.
- */
+/** If no write commits within this time, a change is logged without the duration of the stall. */
 const QUIET_MS = 5000
 
 export class ReconfigurationLogger {

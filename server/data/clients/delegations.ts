@@ -19,12 +19,13 @@ import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 import { RecallStopwatch } from './recall-stopwatch.ts'
 import { type DelegationRequest, SlowHolders } from './slow-holders.ts'
 
+/** How often `end` checks whether all delegations have expired. */
 const END_POLL_MS = 10
 
 export interface DataServerForDelegations extends ServerContext {
   readonly outgoing: Pick<OutgoingMessageBatcher, 'toClient'>
   readonly replicas: Pick<HostedReplicas, 'get' | 'values'>
-  /** Returns the clients whose requests are queued, and have had no turn since the given time. */
+  /** Returns the clients whose requests are queued, and have not been served since the given time. */
   readonly queuedClients: (sinceMs: number) => readonly string[]
 }
 
@@ -62,10 +63,7 @@ export class CacheDelegationRelay {
     })
   }
 
-  /**
-   * Whether any client may still answer reads from its cache, with a delegation from this
-   * server.
-   */
+  /** Whether any client may still answer reads from its cache, with a delegation from this server. */
   get mayExist(): boolean {
     return [...this.#server.replicas.values()].some(({ delegationCount = 0 }) => delegationCount > 0)
   }
@@ -77,7 +75,7 @@ export class CacheDelegationRelay {
     while (this.mayExist) await new Promise<void>((resolve) => timers.after(END_POLL_MS, resolve))
   }
 
-  /** Stops measuring. The open recalls of a stopped server never end. */
+  /** Stops the stopwatch. It would run for ever, because the open recalls of a stopped server never end. */
   close(): void {
     this.#isClosed = true
   }
@@ -101,8 +99,8 @@ export class CacheDelegationRelay {
   }
 
   /**
-   * Decides on a request for a delegation, and remembers the client as a possible holder. A write must wait for
-   * such a client, so the right to read is not enough.
+   * Decides on a request for a delegation, and remembers the client as a possible holder. Writes wait for
+   * a holder, so the client needs the right to cache, and not only the right to read.
    * @returns why the client may not get the delegation, or null if it may.
    */
   admitOrRefuse(request: DelegationRequest): CacheRefusal | null {
@@ -113,7 +111,7 @@ export class CacheDelegationRelay {
     return this.#slowHolders.admitOrRefuse(request)
   }
 
-  /** Whether a message may return the delegations that were granted under this client's name. */
+  /** Whether `principal` may return the delegations that were granted under this client's name. */
   mayReturn(client: string, principal: Principal): boolean {
     return principal.member || !this.#slowHolders.isOfOtherUser(principal, client)
   }

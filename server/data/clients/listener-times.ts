@@ -14,7 +14,7 @@ import { LatencyHistogram } from '../../../runtime/latency.ts'
  * Node.js stores without an allocation.
  */
 const MICROS_MASK = 0x3fffffff
-/** Most replies that are buffered before they are added to the histograms. */
+/** The most answers that are buffered before they are added to the histograms. */
 const ANSWERS_MAX = 4096
 
 const READS = ['get', 'scan', 'call'] as const satisfies readonly ReadCommand['type'][]
@@ -117,19 +117,19 @@ export class ListenerTimes {
     return this.#bufferedCount > 0
   }
 
-  /** Adds the latencies of this iteration's replies to the histograms. */
+  /** Adds the latencies of this iteration's answers to the histograms. */
   endIteration(nowMs: number): void {
-    const now = (nowMs * 1000) & MICROS_MASK
-    const answered = this.#bufferedCount
-    this.answerCount += answered
-    for (let i = 0; i < answered; ) {
+    const endStamp = (nowMs * 1000) & MICROS_MASK
+    const count = this.#bufferedCount
+    this.answerCount += count
+    for (let i = 0; i < count; ) {
       const from = i
       const category = this.#categories[i] ?? 0
       const stamp = this.#stamps[i] ?? 0
       // Add consecutive requests with the same category and start time in one call.
       do i++
-      while (i < answered && this.#categories[i] === category && this.#stamps[i] === stamp)
-      this.#histogramFor(category).add(((now - stamp) & MICROS_MASK) / 1000, i - from)
+      while (i < count && this.#categories[i] === category && this.#stamps[i] === stamp)
+      this.#histogramFor(category).add(((endStamp - stamp) & MICROS_MASK) / 1000, i - from)
     }
     this.#bufferedCount = 0
   }
@@ -150,7 +150,7 @@ export class ListenerTimes {
   /** The histogram of each category of request that has occurred. */
   get byCategory(): readonly OperationLatencies[] {
     return this.#histograms.flatMap((times, category) =>
-      times === null ? [] : [{ ...nameOf(category), times }],
+      times === null ? [] : [{ ...describeCategory(category), times }],
     )
   }
 }
@@ -175,7 +175,7 @@ export function collectLatenciesAndFailures(
   }
 }
 
-function nameOf(category: RequestLatencyCategory): Omit<OperationLatencies, 'times'> {
+function describeCategory(category: RequestLatencyCategory): Omit<OperationLatencies, 'times'> {
   if (category >= FIRST_WRITE_CATEGORY)
     return { operation: WRITES[category - FIRST_WRITE_CATEGORY] ?? '', consistency: '' }
   return {

@@ -44,7 +44,9 @@ interface WaitingCall {
   readonly chain: ChainId
   readonly done: Done
   readonly category: RequestLatencyCategory
+  /** When the request began (`ListenerTimes.stamp`), for its latency. */
   readonly stamp: number
+  /** The value of `#tickedMs` when the request began, for its deadline. */
   readonly beganAtMs: number
   /** The scheduler queue of the connection that made the request. */
   readonly queue: WorkQueue
@@ -90,7 +92,7 @@ export class LocalCalls {
   readonly #waiting = new ShortLivedMap<RequestId, WaitingCall>()
   /** The last request id. Local ids count down from zero, and those of native clients count up. */
   #lastRequestId = 0
-  /** The sum of all ticks. A pause of this process counts as one tick, so it ends no request. */
+  /** The summed length of all ticks. A pause of this process counts as one tick, so it causes no timeout. */
   #tickedMs = 0
   /** No request reaches its deadline before this value of `#tickedMs`. */
   #nextDeadlineMs = 0
@@ -105,8 +107,8 @@ export class LocalCalls {
   }
 
   /**
-   * Makes a strong read. `done` is called exactly once, perhaps before this returns, and from inside a
-   * replica's step: it must not make another call. Call `DataServer.tellTime` first.
+   * Makes a strong read. `done` is called exactly once, perhaps before this returns. It may run inside a
+   * replica's step, so it must not make another request. Call `DataServer.tellTime` first.
    */
   read(chain: ChainId, command: ReadCommand, done: (result: ReadResult | Failure) => void): void {
     if (this.#server.scheduler.current === null)

@@ -21,7 +21,7 @@ const NO_CALL = 0
  * Remembers the clients that have requested the map, and sends it again when a server is added or changes its
  * address. So even an idle client learns of new servers before the last server that it knows is stopped.
  *
- * A client that has asked lately may be waiting for a failover. It gets the map again as soon as a chain has
+ * A client that asked recently may be waiting for a failover. It gets the map again as soon as a chain has
  * another head or tail.
  */
 export class ClusterMapSubscribers {
@@ -59,7 +59,7 @@ export class ClusterMapSubscribers {
 
   /**
    * Sends the new map to some of the clients that have an outdated one.
-   * @returns whether others are left.
+   * @returns whether some clients still have an outdated map.
    */
   sendUpdates(): boolean {
     if (this.#headOrTailChanges !== this.#view.headOrTailChanges) {

@@ -1,6 +1,6 @@
 /**
- * Handles clients that use the native protocol and not Redis's. It passes each request to the
- * replica of its chain, and sends exactly one reply for each.
+ * Handles the clients of the native protocol. It passes each request to the replica of its chain, and sends
+ * exactly one reply for each.
  */
 
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
@@ -105,7 +105,7 @@ const withSenderGrants = <Command extends ReadCommand | WriteCommand>(
  */
 const NEVER_REFUSE = () => null
 
-/** Whether a request is of no use at a server that is cut off. A watch would miss the chain's changes there. */
+/** Whether a server that is cut off must refuse a request: a strong read, a write or a watch. */
 const needsOtherServers = (message: ClientToServerMessage): boolean =>
   message.type === 'read' ? message.options.consistency.type === 'strong' : 'command' in message
 
@@ -164,7 +164,7 @@ export class NativeProtocolListener {
     if (refusal !== null) return this.#forbid(client, message.call, refusal)
     if (message.type === 'returned') return this.#server.delegations.onReturned(client, message, principal)
     if (message.type === 'listen') return this.#onListen(client, message, principal)
-    // This client does not read its replies, and its connection is being closed. Drop the rest of its batch.
+    // Drop the requests of a client that is being disconnected because it does not read its replies.
     if (this.#server.outgoing.refuses(client)) return
     const { call } = message
     const { cutOff } = this.#server.health
@@ -228,13 +228,13 @@ export class NativeProtocolListener {
         if (current === undefined) this.reply(request, chainNotHostedFailure(message.chain))
         else current.step(event)
       })
-    const delegates =
+    const mayDelegate =
       message.delegate === true &&
       this.#admitHolder(request, principal, { type: 'cache', keys: keysOfCommand(command) })
-    hosted.step(delegates ? { holder: { client, call }, ...event } : event)
+    hosted.step(mayDelegate ? { holder: { client, call }, ...event } : event)
   }
 
-  /** Lets the scan queue decide when a step runs that may build a page. */
+  /** Passes a step that may build a page to the scan queue, which decides when it runs. */
   #submitScan(request: RequestId, scan: ScanCommand, step: () => void): void {
     const pending = this.#pending.get(request)
     if (pending === null) return
@@ -281,13 +281,14 @@ export class NativeProtocolListener {
     const event = { type: 'changes', request, command } as const
     if (mirror === undefined || !this.#server.delegations.mayReturn(client, principal))
       return hosted.step(event)
+    // Round 0 asks for no delegation.
     const mayDelegate =
       mirror.round !== 0 && this.#admitHolder(request, principal, { type: 'mirror', prefix })
     hosted.step({ sender: { client, mayDelegate }, ...event })
   }
 
   /**
-   * Submits a request's wish for a delegation. A refusal is stored with the request, so that its reply says why.
+   * Decides whether a request may get a delegation. A refusal is stored, so that the reply can say why.
    * @returns whether the replica may grant the delegation.
    */
   #admitHolder(request: RequestId, principal: Principal, wanted: WantedDelegation): boolean {

@@ -38,7 +38,7 @@ export interface UserAwaitingReply {
   refusal(): string | null
 }
 
-/** The answer to a write that a replica has taken, if nobody waits for its outcome any longer. */
+/** The answer to a write that a replica has accepted, when the server stops waiting for its outcome. */
 export const uncertainWriteFailure = (reason: string): Failure => ({
   type: 'failure',
   code: 'CONNECTION_LOST',
@@ -49,7 +49,7 @@ const RING_SIZE = 4096
 
 /**
  * The requests that wait for a replica's reply. Nearly all finish in the order in which they began, so a ring
- * buffer holds most of them. Using a `Map` instead would make a read a tenth slower.
+ * buffer holds most of them. Using a `Map` instead would make a read 10% slower.
  */
 export class PendingCalls {
   readonly #ring: (PendingCall | null)[] = new Array<PendingCall | null>(RING_SIZE).fill(null)

@@ -57,7 +57,7 @@ export class RecallStopwatch {
     this.start()
   }
 
-  /** Returns for how much of a period this server was ready for the client's answer. */
+  /** Returns the part of a period that the client has caused: this server was ready for its answer. */
   causedMs(client: string, { fromMs, toMs }: { fromMs: number; toMs: number }): number {
     let ms = 0
     for (const step of this.#steps) {

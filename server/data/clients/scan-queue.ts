@@ -2,9 +2,10 @@
  * Orders the pages of large scans, such as the snapshots of mirrors and watches (docs/internals/server.md).
  *
  * Equal shares for all connections would fail when hundreds of clients want a snapshot at once:
- * 1. Each page waits for one page of every other client, which takes longer than an attempt may.
+ * 1. Each page waits for one page of every other client, which takes longer than the client's timeout.
  * 2. The clients repeat their requests, and the server builds pages for which nobody waits any more.
- * 3. All snapshots end late and together. The log has passed their first pages by then, so they begin again.
+ * 3. All snapshots end late and together. By then the log has dropped the changes since their first pages,
+ *    so they begin again.
  *
  * So the scan that has reached the greatest key goes first, and a request that has waited for long is refused.
  * All replicas agree on that order without a message, although a client asks any of them for its next page.
@@ -19,7 +20,7 @@ export type ScanCommand = Extract<ReadCommand, { type: 'scan' }>
 
 interface PageRequest {
   readonly scan: ScanCommand
-  /** The name of the user who asks. Null for a member, or in a cluster without users. */
+  /** The name of the user who asks. Null for a process of the cluster, or in a cluster without users. */
   readonly user: string | null
   serve(): void
   refuse(): void
@@ -37,7 +38,7 @@ const LARGE_PAGE = { keys: 256, bytes: 64 * 1024 } as const
 const SHORT_SCAN_KEYS_MAX = 32
 /** Most large prefixes that are remembered. At the limit, the oldest one is forgotten. */
 const LARGE_PREFIXES_MAX = 4096
-/** One in this many pages goes to another user or prefix, so that scans at greater keys cannot starve it. */
+/** One in this many pages goes to another user or prefix, so that scans at low keys do not starve. */
 const OTHER_GROUP_EVERY = 4
 
 export class ScanQueue {
@@ -73,8 +74,8 @@ export class ScanQueue {
   }
 
   /**
-   * Each time slice runs in a new queue of the scheduler. A lasting queue would give all large scans together
-   * the share of one connection, so the mirrors that have their copies could starve those that have none.
+   * Each time slice runs in a new queue of the scheduler. One permanent queue would give all large scans
+   * together the share of one connection. Mirrors that are complete could then starve those that are loading.
    */
   #schedule(): void {
     if (this.#isScheduled || this.#waiting.length === 0) return
@@ -96,10 +97,10 @@ export class ScanQueue {
 
   #takeNext(): WaitingPage {
     const waiting = this.#waiting
-    const first = furthest(waiting)
+    const leading = furthest(waiting)
     const isForOther = ++this.#servedCount % OTHER_GROUP_EVERY === 0
-    const other = isForOther ? waiting.find((page) => !isSameGroup(page, first)) : undefined
-    const next = other ? furthest(waiting.filter((page) => isSameGroup(page, other))) : first
+    const other = isForOther ? waiting.find((page) => !isSameGroup(page, leading)) : undefined
+    const next = other ? furthest(waiting.filter((page) => isSameGroup(page, other))) : leading
     waiting.splice(waiting.indexOf(next), 1)
     return next
   }

@@ -1,10 +1,10 @@
 /**
  * Keeps clients from delaying the writes of others again and again. A write waits until the delegations of
  * its keys have been returned. A client that takes longer than the setting `late-after` is *late*.
- * - A connection that is late repeatedly gets no delegations for a growing time. That costs no other client
- *   anything.
- * - A user could avoid that with ever new connections. So a user whose connections are late for much of the
- *   time gets no delegations on new connections. Ordinary client crashes stay far below that limit.
+ * - A connection that is late repeatedly is *paused*: it gets no delegations for a time that grows with each
+ *   pause. Other clients are not affected.
+ * - A user could avoid that by reconnecting. So a user whose connections are late for much of the time is
+ *   paused too: its new connections get no delegations. Ordinary client crashes stay far below that limit.
  *
  * Nothing here ends a delegation, so no read's safety depends on it.
  */
@@ -20,27 +20,28 @@ import type { RecallStopwatch } from './recall-stopwatch.ts'
 
 /**
  * A connection is paused when it has been late `times` times within `withinMs`. Prompt returns in between do
- * not help it. After a pause, `timesAgain` is enough, so a single stall is always forgiven.
+ * not reset the count. After a pause the limit is `timesAgain`, which still forgives a single stall.
  */
 const CONNECTION_LIMIT = { times: 3, timesAgain: 2, withinMs: 60_000 } as const
-/** Each pause of a connection is twice as long as the last one, unless that has ended `forgivenMs` ago. */
+/** A connection's pause doubles each time, and starts again at `firstMs` after `forgivenMs` without one. */
 const CONNECTION_PAUSE = { firstMs: 5_000, msMax: 80_000, forgivenMs: 120_000 } as const
 /**
- * The limit on a user's overdue time. `share` is the fraction of all time that may be overdue in the long run.
- * `delegations` is the allowed burst, in lengths of a delegation. A return within `toleratedMs` does not count,
- * because the brief stalls of a large fleet would add up.
+ * The limit on a user's overdue time, which is the time that writes wait for its clients beyond `late-after`.
+ * `share` is the fraction of all time that may be overdue in the long run. `delegations` is the allowed
+ * burst, in lengths of a delegation. A return within `toleratedMs` does not count, because the brief stalls
+ * of many clients would add up.
  */
 const USER_LIMIT = { share: 0.2, delegations: 5, pauseMs: 60_000, toleratedMs: 620 } as const
 /**
- * A connection that has cached for `afterMs` counts less against its user, because it has probably just died
- * in a deployment. A user who was paused gets that allowance back after `forgivenMs`.
+ * If a connection has cached for `afterMs` and is then late, a deployment has probably stopped its process.
+ * So its overdue time is multiplied by `weight`, except within `forgivenMs` after a pause of its user.
  */
 const OLD_CONNECTION = { afterMs: 5_000, weight: 0.25, forgivenMs: 600_000 } as const
 /** A connection is forgotten after this time without a request for a delegation. */
 const FORGET_AFTER_MS = 90_000
 /**
- * Reports treat a request or a pause as present for this long. So a client that is still late stays named
- * between two pauses.
+ * Reports treat a request or a pause as current for this long. So they keep listing a late client between
+ * two of its pauses.
  */
 const RECENT_MS = 10_000
 
@@ -161,6 +162,7 @@ export class SlowHolders {
   isOfOtherUser(principal: Principal, client: string): boolean {
     const known = this.#connections.get(client)
     if (known === undefined || known.user === this.#users.get(sessionOwnerName(principal))) return false
+    // A delegation lasts for `delegationMs`. The factor of two is a safety margin.
     return this.#options.nowMs() - known.askedAtMs < 2 * this.#options.delegationMs
   }
 
@@ -177,7 +179,7 @@ export class SlowHolders {
     const lateAfterMs = this.#options.lateAfterMs()
     if (causedMs > lateAfterMs) connection.onLate(recall)
     if (isAnswered && causedMs <= USER_LIMIT.toleratedMs) return
-    // A high setting allows for distance. It must not lift the limit of a user whose clients never answer.
+    // A high `late-after` is meant for distant clients. It must not excuse clients that never answer.
     const allowedMs = isAnswered ? lateAfterMs : DEFAULT_LATE_AFTER_MS
     if (causedMs > allowedMs && connection.user.isLimited)
       this.#chargeUser(connection, recall, causedMs - allowedMs)
@@ -197,7 +199,7 @@ export class SlowHolders {
   }
 }
 
-/** The record of one client: what it asks for, the waits that it has caused, and its pause. */
+/** The record of one connection: what it asks for, the waits that it has caused, and its pause. */
 class Connection {
   readonly user: User
   readonly beganAtMs: number
@@ -214,9 +216,9 @@ class Connection {
   /** The prefixes of its mirrors, and when each was last asked for. */
   readonly #prefixes = new Map<string, number>()
   #pauseMs = 0
-  /** When it was late since its last pause. */
+  /** The times at which it was late since its last pause. */
   #lateAtMs: number[] = []
-  /** When it was first heard from after it was last late. The time is infinite while it stays silent. */
+  /** The time of its first message since it was last late, or infinity while it stays silent. */
   #resumedAtMs = Number.NEGATIVE_INFINITY
 
   constructor({ client, caller }: DelegationRequest, user: User, nowMs: number) {
@@ -279,7 +281,7 @@ class OverdueTime {
   readonly #waitMsMax: number
   #ms = 0
   #atMs = Number.NEGATIVE_INFINITY
-  /** How much of the recent time has not been counted yet. */
+  /** The time before `#atMs` that no wait has covered yet. A wait that overlaps can add only this much. */
   #uncountedMs = 0
 
   constructor(leakRate: number, waitMsMax: number) {

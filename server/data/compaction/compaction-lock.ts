@@ -6,13 +6,13 @@ import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { compactionLockPath } from '../../../runtime/compaction-znodes.ts'
 
 /**
- * The lock that lets one member of a chain compact at a time, as one session of a server uses it. It only
- * spreads the load: no data depends on it. Every method may throw a `CoordinatorError`, and may be repeated.
+ * A lock that lets one member of a chain compact at a time. It only spreads the load: no data depends on it.
+ * An instance belongs to one session. Every method may throw a `CoordinatorError`, and may be repeated.
  */
 export class CompactionLock {
   readonly #client: CoordinatorClient
   readonly #server: ServerId
-  /** The lock that this session has, or may have because the answer to its request was lost. */
+  /** The path of the lock that this session holds, or may hold because a reply was lost. */
   #path: string | null = null
 
   constructor(client: CoordinatorClient, server: ServerId) {
@@ -21,7 +21,7 @@ export class CompactionLock {
   }
 
   /**
-   * Takes the lock of a chain, without waiting.
+   * Releases any earlier lock, and takes the lock of a chain without waiting for it.
    * @returns null if the lock was taken, otherwise the server that holds it.
    */
   async take(chain: ChainId): Promise<string | null> {

@@ -6,11 +6,11 @@ import type { DiskSpace } from '../../../storage/files/disk-space.ts'
 const COMPACTION_LIMITS = {
   /** A file with fewer free bytes is left alone. */
   compactedFreeBytesMin: 16 * 1024 * 1024,
-  /** The wait after deletions have freed most of a file. It begins again while they go on. */
+  /** The wait after deletions have freed most of a file. It restarts while the deletions go on. */
   afterDeletionsMs: 10_000,
   /**
    * The first wait if most of a file is free although the data has not shrunk. LMDB writes every changed page
-   * to a free one, so a busy store needs such pages, and gets them back soon. So this wait doubles each time.
+   * to a free one, so the file of a busy store soon grows again. So this wait doubles after each compaction.
    */
   afterOverwritesMs: 600_000,
   /** The first wait after a failure. It doubles up to `RETRY_MS_MAX`. */
@@ -22,7 +22,7 @@ const SHRINKING_SHARE = 0.9
 /** The least room that a compaction leaves on the disk. */
 const SPARE_BYTES_MIN = 4 * 1024 * 1024
 
-/** The rule for one store. It is told the time, and reads no clock. */
+/** Decides when to compact one store. It is told the time, and reads no clock. */
 export class CompactionPolicy {
   /** When the present wait began, and the size of the data then. Null unless most of the file is free. */
   #waiting: { readonly sinceMs: number; readonly usedBytes: number } | null = null
@@ -61,7 +61,8 @@ export class CompactionPolicy {
 }
 
 /**
- * Whether deletions explain at least a quarter of the free space. The rest may be the pages that they needed.
+ * Whether deletions explain at least a quarter of the free space. It need not be more, because the deletions
+ * themselves make LMDB copy pages, and the old copies become free too.
  */
 const hasShrunk = ({ fileBytes, usedBytes, peakUsedBytes }: StoreFileUsage): boolean =>
   4 * (peakUsedBytes - usedBytes) >= fileBytes - usedBytes

@@ -1,6 +1,6 @@
 /**
  * Compacts the stores of a server, one at a time: those that an operator has ordered, and then those whose
- * file is mostly free. The replicas notice nothing of it, so it is the same for all replication protocols.
+ * file is mostly free. The replicas do not notice a compaction, so it works with every replication protocol.
  */
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { CoordinatorError } from '../../../client/coordinator/errors.ts'
@@ -10,7 +10,7 @@ import { asError } from '../../../runtime/as-error.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { type CompactionReport, chainOfCompactionOrder } from '../../../runtime/compaction-znodes.ts'
 import { formatBinaryBytes } from '../../../runtime/number-text.ts'
-import type { CompactableFile, CompactionProgress } from '../../../storage/durable-store.ts'
+import type { CompactableFile } from '../../../storage/durable-store.ts'
 import type { DataServer } from '../data-server.ts'
 import { CompactionLock } from './compaction-lock.ts'
 import { CompactionPolicy, checkDiskRoomForCompaction } from './compaction-policy.ts'
@@ -54,7 +54,7 @@ export class Compactor {
     this.#timer = server.environment.timers.every(POLL_EVERY_MS, this.#poll)
   }
 
-  /** Takes orders and locks through this session from now on. A compaction of an earlier one is abandoned. */
+  /** Uses this session for orders and locks from now on. A compaction of an earlier session is abandoned. */
   follow(client: CoordinatorClient): void {
     const { id } = this.#server
     const lock = new CompactionLock(client, id)
@@ -73,7 +73,7 @@ export class Compactor {
     })
   }
 
-  /** Abandons the running compaction, and begins no other one. Closing its store waits for its end. */
+  /** Abandons the running compaction, and begins no other. The store's `close` waits until it has ended. */
   stop(): void {
     this.#timer.cancel()
     this.#session = null
@@ -163,9 +163,9 @@ export class Compactor {
       if (storageError !== null) throw storageError
       await store.flush() // recent deletions may still be in memory only
       const before = file.size
-      await file.compact((step) => {
-        this.#checkStep(session, task, file, step)
-        setReport({ state: 'copying', percent: Math.floor(100 * step.share) })
+      await file.compact((progress) => {
+        this.#checkMayContinue(session, task, file, progress.copiedBytes)
+        setReport({ state: 'copying', percent: Math.floor(100 * progress.share) })
       })
       const beforeBytes = before.fileBytes
       const afterBytes = file.size.fileBytes
@@ -183,7 +183,7 @@ export class Compactor {
   }
 
   /** @throws if the compaction must not go on. */
-  #checkStep(session: Session, { order }: Task, file: CompactableFile, step: CompactionProgress): void {
+  #checkMayContinue(session: Session, { order }: Task, file: CompactableFile, copiedBytes: number): void {
     const { environment, storageError } = this.#server
     const { state } = session.client
     if (storageError !== null) throw storageError
@@ -194,8 +194,7 @@ export class Compactor {
     if (order === null && environment.savedState?.options?.autoCompact === false)
       throw new Error('auto-compact was turned off')
     const disk = environment.disk?.()
-    if (disk !== undefined)
-      checkDiskRoomForCompaction(disk, { usedBytes: file.size.usedBytes, copiedBytes: step.copiedBytes })
+    if (disk !== undefined) checkDiskRoomForCompaction(disk, { usedBytes: file.size.usedBytes, copiedBytes })
   }
 
   async #publish({ client, orders }: Session): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * Compares this server's wall clock with those of the servers that it probes, and chooses the time by which
- * its keys expire (docs/internals/health.md). A head deletes keys within one tick, which is sooner than
- * the manager could replace it. So a server whose clock is outvoted uses the time of the others.
+ * its keys expire (docs/internals/health.md). A head whose clock jumps ahead would delete keys within one
+ * tick, before the manager could replace it. So a server whose clock is outvoted uses the time of the others.
  */
 import { CLOCK_OFFSET_MS_MAX } from '../../../protocol/health.ts'
 import type { WallClockReading } from '../../../protocol/peer-messages.ts'
@@ -13,7 +13,7 @@ import type { WallClockReading } from '../../../protocol/peer-messages.ts'
 export interface ClockSample {
   /** How far the wall clock is ahead of the monotonic one. */
   readonly leadMs: number
-  /** Since when the clock has neither jumped nor been outvoted. It is infinite while the clock is outvoted. */
+  /** The time since which the clock has neither jumped nor been outvoted. `NEVER` while it is outvoted. */
   readonly trustedSinceMs: number
   readonly atMs: number
 }
@@ -32,7 +32,7 @@ export class WallClockSensor {
   /** This server's clock as of the last vote, or null before the first one. */
   #own: ClockSample | null = null
   #jumpedAtMs = Number.NEGATIVE_INFINITY
-  /** The clock that is used in place of this server's, or null if its own is right. */
+  /** The clock that is used in place of this server's, or null while this server's clock is right. */
   #borrowed: ClockSample | null = null
   #isProvenWrong = false
 
@@ -51,8 +51,8 @@ export class WallClockSensor {
 
   /**
    * Decides which clock is right: the one that agrees with the most others. In a tie it is the one that has
-   * been trusted for the longest, so a clock that has just jumped or started loses. A clock that is proven
-   * wrong stays so when the servers that have outvoted it are gone.
+   * been trusted for the longest, so a clock that has just jumped or started loses. A clock that was proven
+   * wrong still counts as wrong after the servers that outvoted it have gone.
    */
   vote(nowMs: number, wallMs: number): void {
     const leadMs = wallMs - nowMs

@@ -24,9 +24,9 @@ export interface Reachability {
 }
 
 export class CutOffDetector {
-  /** For how long the chains have been blocked, while the coordinators have not taken the report of that. */
+  /** The time for which the chains have been blocked without the coordinators storing the health report. */
   #unreportedMs = 0
-  /** For how long the manager has known that this server reaches no head, and has kept the heads. */
+  /** The time for which the manager has kept the heads, although it knows that this server reaches none. */
   #overruledMs = 0
 
   /**
@@ -51,13 +51,13 @@ export class CutOffDetector {
     return isBlocked ? this.#verdict(blockersByChain.flat(), reachability) : null
   }
 
-  /** Returns what this server cannot reach, or null while its chains have not been blocked for long enough. */
+  /** Returns what this server cannot reach, or null while its chains have been blocked only briefly. */
   #verdict(blockers: ChainConfig['members'], { links, silenceMs }: Reachability): string | null {
     const names = [...new Set(blockers.map(({ server }) => server))].join(', ')
     const graceMs = HEALTH_LIMITS.cutOffSilences * silenceMs
     if (this.#overruledMs >= graceMs) return `it does not reach ${names}`
     // Wait longer if this server still hears most other servers. The coordinators' leader has then probably
-    // died together with the silent member, and they are electing a new one.
+    // died together with the silent member, and the coordinators are electing a new leader.
     const silentCount = [...links.values()].filter(({ sensor }) => isSilent(sensor.health)).length
     const isInMinority = silentCount > 0 && 2 * silentCount > links.size
     const waitMs = isInMinority ? graceMs : Math.max(graceMs, HEALTH_LIMITS.cutOffInMajorityMs)
@@ -71,11 +71,12 @@ const isSilent = (link: LinkHealth | null): boolean => link !== null && link.sta
 function blockingMembers({ members }: ChainConfig, { self, protocol, links, isReported }: Reachability) {
   const silent = members.filter(({ server }) => {
     const link = links.get(server)
-    // A server that has started without the coordinators knows nobody whom it could probe.
+    // A server that has started without the coordinators has no links to probe yet.
     return server !== self && (link === undefined ? !isReported : isSilent(link.sensor.health))
   })
   // A protocol with fixed members needs only a majority of them.
   if (protocol.members === 'fixed') return 2 * silent.length >= members.length ? silent : []
+  // A server outside the chain needs to reach only the head.
   const isMember = members.some(({ server }) => server === self)
   return isMember ? silent : silent.filter((member) => member === members[0])
 }

@@ -17,7 +17,7 @@ export interface DiskSensorTick {
   readonly isWriting: boolean
 }
 
-/** A sample is the mean of the syncs of one tick. So a burst of slow syncs counts by its length in time. */
+/** The size of the window. A sample is the mean of one tick's syncs, so a burst counts once per tick. */
 const SAMPLES = 7
 /** A running sync is reported from this age on. A younger one may be a single spike. */
 const REPORTED_AGE_MS_MIN = 1000
@@ -26,12 +26,13 @@ export class DiskSensor {
   readonly #samples = new RecentDurationSamples(SAMPLES)
   /** The syncs that are running. The age is null until their first tick. */
   readonly #running = new Set<{ ageMs: number | null }>()
+  /** The number and the total duration of the syncs that have ended since the last tick. */
   #endedCount = 0
   #endedMs = 0
   /** The time since a sync last ran. It begins high, so that a spare tests its disk at its start. */
   #unusedMs = Number.POSITIVE_INFINITY
   #wasWriting = false
-  /** Whether the disk has been slow, and the server has not worked in a chain with a quick disk since. */
+  /** Whether the disk has been slow. Only quick syncs while the server is in a chain reset this. */
   #wasSlow = false
 
   /**

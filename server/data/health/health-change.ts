@@ -4,7 +4,7 @@ import { HEALTH_LIMITS } from './limits.ts'
 /**
  * The way in which a report differs from the published one.
  * - `state`: a link, the disk or the clock has stopped working, or works again. The manager must know at once.
- * - `numbers`: a duration has changed much, or another set of links is measured.
+ * - `numbers`: a duration has changed considerably, or a different set of links is measured.
  */
 export type HealthReportChangeKind = 'state' | 'numbers' | 'nothing'
 
@@ -20,21 +20,21 @@ export function classifyHealthReportChange(
   let hasChanged =
     links.length !== before.size ||
     report.isBusy !== published.isBusy ||
-    differ(report.syncMs, published.syncMs) ||
-    differ(report.lagMs, published.lagMs) ||
-    differ(report.loadMs, published.loadMs)
+    differMuch(report.syncMs, published.syncMs) ||
+    differMuch(report.lagMs, published.lagMs) ||
+    differMuch(report.loadMs, published.loadMs)
   for (const [server, link] of links) {
     const old = before.get(server)
     if (link.state !== (old?.state ?? 'answers')) return 'state'
     hasChanged ||=
       link.incarnation !== old?.incarnation ||
-      differ(link.roundTripMs, old.roundTripMs) ||
-      differ(link.shortestMs, old.shortestMs) ||
-      differ(link.jitterMs ?? 0, old.jitterMs ?? 0)
+      differMuch(link.roundTripMs, old.roundTripMs) ||
+      differMuch(link.shortestMs, old.shortestMs) ||
+      differMuch(link.jitterMs ?? 0, old.jitterMs ?? 0)
   }
   return hasChanged ? 'numbers' : 'nothing'
 }
 
-const differ = (aMs: number, bMs: number): boolean =>
+const differMuch = (aMs: number, bMs: number): boolean =>
   Math.abs(aMs - bMs) >= HEALTH_LIMITS.changeMsMin &&
   Math.max(aMs, bMs) >= HEALTH_LIMITS.changeFactorMin * Math.min(aMs, bMs)

@@ -51,7 +51,7 @@ export interface DataServerForHealth extends ServerContext {
   readonly configs: Pick<ChainConfigReceiver, 'isWriting'>
   readonly work: Pick<WorkSigns, 'send' | 'hasDelayed' | 'mayHaveSlowedSync'>
   readonly durability: () => Durability
-  /** Fails every request of a client that waits at this server. */
+  /** Fails all client requests that are waiting at this server. */
   readonly failWaiting: (reason: string) => void
   /** Called when another server says that long work keeps it from answering. */
   readonly onBusy: (server: ServerId) => void
@@ -78,7 +78,7 @@ export class HealthMonitor {
   #chosenFrom: ClusterMap | null = null
   /** Whether this server is in no chain. */
   #isSpare = false
-  /** The time from which the next tick is so late that the process must have been paused. */
+  /** If the next tick has not run by this time, the process must have been paused. */
   #tickLateAtMs = Number.POSITIVE_INFINITY
   #tickAtMs = Number.NEGATIVE_INFINITY
   #pauseEndedMs = Number.NEGATIVE_INFINITY
@@ -116,8 +116,8 @@ export class HealthMonitor {
   /**
    * Handles a tick of the server.
    *
-   * @param stepMs - the interval that this tick ends.
-   * @param nextMs - the interval that it begins.
+   * @param stepMs - the timer's interval before this tick.
+   * @param nextMs - the timer's interval after this tick.
    */
   onTick(stepMs: number, nextMs: number): void {
     const { options, outgoing, hasStorageFailed } = this.#server
@@ -143,7 +143,7 @@ export class HealthMonitor {
     this.#watchLoop()
     this.#voteOnClock()
     this.#publish()
-    if (this.#server.options.noticesCutOff !== false) this.#watchCutOff(stepMs)
+    if (options.noticesCutOff !== false) this.#watchCutOff(stepMs)
   }
 
   /** Fails the requests that wait while this server is cut off, so that their clients go elsewhere. */
@@ -234,8 +234,7 @@ export class HealthMonitor {
   }
 
   #voteOnClock(): void {
-    const nowMs = this.#nowMs
-    this.wallClock.vote(nowMs, this.#server.environment.clock.wallMs)
+    this.wallClock.vote(this.#nowMs, this.#server.environment.clock.wallMs)
   }
 
   #logClock({ isClockWrong }: HealthReport): void {
@@ -272,7 +271,8 @@ export class HealthMonitor {
    * a broken link is at fault. A server in no chain and all others probe each other, too, so that the manager
    * knows whether it would be a good member. A silent link is probed until it answers, whatever the chains are:
    * 1. The head n1 is cut off. Its successor n2 leaves the chain, but stays a member of another one.
-   * 2. If both forgot their link, n2 would seem well, and join again. n3 would leave next, and n1 never.
+   * 2. If n1 and n2 stopped probing each other, n2 would seem healthy, and would join again.
+   * 3. The next successor, n3, would leave in the same way, and n1 would never be blamed.
    */
   #chooseLinks(): void {
     const { id, view } = this.#server
@@ -324,7 +324,7 @@ export class HealthMonitor {
     if (link?.sensor.incarnation !== incarnation) return
     link.sensor.onHeard()
     link.receivedAtMs = this.#nowMs
-    // A server under steady load sends signs all the time. They must not keep a dead connection open.
+    // A responsive server under steady load sends signs too. These must not keep a dead connection open.
     if (isResponsive) return
     this.#server.outgoing.sender.excuseSilence?.(server)
     this.#server.onBusy(server)
@@ -336,8 +336,8 @@ export class HealthMonitor {
   }
 
   /**
-   * Returns whether another server takes clients, as far as this one knows. A `silent` one may still have
-   * some. A server that has lost only the coordinators is `ready` for as long as it is heard.
+   * Returns whether another server accepts clients, as far as this one knows. A `silent` server may still
+   * have clients. A server that has lost only the coordinators is `ready` for as long as it is heard.
    */
   presenceOf(server: ServerId): 'ready' | 'silent' | 'gone' {
     const state = this.#links.get(server)?.sensor.health?.state
@@ -393,17 +393,16 @@ export class HealthMonitor {
   }
 
   /**
-   * Returns the time up to which everything between this server and another one has arrived, while their link
-   * makes progress. A probe and its answer wait behind the same data as other messages. Returns null if the
-   * link makes no progress.
+   * Returns when the newest answered probe was sent to a server. Probes wait in the same queue as other
+   * messages, so everything that was sent earlier has arrived. Returns null if the link makes no progress.
    */
   deliveredUntilMs(server: ServerId): number | null {
     const link = this.#links.get(server)
     if (link === undefined || link.sensor.health?.state === 'silent') return null
-    // After long work, this server has not read yet what has arrived meanwhile.
-    const isMoving =
+    // After long work, this server has not yet read the bytes that arrived meanwhile.
+    const hasProgress =
       this.#nowMs - link.receivedAtMs < HEALTH_LIMITS.progressMs || this.#server.work.hasDelayed
-    return isMoving ? link.answeredProbeMs : null
+    return hasProgress ? link.answeredProbeMs : null
   }
 
   /**

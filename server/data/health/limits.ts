@@ -2,7 +2,7 @@
 export const HEALTH_LIMITS = {
   /** A server probes the others in its chains this often, and a spare probes the heads. */
   probeEveryMs: 400,
-  /** Such a server is also probed when nothing has arrived from it for this long. */
+  /** A server that is probed every `probeEveryMs` is also probed when it has sent nothing for this long. */
   quietMs: 200,
   /** The interval of probes to and from a server that is in no chain. */
   spareProbeEveryMs: 2000,
@@ -22,11 +22,11 @@ export const HEALTH_LIMITS = {
   cutOffInMajorityMs: 10_000,
   /** A tick that is this late shows that the process was paused. */
   pauseMs: 100,
-  /** For this long after a pause, the server does not pass on that others cannot hear it. */
+  /** A server ignores complaints that it is not heard for this long after a pause of its process. */
   afterPauseMs: 1000,
   /** A link makes progress if bytes have arrived within this time. */
   progressMs: 1000,
-  /** A link is saturated if more bytes than this wait for it. A round trip then shows its queue. */
+  /** A link is saturated if more bytes than this wait for it. A round trip then measures the queue. */
   saturatedBytes: 64 * 1024,
   /**
    * The disk counts as hung if a sync has run for this long, or for `hungSilences` times the cluster's silence
@@ -52,8 +52,8 @@ export const HEALTH_LIMITS = {
    */
   starvedCpuShare: 0.08,
   /**
-   * A process is busy from this share of a core on, and until it uses less than `calmCpuShare`. The share is
-   * low, because an overloaded process on a crowded machine never gets a whole core.
+   * A process becomes busy when it uses this share of a core, and stays busy until it uses less than
+   * `calmCpuShare`. The share is low, because a process on a crowded machine never gets a whole core.
    */
   busyCpuShare: 0.25,
   calmCpuShare: 0.15,
@@ -62,7 +62,7 @@ export const HEALTH_LIMITS = {
   /** A duration is reported again if it has changed by this many milliseconds, and by `changeFactorMin`. */
   changeMsMin: 10,
   changeFactorMin: 1.3,
-  /** The jitter of a link is reported from this size on. */
+  /** The jitter of a link is reported only if it is at least this large. */
   jitterMsMin: 50,
   /** The least time between two reports, unless a link or the disk has changed its state. */
   reportEveryMs: 500,

@@ -41,7 +41,7 @@ export class LinkSensor {
   /** Whether the other server says that it does not hear this one. */
   #isUnheard = false
   #quietMs = 0
-  /** The ticks since the first probe that no sign of life has followed, or null if there is no such probe. */
+  /** The ticks since the oldest probe after which nothing has arrived, or null if there is no such probe. */
   #unansweredTicks: number | null = null
   #sinceProbeMs = Number.POSITIVE_INFINITY
   #redials = 0
@@ -51,8 +51,8 @@ export class LinkSensor {
   #shortestMs = Number.POSITIVE_INFINITY
   #roundTrips: RecentDurationSamples | null = null
   /**
-   * By how much each round trip was shorter than the one before. This measures jitter, which causes many
-   * decreases. The end of a fault causes only one.
+   * The amounts by which round trips were shorter than the one before. Jitter causes many such decreases, and
+   * the end of a fault causes only one. So the second largest decrease measures the jitter.
    */
   readonly #roundTripDecreases = new RecentDurationSamples(JITTER_SAMPLES)
 
@@ -99,7 +99,7 @@ export class LinkSensor {
       this.#unansweredTicks = null
       if (this.#state === 'silent') this.#state = 'answers'
     } else if (this.#unansweredTicks === null) {
-      // Nobody has asked the other server, so it may have had nothing to say.
+      // No probe is waiting for an answer, so the other server may just have nothing to send.
       this.#quietMs = Math.min(this.#quietMs + stepMs, HEALTH_LIMITS.quietMs)
     } else {
       this.#quietMs += stepMs
@@ -107,7 +107,7 @@ export class LinkSensor {
         this.#sampleCount === 0
           ? HEALTH_LIMITS.firstAnswerMs
           : HEALTH_LIMITS.silenceRoundTrips * this.#roundTripMs
-      // Round to the nearest tick, so that a tiny round trip does not cost a whole one.
+      // Round to the nearest tick, so that a tiny round trip does not add a whole tick.
       const isLate = this.#quietMs + stepMs / 2 >= silenceMs + allowedMs
       this.#unansweredTicks++
       if (this.#unansweredTicks >= UNANSWERED_TICKS && isLate && this.#state === 'answers')
@@ -147,13 +147,13 @@ export class LinkSensor {
   }
 
   /**
-   * Handles a broken connection.
+   * Handles a broken link.
    *
    * @param isRefused - whether nobody listens at the server's address.
    * @returns whether the caller must send a probe now, which opens a new connection.
    */
   onDown(isRefused: boolean, nowMs: number): boolean {
-    // If this incarnation has never answered, the refusal may be about the one before it.
+    // If this incarnation has never answered, the refusal may come from the time before it started.
     if (this.#sampleCount === 0) return false
     if (!isRefused) return this.#state === 'answers' && this.#redials++ < REDIALS_MAX
     this.#state = 'refuses'

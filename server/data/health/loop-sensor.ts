@@ -28,7 +28,8 @@ export class EventLoopSensor {
   readonly #loads = new RecentDurationSamples(SAMPLES)
   #sampleCount = 0
   #sampledAtMs = Number.NEGATIVE_INFINITY
-  #window: ClockAndCpuTime | null = null
+  /** The start of the present window in which the CPU share is measured. */
+  #windowStart: ClockAndCpuTime | null = null
   #isBusy = false
 
   /** @returns the delay of a timer that the caller must start now, or null if no sample is due. */
@@ -41,20 +42,20 @@ export class EventLoopSensor {
   /**
    * Handles a timer that was started at `began`, and has run at `ended`.
    *
-   * @param hasWorked - whether long work has held the event loop meanwhile.
+   * @param hadLongWork - whether long work has held the event loop meanwhile.
    */
-  onTimer(delayMs: number, began: ClockAndCpuTime, ended: ClockAndCpuTime, hasWorked = false): void {
+  onTimer(delayMs: number, began: ClockAndCpuTime, ended: ClockAndCpuTime, hadLongWork = false): void {
     const { idleCpuShare, starvedCpuShare } = HEALTH_LIMITS
-    const isIdle = cpuShare(began, ended) < (hasWorked ? starvedCpuShare : idleCpuShare)
+    const isIdle = cpuShare(began, ended) < (hadLongWork ? starvedCpuShare : idleCpuShare)
     const lateMs = Math.max(0, ended.nowMs - began.nowMs - delayMs)
     this.#lags.add(isIdle ? lateMs : 0)
     this.#loads.add(isIdle ? 0 : lateMs)
-    this.#window ??= began
-    if (ended.nowMs - this.#window.nowMs < CPU_WINDOW_MS) return
+    this.#windowStart ??= began
+    if (ended.nowMs - this.#windowStart.nowMs < CPU_WINDOW_MS) return
     this.#isBusy =
-      cpuShare(this.#window, ended) >=
+      cpuShare(this.#windowStart, ended) >=
       (this.#isBusy ? HEALTH_LIMITS.calmCpuShare : HEALTH_LIMITS.busyCpuShare)
-    this.#window = ended
+    this.#windowStart = ended
   }
 
   /** The median lateness of the timer while the process was nearly idle. */

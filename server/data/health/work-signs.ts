@@ -1,7 +1,7 @@
 /**
  * Tells the other servers and the coordinators that this server is alive, while long work holds its event loop
- * (docs/internals/health.md#long-work). A sign is sent as the count of that work advances, and the sign
- * thread repeats it only while the process uses CPU time. So a process that freezes falls silent as usual.
+ * (docs/internals/health.md#long-work). Long work reports its progress to `advance`, which sends the signs.
+ * A second thread repeats a sign only while the process uses CPU time, so a frozen process falls silent.
  */
 
 import type { ServerId } from '../../../protocol/ids.ts'
@@ -11,16 +11,16 @@ import type { CurrentIteration } from '../current-iteration.ts'
 import type { HostedReplicas } from '../hosting/hosted-replicas.ts'
 import type { OutgoingMessageBatcher } from '../network/outgoing.ts'
 
-/** The clock is read after this many units of work, each about a microsecond at a warm server. */
+/** The clock is read after this many units of work, each of which takes about a microsecond. */
 const UNITS_PER_CLOCK_READ = 500
 const SIGN_EVERY_MS = 100
 /** Work is long if it has held one iteration of the event loop for this long. */
 const LONG_WORK_MS = 50
 /** An iteration with this many units, or with long work, counts as bulk work. */
 const BULK_UNITS = 8000
-/** For this long after bulk work, syncs are not measured, because they are large and compete for the CPU. */
+/** Syncs are not measured for this long after bulk work, because they are large and compete for the CPU. */
 const AFTER_BULK_MS = 2000
-/** The number of ticks after long work within which the messages that waited for it are handled. */
+/** The messages that long work has delayed are handled within this many ticks after it. */
 const DELAYED_TICKS = 2
 /** An event loop counts as held if it has not ticked for this long. */
 export const HELD_AFTER_MS = 1000
@@ -67,9 +67,7 @@ export class WorkSigns {
     this.#readClockAndSendSign()
   }
 
-  /**
-   * Notes that the next step of an iteration begins. It counts only in an iteration that has had much work.
-   */
+  /** Sends a sign between two steps of an iteration, if one is due and the iteration has had much work. */
   nextStep(): void {
     if (this.#beganMs !== null) this.#readClockAndSendSign()
   }
@@ -109,8 +107,7 @@ export class WorkSigns {
   /** Sends a sign at once, and not at the end of the iteration. */
   send(servers: Iterable<ServerId>): void {
     const { id, options, outgoing, replicas } = this.#server
-    // The carrier costs a thread, so a server that can do without it uses it only once it has had bulk
-    // work.
+    // The carrier costs a thread, so unless it is the only way, it is used only after the first bulk work.
     const isNeeded = options.workSignCarrier?.isOnlyWay || Number.isFinite(this.#bulkAtMs)
     const carrier = isNeeded ? options.workSignCarrier : undefined
     const ownSender = carrier?.isOnlyWay ? null : outgoing.sender

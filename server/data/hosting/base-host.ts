@@ -90,11 +90,11 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   readonly store: DeferredStore
   protected readonly server: DataServerForHost
   readonly #messages: MessageCodec<Message>
-  #isTouched = false
+  #isFlushScheduled = false
   /** Whether background work was postponed to the next iteration. */
   #isPostponed = false
   #clockMs = 0
-  /** The earliest time for which the last flush has asked for another one, or null. */
+  /** The earliest time that was passed to `flushAt` during the last flush, or null. */
   #flushAtMs: number | null = null
   #flushTimer: { readonly atMs: number; readonly timer: TimerHandle } | null = null
 
@@ -131,7 +131,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
       const isWrite = event.type === 'write' || event.type === 'released-write'
       if ('request' in event) this.reply(event.request, this.#failureAfterStop(isWrite))
     }
-    this.touch()
+    this.scheduleFlush()
   }
 
   /**
@@ -146,7 +146,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.stopForDamage()
   }
 
-  /** Makes the replica answer and acknowledge nothing more, as after a failure of the disk. */
+  /** Stops the replica from answering and acknowledging, as a failure of the disk does. */
   protected stopForDamage(): void {
     this.run({ type: 'storage-failed', reason: 'its data is damaged' })
     // The replica has answered the requests that it knows of. Native clients time out on any others.
@@ -178,22 +178,22 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     } catch (error) {
       this.stopAtDamagedRow(error)
     }
-    this.#isTouched = false
-    if (this.#isPostponed) this.touch()
+    this.#isFlushScheduled = false
+    if (this.#isPostponed) this.scheduleFlush()
     this.#isPostponed = false
     this.#setFlushTimer()
   }
 
   #setFlushTimer(): void {
     const atMs = this.#flushAtMs
-    // The time shifts a little with each flush. A timer cannot be more precise than 1 ms, so keep it then.
+    // The time shifts a little with each flush. Timers are precise only to 1 ms, so ignore a smaller shift.
     if (atMs !== null && this.#flushTimer !== null && Math.abs(atMs - this.#flushTimer.atMs) < 1) return
     this.#flushTimer?.timer.cancel()
     this.#flushTimer = null
     if (atMs === null) return
     const timer = this.server.environment.timers.after(Math.max(1, Math.round(atMs - this.#clockMs)), () => {
       this.#flushTimer = null
-      if (this.server.replicas.atPresentTime(this.chain) === this) this.touch()
+      if (this.server.replicas.atPresentTime(this.chain) === this) this.scheduleFlush()
     })
     this.#flushTimer = { atMs, timer }
   }
@@ -205,10 +205,10 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
   }
 
   /** Makes sure that the replica gets a `flush` at the end of this iteration. */
-  protected touch(): void {
-    if (this.#isTouched) return
-    this.#isTouched = true
-    this.server.iteration.touch(this)
+  protected scheduleFlush(): void {
+    if (this.#isFlushScheduled) return
+    this.#isFlushScheduled = true
+    this.server.iteration.scheduleFlush(this)
   }
 
   // Methods that the protocol calls.
@@ -217,7 +217,7 @@ export abstract class BaseHost<Message, OwnEvent extends { readonly type: string
     this.server.outgoing.toServer(to, this.chain, this.#messages.pack(message))
   }
 
-  /** Asks for a `flush` at `atMs` at the latest. Call it during a `flush`. The next one cancels it. */
+  /** Asks for a `flush` at `atMs` at the latest. Call it during a `flush`. Any later `flush` cancels it. */
   flushAt(atMs: Millis): void {
     this.#flushAtMs = Math.min(atMs, this.#flushAtMs ?? atMs)
   }

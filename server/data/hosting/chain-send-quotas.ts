@@ -3,6 +3,7 @@ import type { ChainId, ServerId } from '../../../protocol/ids.ts'
 interface Link {
   /** For each chain, the bytes of entries and snapshot pages that were sent and not yet confirmed. */
   readonly bytesInFlight: Map<ChainId, number>
+  /** The sum of `bytesInFlight`. */
   bytes: number
   /** Chains that have more to send, the one that has waited longest first. */
   readonly waiting: Set<ChainId>
@@ -30,7 +31,7 @@ export class ChainSendQuotas {
 
   /**
    * Records how many unconfirmed bytes a chain has sent to server `to`. A chain sends entries to only one
-   * server at a time, so its count for a previous receiver is dropped.
+   * server at a time, so its count for a previous target is dropped.
    */
   note(chain: ChainId, to: ServerId | null, bytes: number): void {
     const previousTarget = this.#targets.get(chain)

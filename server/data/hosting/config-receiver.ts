@@ -1,12 +1,12 @@
 /**
- * Stores a configuration before the server obeys it. If the coordinators lose their data, recovery asks all
+ * Stores a configuration before the server adopts it. If the coordinators lose their data, recovery asks all
  * members of a chain, and must find every configuration that was ever used (docs/internals/failover.md).
  *
  * The event loop does not wait for the disk. To the rest of the server it looks as if the configuration, and
  * the chain's messages behind it, had arrived a little later.
  */
 
-import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, isMemberOrJoiner } from '../../../protocol/chain-config.ts'
 import type { ChainId, ServerId } from '../../../protocol/ids.ts'
 import type { ReplicaMessage } from '../../../protocol/peer-messages.ts'
 import type { ServerContext } from '../context.ts'
@@ -16,16 +16,16 @@ import type { HostedReplicas } from './hosted-replicas.ts'
 /** The work that waits until a configuration of one chain is on the disk. */
 interface WaitingForConfig {
   epoch: number
-  /** Obeys the configuration. Null if it has come in a message, which is then the first of `messages`. */
-  obey: (() => void) | null
+  /** Adopts the configuration. Null if it came in a message, which is then the first of `messages`. */
+  adopt: (() => void) | null
   /**
    * The chain's messages, in order. A neighbour with a quicker disk already sends in the new epoch, and the
-   * replica would drop that.
+   * replica would drop those messages.
    */
   readonly messages: { readonly from: ServerId; readonly message: ReplicaMessage }[]
   /** The servers whose messages did not fit into `messages`. */
   readonly lost: Set<ServerId>
-  readonly onTaken: (() => void)[]
+  readonly onAdopted: (() => void)[]
 }
 
 /** The most messages of one chain that wait. Further ones are lost, as on a broken link. */
@@ -58,28 +58,28 @@ export class ChainConfigReceiver {
   }
 
   /**
-   * Takes a configuration from the coordinators. Resolves when the server obeys it or a newer one. That does
-   * not happen while the disk hangs.
+   * Takes a configuration from the coordinators. Resolves when the server adopts it or a newer one. That
+   * does not happen while the disk hangs.
    */
-  take(config: ChainConfig, obey: () => void): Promise<void> {
+  take(config: ChainConfig, adopt: () => void): Promise<void> {
     let waiting = this.#waiting.get(config.chain)
     if (waiting === undefined || waiting.epoch <= config.epoch) {
       // Mutant: obeyed-before-stored
       if (!this.#mustWait(config)) {
-        obey()
+        adopt()
         this.#release(config.chain)
         return DONE
       }
       waiting = this.#waitFor(config)
-      waiting.obey = obey
+      waiting.adopt = adopt
     }
-    const { onTaken } = waiting
-    return new Promise((resolve) => onTaken.push(resolve))
+    const { onAdopted } = waiting
+    return new Promise((resolve) => onAdopted.push(resolve))
   }
 
   /**
    * Keeps a message for later if it must wait for a configuration.
-   * @returns false if it need not.
+   * @returns whether the message was held back.
    */
   holdBack(from: ServerId, chain: ChainId, message: ReplicaMessage): boolean {
     let waiting = this.#waiting.size === 0 ? undefined : this.#waiting.get(chain)
@@ -106,7 +106,7 @@ export class ChainConfigReceiver {
       this.#stored.set(chain, epoch)
       const waiting = this.#waiting.get(chain)
       if (waiting === undefined || waiting.epoch > epoch) return
-      waiting.obey?.()
+      waiting.adopt?.()
       this.#release(chain)
     })
   }
@@ -117,15 +117,15 @@ export class ChainConfigReceiver {
   }
 
   /**
-   * Whether a configuration must be stored first. One in which this server has no part need not. So a server
-   * whose disk hangs still learns that it was dropped, and sends its clients to the others.
+   * Whether a configuration must be stored first. That is not needed if it does not name this server. So a
+   * server whose disk hangs still learns that it was dropped, and sends its clients to the others.
    */
   #mustWait(config: ChainConfig): boolean {
     const { id, environment, replicas, space } = this.#server
     const { chain, epoch } = config
     if (environment.savedState === undefined || epoch <= (this.#stored.get(chain) ?? -1)) return false
     if (config.removed) return true
-    if (findMember(config, id) === null && config.joining?.server !== id) return false
+    if (!isMemberOrJoiner(config, id)) return false
     return replicas.has(chain) || !space.isDiskFull // without room, the server refuses the chain
   }
 
@@ -133,10 +133,10 @@ export class ChainConfigReceiver {
     const { chain, epoch } = config
     const waiting = this.#waiting.get(chain) ?? {
       epoch,
-      obey: null,
+      adopt: null,
       messages: [],
       lost: new Set(),
-      onTaken: [],
+      onAdopted: [],
     }
     waiting.epoch = epoch
     this.#waiting.set(chain, waiting)
@@ -152,6 +152,6 @@ export class ChainConfigReceiver {
     for (const { from, message } of waiting.messages)
       if (!this.holdBack(from, chain, message)) replicas.atPresentTime(chain)?.receive(from, message)
     for (const server of waiting.lost) replicas.stepChain(chain, { type: 'peer-down', server })
-    for (const resolve of waiting.onTaken) resolve()
+    for (const resolve of waiting.onAdopted) resolve()
   }
 }

@@ -1,7 +1,7 @@
 /**
  * Keeps track of which replicas of this server are damaged (docs/internals/damage.md). Any code that finds
- * damage calls `report`. The mark stays, also across restarts, until a checked snapshot replaces the data. A
- * damaged value sets no such mark: the tracker passes it to the replica, which repairs that row.
+ * damage calls `report`. That sets a *mark*, which stays across restarts until a checked snapshot replaces
+ * the data. A single damaged value sets no mark: the tracker tells the replica, which repairs that row.
  */
 
 import type { DamagedRowError } from '../../../chain/store/clean-store.ts'
@@ -67,7 +67,7 @@ export class DamageTracker {
     return this.#marks.get(chain) ?? null
   }
 
-  /** Whether the log or the chain's store lies aside because of damage, so that the replica may lack writes. */
+  /** Whether the log or the chain's store was set aside as damaged, so that the replica may lack writes. */
   hasLostFiles(chain: ChainId): boolean {
     return (this.#server.environment.damage?.listAside() ?? []).some(
       (files) => files.cause === 'log' || (files.chain === chain && files.cause !== 'diverged'),
@@ -98,7 +98,7 @@ export class DamageTracker {
     iteration.schedule()
   }
 
-  /** Takes the damage that a store has met. Like `report`, it may be called at any time. */
+  /** Handles damage that a store has found. Like `report`, it may be called at any time. */
   onStoreDamage(chain: ChainId, reason: string, where?: Pick<DamagedRowError, 'key' | 'row'>): void {
     const { key = null, row = null } = where ?? {}
     const hosted = this.#server.replicas.get(chain)
@@ -137,7 +137,7 @@ export class DamageTracker {
   }
 
   /**
-   * Names a damaged key in the log, once. If no sound copy is left, the operator must replace that key. The
+   * Names a damaged key in the log, once. If no intact copy is left, the operator must replace that key. The
    * status does not name it, because users who may not see the key can read the status.
    */
   #logKey(chain: ChainId, storedKey: Key): void {
@@ -151,7 +151,7 @@ export class DamageTracker {
     )
   }
 
-  /** Tells the replicas of their new marks. No replica may be in the middle of a step. */
+  /** Tells the replicas about new marks and damaged rows. No replica may be in the middle of a step. */
   tellReplicas(): void {
     if (this.#pendingMarks.size + this.#pendingRows.size === 0) return
     for (const chain of [...this.#pendingRows.keys()]) this.#tellRows(chain)
@@ -198,7 +198,7 @@ export class DamageTracker {
   /** Clears the mark, because a checked snapshot has durably replaced the data. */
   onRepaired(chain: ChainId): void {
     const reason = this.#marks.get(chain)
-    // The last batch of the snapshot may have met new damage, of which the replica has not heard yet.
+    // The last batch of the snapshot may have found new damage, of which the replica has not heard yet.
     if (reason === undefined || this.#pendingMarks.has(chain)) return
     const { logger, clock } = this.#server.environment
     this.forget(chain)
@@ -219,7 +219,7 @@ export class DamageTracker {
     )
   }
 
-  /** Clears the mark of a chain, and deletes the files that lie aside because of its damage. */
+  /** Clears the mark of a chain, and deletes the files that were set aside because of its damage. */
   forget(chain: ChainId): void {
     if (!this.#marks.delete(chain)) return
     this.#markedByOperator.delete(chain)
@@ -243,7 +243,7 @@ export class DamageTracker {
     this.#tryOnDisk(null, 'delete the damaged logs', () => environment.damage?.deleteLogs())
   }
 
-  /** Whether other servers serve a chain, and the chain has never gone on without an acknowledged write. */
+  /** Whether other servers serve a chain, and the chain cannot have lost an acknowledged write. */
   #isSafeElsewhere(config: ChainConfig): boolean {
     const { id, replicas, environment } = this.#server
     const options = environment.savedState?.options
@@ -266,9 +266,7 @@ export class DamageTracker {
     }
   }
 
-  /**
-   * Lists the files that were set aside. A system error such as `EMFILE` gives an empty list, and no crash.
-   */
+  /** Lists the files that were set aside. Returns an empty list after a system error such as `EMFILE`. */
   #listAsideForStatus(): DamageStatus['aside'] {
     try {
       return this.#server.environment.damage?.listAside() ?? []

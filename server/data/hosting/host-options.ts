@@ -1,4 +1,4 @@
-/** A data server gives these options to the host of a replica. replica-host.ts has the contract. */
+/** The options that a data server gives to the host of a replica. Their contract is in replica-host.ts. */
 
 import type { ProgramRunner } from '../../../chain/extensions/programs/programs.ts'
 import type { ScrubConditions } from '../../../chain/extensions/scrub/scrub-state.ts'
@@ -51,7 +51,7 @@ export interface ReplicaHostOptions {
 /** The parts of the server that a host may use. */
 export interface DataServerForHost extends ServerContext {
   readonly view: ClusterView
-  readonly iteration: Pick<CurrentIteration, 'touch' | 'hasTime'>
+  readonly iteration: Pick<CurrentIteration, 'scheduleFlush' | 'hasTime'>
   readonly scheduler: ClientWorkScheduler
   readonly outgoing: OutgoingMessageBatcher
   readonly sendQuotas: Pick<ChainSendQuotas, 'maySend' | 'note'>

@@ -45,7 +45,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
   /**
    * Adds a replica, and tells it the current state of the lease and the session.
    *
-   * @param tellDamage - tells it whether it is damaged, once it has the lease.
+   * @param tellDamage - tells the replica whether it is damaged. It is called after the `lease` event.
    */
   add(hosted: ReplicaHost, tellDamage: () => void): void {
     const { chain } = hosted
@@ -154,7 +154,7 @@ export class HostedReplicas extends Map<ChainId, ReplicaHost> {
     return this.#incarnation
   }
 
-  // The reports of the replicas.
+  // The state of the replicas, for the registration and the status.
 
   get holds(): ServerRegistration['holds'] {
     const holds: Record<ChainId, NonNullable<ReplicaHost['held']>> = {}

@@ -3,8 +3,8 @@ import type { ReplicaHost } from './replica-host.ts'
 
 type LoggingHost = Pick<ReplicaHost, 'loggedBytes' | 'retain'>
 
-/** The budget's record of the log of one replica. All sizes count from the start of the process. */
-interface Track {
+/** The counters that the budget keeps for one replica's log. All count from the start of the process. */
+interface LogCounters {
   /** The replica's `loggedBytes` at the last tick. */
   seenBytes: number
   /** The sum of all increases of `loggedBytes`. */
@@ -17,7 +17,7 @@ interface Track {
 
 /** Says that one replica had added `addedBytes` when all replicas together had added `totalBytes`. */
 interface Mark {
-  readonly track: Track
+  readonly counters: LogCounters
   readonly addedBytes: number
   readonly totalBytes: number
 }
@@ -37,7 +37,7 @@ const RESERVED_SHARE = 1 / 4
  */
 export class LogMemoryBudget {
   readonly #bytesMax: number
-  readonly #tracks = new WeakMap<LoggingHost, Track>()
+  readonly #counters = new WeakMap<LoggingHost, LogCounters>()
   /** The marks inside the window, the oldest first. */
   readonly #marks: Mark[] = []
   #totalBytes = 0
@@ -46,44 +46,44 @@ export class LogMemoryBudget {
     this.#bytesMax = bytesMax
   }
 
-  /** Moves the window over the entries since the last call. The replicas drop what has left it. */
+  /** Moves the window forward by the bytes added since the last call. Replicas drop the entries behind it. */
   advance(replicas: ReadonlyMap<ChainId, LoggingHost>): void {
     if (replicas.size < 2) return // a single replica keeps this limit by itself
     for (const host of replicas.values()) this.#count(host)
-    for (const host of replicas.values()) this.#mark(this.#trackOf(host))
+    for (const host of replicas.values()) this.#mark(this.#countersOf(host))
     for (let oldest = this.#marks[0]; oldest !== undefined; oldest = this.#marks[0]) {
       if (this.#totalBytes - oldest.totalBytes < this.#bytesMax) break
-      oldest.track.outsideBytes = oldest.addedBytes
+      oldest.counters.outsideBytes = oldest.addedBytes
       this.#marks.shift()
     }
     const reservedBytes = (this.#bytesMax * RESERVED_SHARE) / replicas.size
     for (const host of replicas.values()) {
-      const { addedBytes, outsideBytes } = this.#trackOf(host)
+      const { addedBytes, outsideBytes } = this.#countersOf(host)
       if (outsideBytes > 0) host.retain?.(Math.max(reservedBytes, addedBytes - outsideBytes))
     }
   }
 
   #count(host: LoggingHost): void {
-    const track = this.#trackOf(host)
+    const counters = this.#countersOf(host)
     const { loggedBytes = 0 } = host
-    const bytes = Math.max(0, loggedBytes - track.seenBytes)
-    track.seenBytes = loggedBytes
-    track.addedBytes += bytes
+    const bytes = Math.max(0, loggedBytes - counters.seenBytes)
+    counters.seenBytes = loggedBytes
+    counters.addedBytes += bytes
     this.#totalBytes += bytes
   }
 
-  #mark(track: Track): void {
-    if (track.addedBytes - track.markedBytes < this.#bytesMax * MARK_SHARE) return
-    track.markedBytes = track.addedBytes
-    this.#marks.push({ track, addedBytes: track.addedBytes, totalBytes: this.#totalBytes })
+  #mark(counters: LogCounters): void {
+    if (counters.addedBytes - counters.markedBytes < this.#bytesMax * MARK_SHARE) return
+    counters.markedBytes = counters.addedBytes
+    this.#marks.push({ counters, addedBytes: counters.addedBytes, totalBytes: this.#totalBytes })
   }
 
-  #trackOf(host: LoggingHost): Track {
-    let track = this.#tracks.get(host)
-    if (track === undefined) {
-      track = { seenBytes: 0, addedBytes: 0, markedBytes: 0, outsideBytes: 0 }
-      this.#tracks.set(host, track)
+  #countersOf(host: LoggingHost): LogCounters {
+    let counters = this.#counters.get(host)
+    if (counters === undefined) {
+      counters = { seenBytes: 0, addedBytes: 0, markedBytes: 0, outsideBytes: 0 }
+      this.#counters.set(host, counters)
     }
-    return track
+    return counters
   }
 }

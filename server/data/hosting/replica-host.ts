@@ -41,15 +41,15 @@ import type { DeferredStore } from '../../../storage/deferred-store.ts'
  * Runs one replica in a data server. `BaseHost` implements the part that all protocols share.
  *
  * The server promises:
- * 1. If the disk has data of this chain at the start, `restore` gets its records before any event but
+ * 1. If the disk has data of this chain at the start, `restore` gets its records before any event except
  *    `lease` and `damaged`.
  * 2. `setClock` is called after an event has arrived, and before it is handled. So a lease that is valid at
  *    that time covers the event, however long the process is paused afterwards.
  * 3. The messages of one peer arrive in order and at most once. A link that breaks may lose any of them.
  * 4. A request uses an operation that the protocol declares, and its keys belong to this chain as far as the
  *    server knows. It may arrive at any member, because clients may have old maps.
- * 5. A host that has called `iteration.touch` gets one `flush` at the end of the iteration. Then its messages
- *    are sent, and only then are its records synced.
+ * 5. A host that has called `iteration.scheduleFlush` gets one `flush` at the end of the iteration. Then its
+ *    messages are sent, and only then are its records synced.
  *
  * The host promises:
  * 1. It answers each request exactly once, unless the client no longer waits. A member that does not accept
@@ -74,15 +74,15 @@ export interface ReplicaHost {
    */
   readonly held: ServerRegistration['holds'][ChainId] | null
   readonly status: ReplicaStatus
-  /** The number of keys that clients see; null: it is not known at present. */
+  /** The number of keys that clients see, or null while it is not known. */
   readonly keyCount: number | null
 
   restore(records: readonly WriteAheadLogRecord[]): void
   /** Sets the replica's clocks. This has no other effect. */
   setClock(nowMs: Millis, wallMs: Millis): void
   /**
-   * Called when the machine was suspended before `atMs`. A protocol with leases of its own must end those
-   * that it asked for until then.
+   * Called when the machine has woken from a suspension at `atMs`. A protocol with leases of its own must end
+   * every lease that it asked for before that time.
    */
   onWoke?(atMs: Millis): void
   step(event: ReplicaHostEvent): void
@@ -110,13 +110,13 @@ export interface ReplicaHost {
    * replies.
    */
   readonly writesOrdered?: number
-  /** A count that grows by the size of each entry that the replica keeps for `retain` to drop. */
+  /** The total size of the entries that `retain` may drop, including those that it has already dropped. */
   readonly loggedBytes?: number
   /** The size of the entries that are logged, and will reach the store when they commit. */
   readonly uncommittedBytes?: number
   /**
-   * Yields those entries in order, for a stale backup. Absent if the log holds commands, and not their
-   * writes.
+   * Yields the uncommitted entries in order, for a stale backup. Absent if the log holds commands instead of
+   * the writes that they cause.
    */
   uncommittedEntries?(): Iterable<Entry>
   /**
@@ -134,7 +134,7 @@ export interface ReplicaHost {
   readonly delegationCount?: number
   /** Whether this replica waits for a client to return a delegation. */
   readonly hasOpenRecalls?: boolean
-  /** The clients whose mirrors get their next page in a later iteration, because this one had too much work. */
+  /** The clients whose mirrors get their next page later, because this iteration had too much work. */
   readonly clientsAwaitingPages?: readonly string[]
   /** How many configurations this replica has adopted since the process started. */
   readonly configurationCount?: number
@@ -151,9 +151,7 @@ export interface ReplicaHost {
    * Begins or ends the early answers to a client. Absent unless the protocol has the trait `answersEarly`.
    */
   listen?(event: ListenEvent): void
-  /**
-   * Tells the replica of a row whose value is damaged. If it is absent, the whole store counts as damaged.
-   */
+  /** Reports a row whose value is damaged. Without this method, the whole store counts as damaged. */
   onDamagedRow?(row: RowId, reason: string): void
   /** Answers strong reads without an event. Absent if every read needs one. */
   readonly fastPath?: FastReadPath | undefined
@@ -226,5 +224,5 @@ export type ReplicaHostEvent =
   | { readonly type: 'storage-failed'; readonly reason: string }
   /** The limits that this server's disk sets for the chain have changed. Null means that there are none. */
   | { readonly type: 'space'; readonly limit: MemberSpaceLimit | null }
-  /** The replica's data on this server is damaged. It comes once for each mark (see `DamageTracker`). */
+  /** The replica's data on this server is damaged. It is sent once for each mark (see `DamageTracker`). */
   | { readonly type: 'damaged'; readonly reason: string }

@@ -1,7 +1,7 @@
 import type { WriteAheadLogRecord } from '../../../chain/events.ts'
 import { noOpProgramRunner } from '../../../chain/extensions/programs/programs.ts'
 import { DamagedRowError } from '../../../chain/store/clean-store.ts'
-import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
+import { type ChainConfig, isMemberOrJoiner } from '../../../protocol/chain-config.ts'
 import type { ChainId, Epoch, LogPosition } from '../../../protocol/ids.ts'
 import { asError } from '../../../runtime/as-error.ts'
 import type { ChainLog } from '../../../storage/chain-log/chain-log.ts'
@@ -61,7 +61,7 @@ export class ReplicaLifecycle {
    * Opens a replica, and restores it if `records` are given. A store that is too damaged to be opened is set
    * aside, and the replica starts with an empty one.
    *
-   * @returns null if the replica stays out (see `#staysOut`).
+   * @returns null if this server takes no part in the chain (see `#staysOut`).
    */
   #openUnlessDamaged(chain: ChainId, records: readonly WriteAheadLogRecord[] | null): ReplicaHost | null {
     const { damage } = this.#server
@@ -79,7 +79,7 @@ export class ReplicaLifecycle {
       damage.report(chain, error.message)
     }
     if (this.#staysOut(chain)) return null
-    // Without their store, the log's entries may be of no use to the replica, but perhaps to an operator.
+    // Keep the log's entries with the store. The replica may be unable to use them, but an operator can.
     const entries = (records ?? []).flatMap((record) =>
       record.type === 'entries' ? [...record.entries] : [],
     )
@@ -113,7 +113,7 @@ export class ReplicaLifecycle {
     const { id, view } = this.#server
     const { chain } = config
     if (view.isRemoved(chain) && !this.#replicas.has(chain)) return
-    const hasPart = findMember(config, id) !== null || config.joining?.server === id
+    const hasPart = isMemberOrJoiner(config, id)
     if (hasPart && !this.#replicas.has(chain) && !this.#staysOut(chain)) {
       if (this.#server.space.isDiskFull) return this.#refuseForRoom(config)
       this.#tryOpen(chain)
@@ -123,8 +123,8 @@ export class ReplicaLifecycle {
   }
 
   /**
-   * Notes a configuration that a replica has adopted. One that needed to be on the disk first already is (see
-   * `ChainConfigReceiver`). Any other is written in the background.
+   * Notes a configuration that a replica has adopted, and stores it in the background unless
+   * `ChainConfigReceiver` has already stored it.
    */
   remember(config: ChainConfig): void {
     const { view, configs } = this.#server
@@ -212,7 +212,7 @@ export class ReplicaLifecycle {
     const hosted = this.#replicas.get(chain)
     if (hosted === undefined) return
     hosted.onStoreFlushed(applied, memberEpoch)
-    // A chain that has committed more in the meantime needs no copy, because its next flush releases records.
+    // If the chain has committed more meanwhile, its next flush releases records, so they need not be copied.
     if (hosted.store.isAt(applied)) this.#server.log.copyForward(chain, () => hosted.restate?.() ?? null)
   }
 

@@ -1,6 +1,7 @@
 /**
  * The server's part in scrubs (docs/internals/scrub.md). It tells the replicas how fast they may scrub,
- * and it scrubs those that nobody compares: they are out of their chain, or their protocol cannot compare.
+ * and it checks the rows of replicas that no peer compares. Such a replica is out of its chain, or its
+ * protocol cannot compare rows.
  */
 
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
@@ -18,9 +19,9 @@ import type { DamageTracker } from './damage-tracker.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
 import type { ReplicaHost } from './replica-host.ts'
 
-/** A server counts as busy from this rate of its clients' requests. */
+/** A server counts as busy if it answers at least this many client requests per second. */
 const BUSY_REQUESTS_PER_SECOND = 200
-/** A replica begins no further step after this much time of a tick. The scheduler runs the rest. */
+/** A replica begins no further step once a tick has taken this long. The scheduler runs the rest. */
 const TICK_WORK_MS = 10
 
 export interface DataServerForScrubs extends ServerContext {
@@ -47,11 +48,11 @@ export class ScrubDriver implements ScrubConditions {
     this.#queue = server.scheduler.queue(() => this.#takeSteps(() => !this.#queue.isOver))
   }
 
-  /** @param sinceMs - the time since the last tick. */
-  onTick(sinceMs: number): void {
+  /** @param stepMs - the time since the last tick. */
+  onTick(stepMs: number): void {
     const { native, local, replicas } = this.#server
     const answerCount = native.times.answerCount + local.times.answerCount
-    this.isBusy = 1000 * (answerCount - this.#answerCount) >= BUSY_REQUESTS_PER_SECOND * sinceMs
+    this.isBusy = 1000 * (answerCount - this.#answerCount) >= BUSY_REQUESTS_PER_SECOND * stepMs
     this.#answerCount = answerCount
     this.runningCount = 0
     for (const { store } of replicas.values()) if (store.scrubProgress?.isRunning) this.runningCount++

@@ -25,7 +25,7 @@ export function scrubStatus({ scrubProgress, rowCount, file }: DeferredStore): S
   const { refusedRanges = [] } = scrubProgress
   const device = file?.deviceScrub.progressIn(scrubProgress)
   const rowShare = cursor?.table === 'items' ? rows / Math.max(rowCount, 1) : 1
-  // A scrub has ended here only when the file has been read from the device, too.
+  // A scrub also reads the whole file from the device. It counts as running until that read has ended.
   const runningRead = device?.isRunning ? device : null
   const deviceShare =
     runningRead === null ? 1 : runningRead.readBytes / Math.max(file?.size.fileBytes ?? 0, 1)

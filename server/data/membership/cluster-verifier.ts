@@ -41,7 +41,7 @@ export class ClusterIdentityVerifier {
   readonly #options: MembershipOptions
   /** The session that `find` has open at present, so that `stop` can close it. */
   #client: CoordinatorClient | null = null
-  #stopped = false
+  #isStopped = false
   #lastProblem = ''
 
   constructor(options: MembershipOptions) {
@@ -54,13 +54,13 @@ export class ClusterIdentityVerifier {
    */
   async find(): Promise<ClusterVerifiedSession | null> {
     const { server, coordinators, clusterId, environment, sessionTimeoutMs, savedState } = this.#options
-    for (let tries = 1; !this.#stopped; tries++) {
+    for (let tries = 1; !this.#isStopped; tries++) {
       const askedMs = sessionTimeoutMs ?? savedState?.options?.sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS
       // Each attempt opens a new session, which starts at another address.
       const client = environment.openSession({ servers: coordinators, sessionTimeoutMs: askedMs })
       this.#client = client
       const znode = await this.#readCluster(client)
-      if (this.#stopped) return null
+      if (this.#isStopped) return null
       this.#client = null
       const options = znode === null ? null : optionsOf(znode)
       // Mutant: follows-any-cluster
@@ -102,8 +102,8 @@ export class ClusterIdentityVerifier {
 
   /**
    * Whether this coordinator's data is at least as new as what this server remembers. `generation` grows each
-   * time an operator recovers the cluster or moves a node. A coordinator from before that may start again
-   * with its old data, and must be ignored. That case is logged.
+   * time an operator recovers the cluster or moves a node. A coordinator that was replaced then may start
+   * again with its old data, and must be ignored. That case is logged.
    */
   #checkGeneration({ generation = 0 }: ClusterOptions): boolean {
     const { savedState, coordinators } = this.#options
@@ -131,7 +131,7 @@ export class ClusterIdentityVerifier {
   }
 
   async stop(): Promise<void> {
-    this.#stopped = true
+    this.#isStopped = true
     await this.#client?.close()
   }
 }

@@ -19,7 +19,7 @@ export interface IncarnationState {
    * cluster's id.
    */
   clusterVersion: number
-  registered: boolean
+  isRegistered: boolean
   /** The registration as it was last written, or null if that is not known. */
   published: string | null
   /** The timer that rewrites a changed registration and unconfirmed reports. Null until connected. */

@@ -1,7 +1,7 @@
 /**
  * A server's side of its read lease (docs/internals/leases.md). The server renews the lease while it has
  * readers, and returns it when they are gone or when the manager has raised its fence. It has one renewal or
- * return in flight at a time, so it never takes the reply to a renewal after it has returned the lease.
+ * return in flight at a time, so the reply to a renewal never arrives after the lease was returned.
  *
  * The *fence* is a znode that the manager raises before it drops the server from a chain. A *delegation*
  * lets a client answer reads from its cache. The lease's length is *published* in another znode, so that the
@@ -13,7 +13,6 @@
 import type { CoordinatorClient, MultiStep } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { tryLinearizableSync } from '../../../client/coordinator/session-client.ts'
-import { ANY_VERSION } from '../../../coordinator/znodes/writes.ts'
 import type { Incarnation } from '../../../protocol/ids.ts'
 import {
   BASE_LEASE_MS,
@@ -23,6 +22,7 @@ import {
   type PublishedLease,
 } from '../../../protocol/leases.ts'
 import { CLOCK_DRIFT_FRACTION_MAX } from '../../../protocol/timers.ts'
+import { ANY_VERSION } from '../../../protocol/zookeeper/ops.ts'
 import type { Stat } from '../../../protocol/zookeeper/records.ts'
 import {
   incarnationPath,
@@ -61,8 +61,8 @@ const LENGTH_STEP_MS = 25
 const RENEWAL_ROUND_TRIPS = 2
 /** The usual round trip is the median of this many, so that one slow renewal does not delay a failover. */
 const ROUND_TRIP_SAMPLES = 5
-/** How often a server that wants to return its lease looks whether its delegations have ended. */
-const DELEGATIONS_PAUSE_MS = 10
+/** How often a server that wants to return its lease checks whether its delegations have ended. */
+const DELEGATIONS_POLL_MS = 10
 /** The time of something that has not happened. */
 const NEVER = Number.NEGATIVE_INFINITY
 /** The time of something that is due now. */
@@ -76,7 +76,7 @@ export class ServerLease {
   readonly #server: DataServerForMembership
   /** The fence as last read, or null if it may have changed since. */
   #fence: (LeaseFence & { readonly stat: Stat }) | null = null
-  /** Counts the calls of `rereadFence`, so that a read that one of them has overtaken is discarded. */
+  /** Counts the calls of `rereadFence`. A read of the fence is discarded if such a call came during it. */
   #fenceChanges = 0
   /** The latest end of a lease that was asked for, whether or not the answer came. */
   #askedUntilMs = NEVER
@@ -138,7 +138,7 @@ export class ServerLease {
         this.#fence = null
         if (error.code === 'BAD_VERSION') continue // the fence has changed
         const isDisconnected = isConnectionOrSessionLost(error)
-        const isZnodeDeleted = error.code === 'NO_NODE' // only an operator deletes one
+        const isZnodeDeleted = error.code === 'NO_NODE' // only an operator deletes these znodes
         if (isZnodeDeleted) this.#inheritedUntilMs = null
         else if (!isDisconnected) this.#options.onRefused(error)
         const hasReconnected = isDisconnected && this.#options.client.state === 'connected'
@@ -196,7 +196,7 @@ export class ServerLease {
 
   /**
    * Reads the fence, and then the configurations. A fence may have been raised and lifted while this server
-   * was frozen. It must learn of the drop that happened meanwhile before it has a lease again.
+   * was frozen. If it was dropped from a chain meanwhile, it must learn that before it has a lease again.
    */
   async #readFence(): Promise<void> {
     const changes = this.#fenceChanges
@@ -265,8 +265,7 @@ export class ServerLease {
     }
     // Mutant: lease-read-during-return
     if (this.#hasEnded || this.#server.storageError !== null) return
-    // Long work must not lengthen the lease, or a busy server that freezes would hold up its chain for
-    // longer.
+    // Long work must not lengthen the lease, because a longer lease delays a failover.
     if (this.#server.work?.hasDelayed !== true) this.#roundTripsMs.push(clock.nowMs() - sentAtMs)
     if (this.#roundTripsMs.length > ROUND_TRIP_SAMPLES) this.#roundTripsMs.shift()
     this.#adjustLength()
@@ -276,8 +275,8 @@ export class ServerLease {
   }
 
   /**
-   * Returns whether a write of this length would have passed its checks and changed nothing, if it had
-   * committed at the moment of this call.
+   * Confirms the lease without a write. Returns true if the fence, this incarnation's znode and the published
+   * length are all unchanged. A write of `ms` would then have succeeded, and would have changed nothing.
    */
   async #confirmByReading(ms: number, fence: Stat): Promise<boolean> {
     const { client, incarnation } = this.#options
@@ -306,7 +305,7 @@ export class ServerLease {
     // Mutant: return-keeps-lease
     this.#server.dropLease()
     this.#renewAtMs = AT_ONCE
-    if (!this.#mayReturn) return this.#sleep(DELEGATIONS_PAUSE_MS)
+    if (!this.#mayReturn) return this.#sleep(DELEGATIONS_POLL_MS)
     await this.#publishLength(0, [this.#fenceCheck(fenceVersion)])
     this.#askedUntilMs = NEVER
     this.#isReturned = true

@@ -20,7 +20,7 @@ export interface DataServerForMembership {
   readonly holds: ServerRegistration['holds']
   /** The newest epoch of each chain that the server has seen, if any. */
   readonly seen?: ServerRegistration['seen']
-  /** Set when its disk has failed and it no longer serves. */
+  /** The error of the server's disk, or null. After such an error the server no longer serves. */
   readonly storageError: Error | null
   /** Whether the disk has no room for another chain. Default: false. */
   readonly isFull?: boolean
@@ -54,7 +54,7 @@ export interface DataServerForMembership {
   /** Tells the server which servers are registered now. */
   learnRegistered?(servers: readonly string[]): void
   learnServer(registration: ServerRegistration): void
-  /** Passes a chain's configuration to the server. Resolves when the server obeys it, or a newer one. */
+  /** Passes a chain's configuration to the server. Resolves when the server adopts it, or a newer one. */
   learnConfig(config: ChainConfig, reason: string | null): Promise<void>
   failStorage(error: Error): void
 }

@@ -11,12 +11,13 @@ import type { Znode } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { keepSessionAlive } from '../../../client/coordinator/session-client.ts'
 import { sleep } from '../../../client/sleep.ts'
-import { ANY_VERSION } from '../../../coordinator/znodes/writes.ts'
-import { findMember } from '../../../protocol/chain-config.ts'
+import { isMemberOrJoiner } from '../../../protocol/chain-config.ts'
 import type { ClusterOptions, ReplicaReport, ServerRegistration } from '../../../protocol/cluster.ts'
 import type { HealthReport } from '../../../protocol/health.ts'
 import { asChainId, type ChainId, type Incarnation, type ServerId } from '../../../protocol/ids.ts'
 import { SUPPORTED_PROTOCOL_VERSIONS } from '../../../protocol/versions.ts'
+import { ANY_VERSION } from '../../../protocol/zookeeper/ops.ts'
+import { asError } from '../../../runtime/as-error.ts'
 import {
   CLUSTER_ZNODE_PATHS,
   chainConfigFromJson,
@@ -41,7 +42,7 @@ import type { DataServerForMembership, MembershipOptions } from './membership-op
 import { StatusReportPublisher } from './reports.ts'
 
 const decoder = new TextDecoder()
-/** How often a server looks whether its registration has changed, or a report must be written again. */
+/** How often a server checks whether its registration has changed, or a report must be written again. */
 const REFRESH_MS = 500
 /** The pause before the next try to register grows by this step. */
 const REGISTER_PAUSE_STEP_MS = 100
@@ -68,8 +69,8 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Registers the server with the coordinators, as the given incarnation. If the
-   * session is lost later, the server registers again by itself, with a higher number.
+   * Registers the server with the coordinators, as the given incarnation. If the session is lost later, the
+   * server registers again by itself, with a higher number.
    */
   start(incarnation: Incarnation): void {
     this.#inBackground(this.#connectToOwnCluster(() => incarnation))
@@ -96,7 +97,7 @@ export class ClusterMembershipAgent {
       number,
       askedMs,
       clusterVersion,
-      registered: false,
+      isRegistered: false,
       published: null,
       refreshTimer: null,
       lease: null,
@@ -119,7 +120,7 @@ export class ClusterMembershipAgent {
     client.onState((state) => {
       if (this.#incarnation !== incarnation) return
       this.#logger.info({ state, session: client.session.sessionId.toString(16) }, 'coordinator session')
-      if (incarnation.registered)
+      if (incarnation.isRegistered)
         this.#server.setRegistrationState(state === 'connected' ? state : 'disconnected')
       if (state === 'connected') this.#onConnected(incarnation)
       if (state === 'expired') this.#endAndReconnect(incarnation, 'the session expired')
@@ -133,20 +134,17 @@ export class ClusterMembershipAgent {
     // Write the registration and all reports again. Coordinators that were restored from an old backup may
     // know the session but lack its writes.
     this.#inBackground(
-      incarnation.registered ? this.#publish(incarnation, 'anew') : this.#register(incarnation),
+      incarnation.isRegistered ? this.#publish(incarnation, 'always') : this.#register(incarnation),
     )
     incarnation.reports.repeatAll()
     incarnation.lease?.rereadFence()
     incarnation.refreshTimer ??= this.#environment.timers.every(REFRESH_MS, () => {
-      this.#inBackground(this.#publish(incarnation, 'if changed'))
+      this.#inBackground(this.#publish(incarnation, 'if-changed'))
       incarnation.reports.repeatUnconfirmed()
     })
   }
 
-  /**
-   * Ends the server's incarnation on purpose, although its coordinator session has not
-   * expired. The lease is dropped first.
-   */
+  /** Ends an incarnation whose session has not expired. It drops the lease before it closes the session. */
   #giveUp(incarnation: IncarnationState, why: string): void {
     this.#endAndReconnect(incarnation, why)
     this.#inBackground(incarnation.client.close())
@@ -181,7 +179,7 @@ export class ClusterMembershipAgent {
     try {
       next = await this.#options.nextIncarnation()
     } catch (error) {
-      this.#onIncarnationNotStored(error as Error)
+      this.#onIncarnationNotStored(asError(error))
       return null
     }
     if (this.#isStopped) return null
@@ -234,7 +232,7 @@ export class ClusterMembershipAgent {
   }
 
   async #register(incarnation: IncarnationState): Promise<void> {
-    for (let tries = 0; this.#isCurrent(incarnation) && !incarnation.registered; tries++) {
+    for (let tries = 0; this.#isCurrent(incarnation) && !incarnation.isRegistered; tries++) {
       const json = this.#registration(incarnation)
       try {
         await incarnation.client.multi([
@@ -311,10 +309,7 @@ export class ClusterMembershipAgent {
     }
   }
 
-  /**
-   * Deletes the ephemeral znode of this incarnation, after an operator has deleted the server's
-   * registration.
-   */
+  /** Deletes the ephemeral znode of this incarnation, after an operator has deleted the registration. */
   async #deleteIncarnationZnode(incarnation: IncarnationState): Promise<void> {
     try {
       await incarnation.client.delete(this.#incarnationPath(incarnation.number))
@@ -325,7 +320,7 @@ export class ClusterMembershipAgent {
   }
 
   #onRegistered(incarnation: IncarnationState): void {
-    incarnation.registered = true
+    incarnation.isRegistered = true
     if (!this.#isCurrent(incarnation)) return
     this.#logger.info({ incarnation: incarnation.number }, 'registered')
     this.#server.setRegistrationState('connected')
@@ -343,10 +338,10 @@ export class ClusterMembershipAgent {
   }
 
   /** Writes the registration again. An idle server's registration does not change, so it writes nothing. */
-  async #publish(incarnation: IncarnationState, when: 'anew' | 'if changed'): Promise<void> {
-    if (!incarnation.registered || !this.#isCurrent(incarnation)) return
+  async #publish(incarnation: IncarnationState, when: 'always' | 'if-changed'): Promise<void> {
+    if (!incarnation.isRegistered || !this.#isCurrent(incarnation)) return
     const json = this.#registration(incarnation)
-    if (when === 'if changed' && json === incarnation.published) return
+    if (when === 'if-changed' && json === incarnation.published) return
     incarnation.published = json
     try {
       await incarnation.client.multi([
@@ -357,8 +352,8 @@ export class ClusterMembershipAgent {
       incarnation.published = null
       if (isConnectionOrSessionLost(error)) return
       if (!isCoordinatorError(error, 'NO_NODE')) return this.#onRefused(incarnation, error)
-      if (!incarnation.registered) return
-      incarnation.registered = false // an operator has deleted the registration
+      if (!incarnation.isRegistered) return
+      incarnation.isRegistered = false // an operator has deleted the registration
       await this.#register(incarnation)
     }
   }
@@ -399,7 +394,8 @@ export class ClusterMembershipAgent {
     incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.servers, (servers) => {
       this.#server.learnRegistered?.(servers ?? [])
       for (const id of servers ?? []) this.#inBackground(this.#readServerRegistration(incarnation, id))
-      if (servers?.includes(this.#server.id) !== true) this.#inBackground(this.#publish(incarnation, 'anew'))
+      if (servers?.includes(this.#server.id) !== true)
+        this.#inBackground(this.#publish(incarnation, 'always'))
     })
     incarnation.client.watchChildren(CLUSTER_ZNODE_PATHS.chains, (chains) => {
       for (const id of chains ?? []) this.#watchChain(incarnation, asChainId(id))
@@ -429,7 +425,7 @@ export class ClusterMembershipAgent {
     try {
       savedState?.learnOptions(options)
     } catch (error) {
-      this.#server.failStorage(error as Error)
+      this.#server.failStorage(asError(error))
     }
   }
 
@@ -499,8 +495,7 @@ export class ClusterMembershipAgent {
     if (config === null) return 'is not a configuration of that chain'
     if ((clusterIdFromConfigJson(json) ?? this.#options.clusterId) !== this.#options.clusterId)
       return 'holds a configuration of another cluster'
-    const { id } = this.#server
-    if (findMember(config, id) !== null || config.joining?.server === id) incarnation.ownChains.add(chain)
+    if (isMemberOrJoiner(config, this.#server.id)) incarnation.ownChains.add(chain)
     else incarnation.ownChains.delete(chain)
     await this.#server
       .learnConfig(config, changeReasonFromConfigJson(json))
@@ -510,8 +505,8 @@ export class ClusterMembershipAgent {
 
   /**
    * Reads the configurations of all chains now, because the watches may be behind. If the znode of one of
-   * this server's chains is invalid or gone, it may have dropped this server before. So this waits for its
-   * repair.
+   * this server's chains is invalid or gone, it waits until that znode is repaired. The lost configuration
+   * may have dropped this server.
    */
   async #loadConfigurations(incarnation: IncarnationState): Promise<void> {
     for (let tries = 0; this.#isCurrent(incarnation); tries++) {
@@ -566,7 +561,7 @@ export class ClusterMembershipAgent {
    */
   reportHealth(report: HealthReport): boolean {
     const incarnation = this.#incarnation
-    if (incarnation?.number !== report.incarnation || !incarnation.registered) return false
+    if (incarnation?.number !== report.incarnation || !incarnation.isRegistered) return false
     incarnation.reports.sendHealth(report)
     return true
   }
@@ -578,8 +573,8 @@ export class ClusterMembershipAgent {
   }
 
   /**
-   * Returns the lease and closes the session, so that the manager need wait for neither. The server must have
-   * stopped serving, or its disk must have failed.
+   * Returns the lease and closes the session, so that the manager does not wait for them. The server must
+   * have stopped serving, or its disk must have failed.
    */
   async stop(): Promise<void> {
     this.#isStopped = true

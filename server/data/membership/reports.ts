@@ -17,15 +17,13 @@ interface ReportsOptions {
   readonly client: CoordinatorClient
   readonly server: ServerId
   readonly environment: Pick<ControlPlaneEnvironment, 'timers' | 'onBug'>
-  /**
-   * Whether these reports still belong to the server's current incarnation, and not to one that has
-   * ended.
-   */
+  /** Whether these reports still belong to the server's current incarnation. */
   readonly isCurrent: () => boolean
   /** Called when a report could not be written. `repeatUnconfirmed` retries it. */
   readonly onError: (error: unknown) => void
 }
 
+/** The state of one report znode of this server. */
 interface OwnReport {
   newest: ReplicaReport | HealthReport
   /** Whether the coordinators have stored `newest`. */
@@ -35,6 +33,7 @@ interface OwnReport {
   dataVersion: number | null
 }
 
+/** The pause before a retry, while the parent of a report's znode does not exist. */
 const PARENT_PAUSE_MS = 100
 const NEW_ZNODE_VERSION = 0
 
@@ -116,7 +115,7 @@ export class StatusReportPublisher {
       await client.delete(path, stat.version) // an earlier session created it
     } catch (error) {
       if (!isCoordinatorError(error, 'NO_NODE', 'NODE_EXISTS', 'BAD_VERSION')) throw error
-      // Wait for the manager to create the parent znode.
+      // The parent znode may be missing until the manager creates it.
       if (error.code === 'NO_NODE') await sleep(environment.timers, PARENT_PAUSE_MS)
     }
     return null

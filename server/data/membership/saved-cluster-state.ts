@@ -33,7 +33,7 @@ export class SavedClusterState {
   onFailure: (error: Error) => void = () => {}
   /** Called after every change of the options. */
   onOptions: (options: ClusterOptions) => void = () => {}
-  /** Called before options or a configuration are stored. If it throws, that write has failed. */
+  /** Called before options or a configuration are stored. If it throws, the write fails. */
   beforeStoring: (stored: Pick<ClusterOptions, 'protocolVersion'>) => void = () => {}
 
   /**
@@ -58,7 +58,7 @@ export class SavedClusterState {
     return [...this.#chains.values()]
   }
 
-  /** Stores the options. They apply at once, and are durable before any later configuration is. */
+  /** Stores the options. They apply at once, and become durable before any later configuration. */
   learnOptions(options: ClusterOptions): void {
     if (JSON.stringify(options) === JSON.stringify(this.#options)) return
     const json = JSON.stringify(withChecksum(options))
@@ -70,7 +70,7 @@ export class SavedClusterState {
     this.onOptions(options)
   }
 
-  /** Stores a configuration if it is the newest of its chain, and calls `onStored` when that is durable. */
+  /** Stores a configuration if it is the newest of its chain, and calls `onStored` when it is durable. */
   learn(config: ChainConfig, onStored: () => void = () => {}): void {
     const { chain, epoch } = config
     const directory = joinPath(this.#directory, CONFIGURATIONS_FOLDER)
@@ -92,7 +92,7 @@ export class SavedClusterState {
   }
 
   /**
-   * Resolves when everything so far is durable.
+   * Resolves when all writes so far are durable.
    * @throws if a write has failed.
    */
   async flush(): Promise<void> {
@@ -114,8 +114,8 @@ export class SavedClusterState {
 }
 
 /**
- * A killed process may have left its last write only in the page cache. Without this sync:
- * 1. The next process reads that configuration, takes it for stored, and obeys it.
+ * Syncs the saved files. A killed process may have left its last write only in the page cache. Without this:
+ * 1. The next process reads that configuration, assumes that it is durable, and obeys it.
  * 2. The power fails, and the disk has the older configuration.
  */
 function syncSavedFiles(files: FileSystem, directory: string): void {

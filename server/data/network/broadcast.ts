@@ -1,6 +1,6 @@
 /**
  * Connects the Redis listener to `BroadcastChain`. It gathers what clients publish into one batch at a time,
- * ends their waiting, and notices when the messages of other servers no longer arrive.
+ * answers the publishers, and notices when the messages of other servers no longer arrive.
  *
  * All messages pass down the *first chain*: the chain with the lowest number that has not been removed. That
  * gives them one order at all servers. Servers that are not members of that chain are *outside*.
@@ -25,8 +25,8 @@ const WAITING_BYTES_MAX = 256 * 1024 * 1024
 /** A server with subscribers sends an empty batch when nothing has been delivered for this long. */
 const PROBE_MS = 1000
 /**
- * Subscribers are closed when nothing has been delivered for this long. A member of the first chain waits
- * longer. It cannot miss a message, because none is acknowledged before all members have it.
+ * Subscribers are told of a gap when nothing has been delivered for this long. A member of the first chain
+ * waits longer. It cannot miss a message, because none is acknowledged before all members have it.
  */
 const SILENCE_MS = { outside: 3000, member: LOCAL_REQUEST_DEADLINE_MS }
 
@@ -47,7 +47,8 @@ interface PublishRequest {
 }
 
 /**
- * Returns a server's broadcast. It is attached from outside, so that the teaching page need not bundle it.
+ * Returns a server's broadcast, and creates it at the first call. `DataServer` does not create it, so that
+ * the teaching page need not bundle this code.
  */
 export function attachBroadcast(server: DataServer): ServerBroadcast {
   const attached = server.peers.broadcast
@@ -69,7 +70,7 @@ export class ServerBroadcast implements BroadcastDriver {
   /** The requests of the batch that is under way. */
   #submitted: PublishRequest[] = []
   #batchCount = 0
-  /** The sum of all ticks. A pause of this process counts as one tick. */
+  /** The clock of this class: the sum of all tick intervals. A pause of the process counts as one tick. */
   #tickedMs = 0
   #deliveredAtMs = Number.NEGATIVE_INFINITY
 
@@ -89,7 +90,7 @@ export class ServerBroadcast implements BroadcastDriver {
     this.#followFirstChain()
   }
 
-  /** Whether this server has lately been told the newest message. If not, a new subscriber must wait. */
+  /** Whether this server has received a batch within `PROBE_MS`. If not, a new subscriber must wait. */
   get isCurrent(): boolean {
     return !this.#isOrdered || this.#tickedMs - this.#deliveredAtMs < PROBE_MS
   }
@@ -100,8 +101,8 @@ export class ServerBroadcast implements BroadcastDriver {
   }
 
   /**
-   * Sends messages to all other servers, behind all earlier ones. `done` is called once, perhaps at once. If
-   * it gets no failure, the messages are acknowledged, and it must deliver them to this server's subscribers.
+   * Sends messages to all other servers, after all earlier messages. `done` is called exactly once, perhaps
+   * synchronously. On success, the caller must itself deliver the messages to this server's subscribers.
    */
   publish(messages: readonly Uint8Array[], done: PublishRequest['done']): void {
     if (!this.#isOrdered) {
@@ -149,7 +150,7 @@ export class ServerBroadcast implements BroadcastDriver {
     this.#probeIfSilent()
   }
 
-  /** Sends an empty batch if subscribers have not heard of the first chain lately, and later reports a gap. */
+  /** Sends an empty batch if subscribers wait and the first chain is silent. A long silence is a gap. */
   #probeIfSilent(): void {
     if (this.isCurrent || this.subscribers?.isListening !== true) return
     const silenceMs = this.#chain.isMember ? SILENCE_MS.member : SILENCE_MS.outside

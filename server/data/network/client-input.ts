@@ -12,18 +12,17 @@ import type { OutgoingMessageBatcher } from './outgoing.ts'
 const PAUSE_BYTES = 256 * 1024
 /**
  * A read or write that has been queued for this long is refused. This is the default timeout of a client, so
- * its caller has probably left. A client that still waits sends it again.
+ * the caller has probably given up. A client that still waits retries the request.
  */
 export const QUEUED_MS_MAX = 10_000
-/** Memory for a payload besides its bytes; an estimate. */
+/** An estimate of the memory that a queued payload needs besides its bytes. */
 const PAYLOAD_OVERHEAD_BYTES = 256
 /**
- * Up to this many gets and puts of one key run in a row before the server checks whether the client's time
+ * Up to this many short requests (`isShort`) run in a row before the server checks whether the client's time
  * slice is over. Reading the clock after each one would slow them down.
  */
 const SHORT_REQUESTS_MAX = 16
-/** A put is a short request if its value has at most this many bytes. */
-const SHORT_BYTES = 4096
+const SHORT_VALUE_BYTES_MAX = 4096
 
 /** A payload as it has arrived, or its messages if it is decoded already. */
 export type Payload = Uint8Array | MessageBatch
@@ -63,7 +62,7 @@ export class ClientInput implements BufferingConnection {
   /** The index of the first payload that has not been handled completely. */
   #firstUnhandledIndex = 0
   #isPaused = false
-  /** When a time slice of this client last ended before its requests did. */
+  /** When a time slice of this client last ended while requests were still queued. */
   #interruptedAtMs = Number.NEGATIVE_INFINITY
 
   constructor(client: string, server: DataServerForClientInput, dispatcher: Dispatcher) {
@@ -91,9 +90,7 @@ export class ClientInput implements BufferingConnection {
     this.#applyBackpressure()
   }
 
-  /**
-   * Drops the queued requests. The client treats them like requests that were in flight when the link broke.
-   */
+  /** Drops the queued requests. The client treats them as lost together with its connection. */
   clear(): void {
     this.#payloads = []
     this.#firstUnhandledIndex = 0
@@ -180,8 +177,9 @@ export class ClientInput implements BufferingConnection {
   }
 }
 
+/** Whether a request is a get of a single key, or a put of a small value. */
 function isShort(message: ClientToServerMessage): boolean {
   if (message.type === 'read') return message.command.type === 'get' && message.command.keys.length === 1
   if (message.type !== 'write') return false
-  return message.command.type === 'put' && message.command.value.length <= SHORT_BYTES
+  return message.command.type === 'put' && message.command.value.length <= SHORT_VALUE_BYTES_MAX
 }

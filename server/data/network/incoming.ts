@@ -33,7 +33,7 @@ const QUOTED_CLUSTER_ID_LENGTH_MAX = 64
  * Most bytes of queued requests of all native clients together. Above it, the client with the most bytes is
  * disconnected.
  */
-const WAITING_BYTES_MAX = 256 * 1024 * 1024
+const QUEUED_BYTES_MAX = 256 * 1024 * 1024
 /** Decoding this many bytes counts as one unit of work (`WorkSigns`). */
 const DECODED_BYTES_PER_UNIT = 128
 const ONE_BYTE_VARINT_MAX = 0x7f
@@ -56,8 +56,8 @@ export interface DataServerForIncoming extends ServerContext {
 }
 
 export class IncomingMessageDispatcher {
-  /** Counts the waiting requests of all clients. */
-  readonly memoryLimit = new BufferMemoryLimit(WAITING_BYTES_MAX)
+  /** Limits the bytes of the queued requests of all clients. */
+  readonly memoryLimit = new BufferMemoryLimit(QUEUED_BYTES_MAX)
   readonly #server: DataServerForIncoming
   readonly #inputs = new Map<string, ClientInput>()
 
@@ -70,7 +70,7 @@ export class IncomingMessageDispatcher {
    * queued, and not even decoded until the scheduler runs that client.
    *
    * @throws {FrameError} the payload of a server is malformed. The transport then closes that connection, and
-   * reports it once.
+   * logs the error once.
    */
   readonly onPayload = (from: string, payload: Uint8Array, principal: Principal): void => {
     this.#server.work.advance(payload.length / DECODED_BYTES_PER_UNIT)
@@ -116,13 +116,13 @@ export class IncomingMessageDispatcher {
     return clients
   }
 
-  /** Forgets the waiting requests of a client whose link broke. */
+  /** Drops the queued requests of a client whose connection broke. */
   onDown(client: string): void {
     this.#inputs.get(client)?.clear()
     this.#inputs.delete(client)
   }
 
-  /** Forgets the waiting requests of all clients. */
+  /** Drops the queued requests of all clients. */
   close(): void {
     for (const client of [...this.#inputs.keys()]) this.onDown(client)
   }
@@ -200,10 +200,10 @@ const notAMemberError = ({ name }: Principal): FrameError =>
 /** Whether a payload has messages between servers, as its first bytes say. */
 function isServerPayload(payload: Uint8Array): boolean {
   // This runs for every payload, so it avoids creating a `FieldReader` in the usual case. In that case the
-  // payload has the cluster id near its start, and the length of the id fits into one byte.
-  const length = payload[1] ?? 0
-  if (payload[0] === PAYLOAD_KIND.cluster && length <= ONE_BYTE_VARINT_MAX)
-    return payload[2 + length] === PAYLOAD_KIND.chain
+  // payload begins with the kind `cluster`, one byte for the id's length, the id, and the actual kind.
+  const idLength = payload[1] ?? 0
+  if (payload[0] === PAYLOAD_KIND.cluster && idLength <= ONE_BYTE_VARINT_MAX)
+    return payload[2 + idLength] === PAYLOAD_KIND.chain
   if (payload[0] !== PAYLOAD_KIND.cluster) return payload[0] === PAYLOAD_KIND.chain
   try {
     return readPayloadKind(new FieldReader(payload)) === PAYLOAD_KIND.chain
@@ -221,9 +221,6 @@ function decodeFromClient(payload: Uint8Array): ClientOrPeerBatch {
   }
 }
 
-/**
- * A `FrameError` closes the sender's connection. An error that is not the codec's is a bug, and stays as it
- * is.
- */
+/** Turns a `CodecError` into a `FrameError`, which closes the connection. Any other error is a bug. */
 const asFrameError = (error: unknown): unknown =>
   error instanceof CodecError ? new FrameError(error.message) : error

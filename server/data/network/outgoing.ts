@@ -22,7 +22,7 @@ import type { MessageSender, TrafficAndSyncCounters } from '../environment.ts'
  * A batch is sent early when it reaches this size. Even with one more value of the largest size, it is far
  * below the transport's limit.
  */
-const PAYLOAD_BYTES = 4 * 1024 * 1024
+const EARLY_SEND_BYTES = 4 * 1024 * 1024
 
 /**
  * If more than this many bytes of replies wait to be sent to a client, its reads get an error instead of a
@@ -40,10 +40,7 @@ interface Batch<Name, Item> {
   bytes: number
 }
 
-/**
- * A stand-in for the network that is used until the server listens. It drops all messages, like a broken
- * link.
- */
+/** The sender that is used until the server listens. It drops all messages, like a broken connection. */
 const DROPPING_SENDER: MessageSender = {
   toServer: () => {},
   toClient: () => true,
@@ -74,7 +71,7 @@ export class OutgoingMessageBatcher {
     const bytes = peerMessageBytes(message)
     this.#onBytes(bytes)
     batch.bytes += bytes
-    if (batch.bytes >= PAYLOAD_BYTES) this.#sendToServer(batch)
+    if (batch.bytes >= EARLY_SEND_BYTES) this.#sendToServer(batch)
   }
 
   /** Whether messages to this client are being dropped, so that work for it should stop. */
@@ -94,10 +91,10 @@ export class OutgoingMessageBatcher {
     const bytes = serverToClientMessageBytes(message)
     this.#onBytes(bytes)
     batch.bytes += bytes
-    if (batch.bytes >= PAYLOAD_BYTES) this.#sendToClient(batch)
+    if (batch.bytes >= EARLY_SEND_BYTES) this.#sendToClient(batch)
   }
 
-  /** Sends everything, other servers first. */
+  /** Sends all batches. Those for other servers go first. */
   flush(): void {
     for (const batch of this.#toServers.take()) this.#sendToServer(batch)
     for (const batch of this.#toClients.take()) this.#sendToClient(batch)

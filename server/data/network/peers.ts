@@ -46,9 +46,7 @@ export class PeerRouter {
   onBusy: (server: ServerId) => void = () => {}
 
   readonly #server: DataServerForPeers
-  /**
-   * Messages from one chain to another, where both the sending and the receiving replica are on this server.
-   */
+  /** The messages from one chain to another whose sender and receiver are both on this server. */
   readonly #localMessages: { readonly chain: ChainId; readonly message: ReplicaMessage }[] = []
 
   constructor(server: DataServerForPeers) {
@@ -92,7 +90,7 @@ export class PeerRouter {
       replicas.atPresentTime(chain)?.receive(id, message)
   }
 
-  /** Sends a payload to the Redis listeners of these servers. Default: of all other servers. */
+  /** Sends a payload to the Redis listeners of the servers in `to`, or by default of all other servers. */
   sendToRedisListeners(payload: Uint8Array, to?: readonly ServerId[]): void {
     this.#sendUnlessCongested(
       payload,
@@ -107,8 +105,8 @@ export class PeerRouter {
   }
 
   /**
-   * Sends a payload at most once, and in order while the link is up. It is dropped if the link is congested.
-   * Otherwise a fast publisher could break the link, which the chains also use.
+   * Sends a payload at most once, and in order while the link is up. If the link is congested, the payload
+   * is dropped, so that a fast publisher cannot break a link that the chains also use.
    */
   #sendUnlessCongested(payload: Uint8Array, to: readonly ServerId[], chain: ChainId): void {
     const { id, outgoing, iteration } = this.#server

@@ -34,18 +34,16 @@ interface OpenDataServerOptions extends WiredServerOptions {
   readonly disk?: () => DiskSpace
   readonly store?: { readonly batchDelayMs: number }
   readonly clusterName: string
+  /** The name of the transport, such as `tcp`. */
   readonly transport: string
   /** The address that others dial. The server listens there, unless `binding` says otherwise. */
   readonly listen: Address
   readonly binding?: Binding
   /** The authentication for both sides of a native connection. Default: none. */
   readonly proof?: LinkAuthentication
-  /** TLS of native connections over tcp. Default: null, none. */
+  /** The certificates for native connections over TCP. Default: no TLS. */
   readonly tls?: ProcessTlsCertificates | null
-  /**
-   * Authenticates clients by their certificates if there is no `proof`. Default: null, every client is
-   * accepted.
-   */
+  /** Authenticates clients by their certificates if there is no `proof`. Default: all are accepted. */
   readonly certificates?: CertificateAuthenticator | null
   readonly logger: Logger
 }
@@ -55,7 +53,7 @@ const LINK_LINES_PER_SECOND = 1
 
 /** Recovers the server's data from the disk, then listens. */
 export async function openDataServer(options: OpenDataServerOptions): Promise<DataServer> {
-  const { id, transport, clusterName, listen, proof, tls: secure = null, certificates, logger } = options
+  const { id, clusterName, listen, proof, tls = null, certificates, logger } = options
   const { binding = BIND_AS_ADVERTISED } = options
   const sent = { messages: 0, payloads: 0, bytes: 0 }
   const server = recoverDataServer(options, nodeMachine(options, sent))
@@ -69,20 +67,20 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
     'a message to another server was dropped',
     LINK_LINES_PER_SECOND,
   )
-  let links: Transport | undefined
+  let transport: Transport | undefined
   const tunnels = new ServerTunnels({
-    transport: () => links,
+    transport: () => transport,
     view: server.view,
     coordinators: options.coordinators ?? (() => []),
   })
-  const isTunnel = (peer: string) => secure !== null && peer.startsWith(TUNNEL_ID_PREFIX)
+  const isTunnel = (peer: string) => tls !== null && peer.startsWith(TUNNEL_ID_PREFIX)
   const opened = await openServerTransport({
-    transport,
+    transport: options.transport,
     self: id,
     cluster: clusterName,
     listen: boundAddress(binding, listen),
     ...proof,
-    secure,
+    secure: tls,
     ...(certificates !== undefined && { certificates }),
     events: {
       onPayload: (from, payload, principal) =>
@@ -101,13 +99,13 @@ export async function openDataServer(options: OpenDataServerOptions): Promise<Da
       ),
     },
   })
-  links = opened.transport
+  transport = opened.transport
   const address = opened.address && { host: listen.host, port: advertisedPort(binding, opened.address.port) }
-  server.listen(createMessageSender(opened.transport, sent, logDroppedMessage, options.clusterId), address)
+  server.listen(createMessageSender(transport, sent, logDroppedMessage, options.clusterId), address)
   return server
 }
 
-/** The size of batches depends on the size of the disk when the server starts. */
+/** Divides the disk's reserve, as measured at the start. The shares limit the size of a store's batches. */
 const sharesOfReserve = ({ disk, data }: OpenDataServerOptions) =>
   reserveShares((disk?.() ?? diskSpaceAt(data.path)).reserveBytes)
 

@@ -12,7 +12,7 @@ import { lookupForSocket as lookup } from '../../../transport/name-lookup.ts'
 import { Tunnel } from '../../../transport/tunnel.ts'
 import type { ClusterView } from '../cluster-view.ts'
 
-/** The most tunnels of one user. Their connections count as this server's at the target. */
+/** The most tunnels of one user. The target counts their connections against this server's own quota. */
 const TUNNELS_MAX = { operator: 64, other: 16 }
 /** The first payload of a tunnel is its target, as `host:port`. Only this much of it is read. */
 const TARGET_BYTES_MAX = 300
@@ -50,9 +50,9 @@ export class ServerTunnels {
       pipeline(tunnel, connect({ ...target, lookup, noDelay: true }), tunnel, () => {})
   }
 
-  onDown(peer: string): void {
-    this.#open.get(peer)?.tunnel.destroy()
-    this.#open.delete(peer)
+  onDown(from: string): void {
+    this.#open.get(from)?.tunnel.destroy()
+    this.#open.delete(from)
   }
 
   #whyRefused(target: string, principal: Principal): string | null {

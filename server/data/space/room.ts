@@ -30,16 +30,17 @@ export interface StoreRoom {
 const FLOOR_SHARE = 1 / 2
 /** Deletions lower the floor by at most this much. */
 const FLOOR_CREDIT_SHARE_MAX = 1 / 4
+/** A log that is larger than this pauses the commits. */
 const LOG_SHARE_MAX = 1 / 4
 /** The stores divide at least this much among their `windowBytes`. */
 const WINDOWS_SHARE_MIN = 1 / 16
 /** Pending changes of up to this size never pause the commits. */
 const HARMLESS_PENDING_SHARE = 1 / 64
-/** The share of room below which the level is `low`. */
+/** With less room than this, the level is `low`. */
 const ENOUGH_ROOM_SHARE = 1 / 4
 
 /** The stores divide this fraction of the space that is still unclaimed among their `windowBytes`. */
-const WINDOWS_SHARE_OF_SPARE = 1 / 4
+const WINDOWS_SHARE_OF_UNCLAIMED = 1 / 4
 
 export class DiskRoom {
   /** The room for a store that has no free pages. */
@@ -57,7 +58,7 @@ export class DiskRoom {
     this.#logBytes = logBytes
     this.#pendingBytes = sum(({ pendingBytes }) => pendingBytes)
     this.#storeCount = Math.max(1, stores.length)
-    // The log lives in the reserve. So the room does not change when a segment comes or goes.
+    // The log lives in the reserve. So the room does not change when a segment is created or deleted.
     const dataMayUseBytes = freeBytes + Math.min(logBytes, this.#logBytesMax) - reserveBytes
     this.roomBytes = dataMayUseBytes - sum((store) => Math.max(0, store.pendingBytes - store.freePageBytes))
   }
@@ -66,13 +67,13 @@ export class DiskRoom {
     const { freeBytes, reserveBytes } = this.#disk
     const roomBytes = this.roomBytes + Math.max(0, freePageBytes - pendingBytes)
     // Free pages may be unusable: a backup may hold them, or a large value may need consecutive ones. So the
-    // floor counts only free space on the disk. Deletions free none of that, so they lower the floor instead.
-    // Otherwise they could never end the level `exhausted`.
+    // floor counts only free space on the disk. Deletions do not shorten the file, so they lower the floor
+    // instead. Otherwise no deletion could end the level `exhausted`.
     const aboveFloorBytes =
       freeBytes - reserveBytes * FLOOR_SHARE + Math.min(shrunkBytes, reserveBytes * FLOOR_CREDIT_SHARE_MAX)
-    const spareBytes = Math.min(roomBytes, aboveFloorBytes - this.#pendingBytes)
-    const shareBytes =
-      Math.max(reserveBytes * WINDOWS_SHARE_MIN, spareBytes * WINDOWS_SHARE_OF_SPARE) / this.#storeCount
+    const unclaimedBytes = Math.min(roomBytes, aboveFloorBytes - this.#pendingBytes)
+    const totalBytes = Math.max(reserveBytes * WINDOWS_SHARE_MIN, unclaimedBytes * WINDOWS_SHARE_OF_UNCLAIMED)
+    const shareBytes = totalBytes / this.#storeCount
     return {
       level: aboveFloorBytes < 0 ? 'exhausted' : levelOfRoom(roomBytes, reserveBytes),
       roomBytes,

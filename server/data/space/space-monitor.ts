@@ -26,13 +26,13 @@ interface ReplicaSpace {
   announced: StoreRoom | null
 }
 
-/** With this many reserves free, the size of the log does not matter and is not measured. */
+/** If the free space is this many times the reserve, the log's size does not matter and is not measured. */
 const PLENTY_RESERVES = 4
 /** While room is low, the stores write their changes this often, so that deletes soon free their pages. */
 const LOW_FLUSH_EVERY_MS = 500
 /** The least time between two log lines, because a disk at its limit changes its level often. */
 const LOG_EVERY_MS = 10_000
-/** A measurement is due when the writes since the last one exceed both of these fractions. */
+/** A measurement is due when the bytes written since the last one exceed both of these fractions. */
 const MEASURE_AFTER = { reserveShare: 1 / 64, roomShare: 1 / 16 }
 /** A registered size is rounded down by up to this fraction of itself or of the reserve. */
 const ROUNDING_SHARE = 1 / 16
@@ -41,7 +41,7 @@ const SHORT_ROOM_SHARE = 1 / 4
 
 export interface DataServerForSpace extends ServerContext {
   readonly replicas: Pick<HostedReplicas, 'values' | 'stepChain'>
-  /** Called when `mustPause` has ended. */
+  /** Called when `mustPause` becomes false again. */
   readonly onPauseEnded: () => void
 }
 
@@ -132,14 +132,14 @@ export class SpaceMonitor {
   }
 
   /**
-   * Returns the free space, or null if it is not known. If the data directory is gone, this fails the server's
-   * storage and so steps every replica. No replica may therefore be in the middle of a step.
+   * Returns the free space, or null if it is not known. If the data directory is gone, this calls
+   * `failStorage`, which steps every replica. So no replica may be in the middle of a step.
    */
   measureDisk(): DiskSpace | null {
     try {
       return this.#server.environment.disk?.() ?? null
     } catch (cause) {
-      // Writes to open files still succeed after the data directory was deleted, but nothing of them is kept.
+      // Writes to open files still succeed after the data directory was deleted, but their data is lost.
       // After any other error, the next write finds out whether the disk has failed.
       if ((cause as { code?: unknown }).code === 'ENOENT')
         this.#server.failStorage(new Error('the data directory was deleted', { cause }))
@@ -147,7 +147,7 @@ export class SpaceMonitor {
     }
   }
 
-  #recordOf(hosted: ReplicaHost): ReplicaSpace {
+  #spaceOf(hosted: ReplicaHost): ReplicaSpace {
     const replicaSpace = this.#replicaSpaces.get(hosted) ?? {
       fileBytes: 0,
       usedBytes: 0,
@@ -161,7 +161,7 @@ export class SpaceMonitor {
   #measureUsage(hosted: ReplicaHost): StoreSpaceUsage {
     const { store, uncommittedBytes = 0 } = hosted
     const { fileBytes = 0, usedBytes = 0 } = store.file?.size ?? {}
-    const replicaSpace = this.#recordOf(hosted)
+    const replicaSpace = this.#spaceOf(hosted)
     const hasGrown = fileBytes > replicaSpace.fileBytes && usedBytes > replicaSpace.usedBytes
     replicaSpace.peakUsedBytes = Math.min(
       fileBytes,
@@ -178,7 +178,7 @@ export class SpaceMonitor {
 
   #announceRoom(hosted: ReplicaHost, room: StoreRoom): void {
     const { id, replicas } = this.#server
-    const replicaSpace = this.#recordOf(hosted)
+    const replicaSpace = this.#spaceOf(hosted)
     const isUnlimited = room.level === 'ample' && room.windowBytes >= CHAIN_LIMITS.dirtyBytesMax
     const limit = isUnlimited ? null : room
     if (

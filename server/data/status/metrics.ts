@@ -143,11 +143,11 @@ const SERVER: readonly MetricFamily<ServerMetricsSource>[] = [
     'Records of the log that a power cut would lose',
     ({ status }) => status.unsyncedRecords,
   ),
-  ...(['messages', 'payloads', 'bytes'] as const).map((what) =>
+  ...(['messages', 'payloads', 'bytes'] as const).map((unit) =>
     defineCounter<ServerMetricsSource>(
-      `catenary_link_${what}_total`,
-      `Sent to other servers: ${what}. Several messages share a payload`,
-      ({ status }) => status.traffic?.[what] ?? 0,
+      `catenary_link_${unit}_total`,
+      `Sent to other servers: ${unit}. Several messages share a payload`,
+      ({ status }) => status.traffic?.[unit] ?? 0,
     ),
   ),
 ]
@@ -194,8 +194,8 @@ const eachReplica =
   (value: ReplicaValue) =>
   ({ status }: ServerMetricsSource): MetricSample[] =>
     status.replicas.flatMap((replica): MetricSample[] => {
-      const number = value(replica)
-      return number === undefined ? [] : [[{ chain: replica.chain }, Number(number)]]
+      const reported = value(replica)
+      return reported === undefined ? [] : [[{ chain: replica.chain }, Number(reported)]]
     })
 
 const gaugeOfEach = (name: string, help: string, value: ReplicaValue) =>

@@ -5,7 +5,8 @@ const NOT_REGISTERED = 'this server is not registered at the coordinators yet'
 
 /**
  * Checks whether clients should be sent to a data server. `/readyz` reports this. A spare or a joining server
- * is ready, because it forwards or redirects requests. So is a server that has lost only the coordinators.
+ * is ready, because it forwards or redirects requests. A server that has lost only its connection to the
+ * coordinators is also ready.
  *
  * @returns null if the server is ready, otherwise the reason.
  */

@@ -20,13 +20,13 @@ export type SlotSizes = v.InferOutput<typeof slotSizesSchema>
 /** The number of keys in each slot, and the bytes of its keys and values. */
 export const slotSizesSchema = v.object({ keys: countPerSlotSchema, bytes: countPerSlotSchema })
 
-/** Requests are counted for this long. */
+/** `/slot-load` counts the clients' requests for this long. */
 export const LOAD_SAMPLE_SECONDS = 3
-/** A count pauses whenever it has read this much. */
+/** A snapshot is read in pages of this size, with a pause after each page. */
 const PAGE_BYTES = 128 * 1024
 /** A smaller item counts as this large, so that a page has a limited number of items. */
 const ITEM_BYTES_MIN = 64
-const CONCURRENT_REQUESTS_MAX = 4
+const CONCURRENT_COUNTS_MAX = 4
 const HEARTBEAT_EVERY_MS = 1000
 
 export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fill(0)
@@ -39,7 +39,7 @@ export const zeroForEachSlot = (): number[] => new Array<number>(SLOT_COUNT).fil
 export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () => void): Promise<SlotSizes> {
   const keys = zeroForEachSlot()
   const bytes = zeroForEachSlot()
-  let begunMs = performance.now()
+  let pageBeganAtMs = performance.now()
   let readBytes = 0
   for (const item of snapshot.items()) {
     const itemBytes = item === null ? 0 : item.key.length + item.value.length
@@ -50,9 +50,9 @@ export async function measureSlotSizes(snapshot: UncountedSnapshot, onPage: () =
     }
     readBytes += Math.max(itemBytes, ITEM_BYTES_MIN)
     if (readBytes < PAGE_BYTES) continue
-    await sleep(performance.now() - begunMs) // rest for as long as the page took
+    await sleep(performance.now() - pageBeganAtMs) // rest for as long as the page took
     onPage()
-    begunMs = performance.now()
+    pageBeganAtMs = performance.now()
     readBytes = 0
   }
   return { keys, bytes }
@@ -80,8 +80,7 @@ export function slotUsageRoutes(server: DataServer): Record<string, RouteHandler
     async (_, response, query) => {
       running++
       try {
-        if (running > CONCURRENT_REQUESTS_MAX)
-          throw new Error('slots are being counted here; try again later')
+        if (running > CONCURRENT_COUNTS_MAX) throw new Error('slots are being counted here; try again later')
         const json = JSON.stringify(await count(response, query))
         response.writeHead(200, { 'content-type': 'application/json' }).end(json)
       } catch (error) {
@@ -101,12 +100,12 @@ export function slotUsageRoutes(server: DataServer): Record<string, RouteHandler
     }),
     '/slot-load': route(async () => {
       const requests = zeroForEachSlot()
-      const count = (keys: readonly Key[]) => {
+      const countKeys = (keys: readonly Key[]) => {
         for (const slot of keys.map(slotOfKey)) requests[slot] = (requests[slot] ?? 0) + 1
       }
-      server.view.keyCounters.add(count)
+      server.view.keyCounters.add(countKeys)
       await sleep(LOAD_SAMPLE_SECONDS * 1000, undefined, { ref: false })
-      server.view.keyCounters.delete(count)
+      server.view.keyCounters.delete(countKeys)
       return requests
     }),
   }

@@ -12,8 +12,8 @@ export function newestChainConfigs(statuses: Statuses): Map<string, ChainConfig>
 }
 
 /**
- * Whether every chain has `members` serving members, and each of them itself reports the same epoch and that
- * it serves.
+ * Whether every chain has exactly `members` members and no joiner. Each member must itself report that it
+ * serves in the chain's newest epoch.
  */
 export function areAllChainsFullyReplicated(
   statuses: Statuses,

@@ -100,7 +100,7 @@ export const childrenOf = async (client: CoordinatorClient, path: string): Promi
   ...((await nullIfNoNode(client.getChildren(path))) ?? []),
 ]
 
-/** Chains that a server belongs to or is joining. */
+/** Returns the chains that a server belongs to or is joining. */
 export const chainsWithServer = ({ chains }: ClusterMetadata, server: string): ChainConfig[] =>
   chains.flatMap(({ config }) =>
     config !== null &&
@@ -109,7 +109,7 @@ export const chainsWithServer = ({ chains }: ClusterMetadata, server: string): C
       : [],
   )
 
-/** Chains with too few serving members. */
+/** Returns the names of the chains with too few serving members. A leaving member does not count. */
 export const underReplicatedChainNames = ({ chains, options }: ClusterMetadata): string[] =>
   chains
     .filter(({ chain, config }) => {
@@ -125,9 +125,7 @@ export function requireChainByName({ chains }: ClusterMetadata, name: string): C
   throw new Error(`there is no chain ${name}; the chains are ${chains.map(({ chain }) => chain).join(', ')}`)
 }
 
-/**
- * Returns a text that lists a chain's members, and says what the chain manager is waiting for in this chain.
- */
+/** Lists a chain's members, and says what the chain manager is waiting for in this chain. */
 export const describeChainProgress = (
   { notes }: ClusterMetadata,
   { chain, members, joining }: ChainConfig,

@@ -16,21 +16,22 @@ const ANSWER_BYTES_MAX = 4096
 class ProbeTimeoutError extends Error {}
 
 export interface CoordinatorProbeResult {
-  /** `host:port` for clients. */
+  /** The coordinator's address for clients, as `host:port`. */
   readonly client: string
   readonly answers: boolean
   /** Whether this coordinator knows a Raft leader, which means that a majority of the coordinators is up. */
   readonly serves: boolean
+  /** The state in words for an operator, such as `leader`. */
   readonly state: string
-  /** Set if only the time has run out. The coordinator may then run, and be busy or far away. */
+  /** Set if the probe has timed out. The coordinator may be running, but busy or far away. */
   readonly isLate?: true
-  /** Why it neither votes nor acknowledges. Absent if it does, or does not say. */
+  /** The problem that keeps the coordinator from voting and acknowledging, if it reports one. */
   readonly admission?: AdmissionProblem
 }
 
 /**
- * Asks all addresses.
- * @returns their states in the same order. Each answer may take `timeoutMs`.
+ * Probes all coordinators in parallel. Each answer may take `timeoutMs`.
+ * @returns their states, in the order of `addresses`.
  */
 export const probeCoordinators = (
   addresses: readonly Address[],
@@ -56,7 +57,7 @@ async function probeCoordinator(
     }
   const mode = /^Mode: (\w+)/m.exec(answer)?.[1]
   if (mode !== undefined) return { client, answers: true, serves: true, state: mode }
-  // These are ZooKeeper's words, which our coordinators repeat. A four-letter word has no error code.
+  // The answer has no error code, so match ZooKeeper's text, which our coordinators also send.
   if (!answer.includes('not currently serving'))
     return { client, answers: true, serves: true, state: 'answers' }
   const reported = (await fetchCoordinatorEnvironment(address, tls)).get('catenary.admission')

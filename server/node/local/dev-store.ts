@@ -73,8 +73,8 @@ const UNFINISHED_FILE = '.unfinished'
 const FREE_PORTS: DevPorts = { native: 0, http: 0, redis: 0, coordinator: 0 }
 
 /**
- * The settings of a new store. All its members share one thread, so none can be silent or slow alone, and
- * replacing one would not help. They all start together, so none that is missing will return.
+ * The settings of a new store. The timeouts are long, because all members share one thread: if one is slow,
+ * all are. `aloneAfterMs` is short, because all members start together: a missing one will not come later.
  */
 const NEW_STORE: Omit<ClusterOptions, 'clusterId'> = {
   chainCount: 1,
@@ -87,10 +87,8 @@ const NEW_STORE: Omit<ClusterOptions, 'clusterId'> = {
   aloneAfterMs: 3_000,
 }
 
-/**
- * A start waits this long for members that are still copying data. They then finish while the store serves.
- */
-const JOINS_MS_MAX = 3000
+/** A start waits this long for joiners to copy their data. Slower ones finish while the store serves. */
+const JOIN_WAIT_MS_MAX = 3000
 const POLL_EVERY_MS = 5
 
 /**
@@ -101,7 +99,7 @@ const POLL_EVERY_MS = 5
 export async function startDevStore(options: DevStoreOptions): Promise<DevStore> {
   const stops: Stop[] = []
   const stop = async () => {
-    for (const one of stops.splice(0).reverse()) await one()
+    for (const stopPart of stops.splice(0).reverse()) await stopPart()
   }
   try {
     return { ...(await startParts(options, stops)), stop }
@@ -119,7 +117,7 @@ export async function startDevStore(options: DevStoreOptions): Promise<DevStore>
 /** @param stops - gets a function for each part that has started. */
 async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit<DevStore, 'stop'>> {
   const { directory, host = LOOPBACK_ADDRESS, ports = FREE_PORTS } = options
-  const storedCount = claimDirectory(directory, stops)
+  const highestServerNumber = claimDirectory(directory, stops)
   const coordinator = await startCoordinatorProcess({
     ...commonPartOptions(options, COORDINATOR),
     members: [{ id: COORDINATOR, host, peerPort: 0, clientPort: ports.coordinator }],
@@ -138,8 +136,9 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
   const replicas = Math.min(cluster.replicationFactor, LOCAL_STORE_REPLICAS_MAX)
   // Start every server that has a directory, even if fewer are wanted now. Any of them may be the only one
   // with the newest writes. Those that the chain does not need become spares.
-  const ids = Array.from({ length: Math.max(replicas, storedCount) }, (_, i) => asServerId(`n${i + 1}`))
-  await Promise.all(ids.map((id) => forgetRegistration(session, id)))
+  const serverCount = Math.max(replicas, highestServerNumber)
+  const ids = Array.from({ length: serverCount }, (_, i) => asServerId(`n${i + 1}`))
+  await Promise.all(ids.map((id) => deleteStaleRegistration(session, id)))
   const servers = await startServers(options, { ids, coordinators: [address] }, stops)
 
   // A new manager usually changes nothing for a session timeout, so that all servers can register and say
@@ -162,12 +161,12 @@ async function startParts(options: DevStoreOptions, stops: Stop[]): Promise<Omit
  */
 function claimDirectory(directory: string, stops: Stop[]): number {
   const isNew = mkdirSync(directory, { recursive: true }) !== undefined
-  const storedCount = highestStoredServerNumber(directory)
+  const highestServerNumber = highestStoredServerNumber(directory)
   const lock = lockDirectory(directory)
   stops.push(async () => lock.release())
   if (isNew) writeFileSync(join(directory, '.gitignore'), '*\n')
   if (!existsSync(join(directory, COORDINATOR))) writeFileSync(join(directory, UNFINISHED_FILE), '')
-  return storedCount
+  return highestServerNumber
 }
 
 const commonPartOptions = (
@@ -266,8 +265,8 @@ async function createOrUpdateOptions(
   }
   if (found.options !== null && (replicas === undefined || replicas === found.options.replicationFactor))
     return found.options
-  return changeClusterOptions(session, (now) => ({
-    replicationFactor: replicas ?? now.replicationFactor,
+  return changeClusterOptions(session, (current) => ({
+    replicationFactor: replicas ?? current.replicationFactor,
     chainReplicas: {},
   }))
 }
@@ -276,16 +275,15 @@ async function createOrUpdateOptions(
  * Deletes the registration that a killed process has left, so that no server dials its old ports. That
  * process is dead, because we hold the lock of its directory.
  */
-async function forgetRegistration(session: CoordinatorClient, id: ServerId): Promise<void> {
+async function deleteStaleRegistration(session: CoordinatorClient, id: ServerId): Promise<void> {
   if ((await session.exists(serverRegistrationPath(id))) !== null)
     await session.delete(serverRegistrationPath(id))
 }
 
 /**
- * Goes on after a first start that was killed when the chain existed, but was on no server's disk yet. The
- * manager would wait for an operator, because it cannot tell that from a lost disk
- * (docs/internals/failover.md). We know that the store has never been ready, so we give the operator's
- * order ourselves.
+ * Resumes a first start that was killed after the chain was created, but before any server had stored it.
+ * The manager cannot tell that from a lost disk, and would wait for an operator to reset the chain
+ * (docs/internals/failover.md). The store has never been ready and has no data, so we order the reset.
  */
 async function resumeFirstStart(
   session: CoordinatorClient,
@@ -305,7 +303,7 @@ async function untilReady(
 ): Promise<void> {
   const statuses = () => servers.map((server) => server.status())
   while (!areAllChainsServing(statuses())) await sleep(POLL_EVERY_MS)
-  const untilMs = performance.now() + JOINS_MS_MAX
+  const untilMs = performance.now() + JOIN_WAIT_MS_MAX
   while (!areAllChainsFullyReplicated(statuses(), wanted) && performance.now() < untilMs)
     await sleep(POLL_EVERY_MS)
 }

@@ -12,8 +12,8 @@ export interface PortForwarder {
 
 /**
  * @param port - 0 takes a free one.
- * @param targets - is called for each connection, which goes to the first of these ports that accepts it. If
- * none does, or the call fails, the connection is closed.
+ * @param targets - returns the ports to try for a new connection, in order. If none accepts, or the call
+ * fails, the connection is closed.
  * @throws if the port is taken.
  */
 export async function openPortForwarder(

@@ -13,6 +13,7 @@ import type { DataServerStatus } from '../../../protocol/status.ts'
 import { ClusterSecret } from '../../../runtime/security/secret.ts'
 import { restrictToOwner } from '../../../storage/files/private-files.ts'
 import { NODEJS_MEMORY_FLAGS } from '../process/memory-flags.ts'
+import { LOOPBACK_ADDRESS } from './forwarder.ts'
 import { findFreeNodePorts, LocalStore, type LocalStoreOptions } from './local-store.ts'
 import { type Flags, StoreProcess, type StoreProcessOptions, toFlags } from './store-process.ts'
 
@@ -47,7 +48,7 @@ export interface LocalClusterOptions extends LocalStoreOptions {
    * servers keep the stored setting, which `catenary settings` changes. Default: 2000.
    */
   readonly sessionTimeoutMs?: number
-  /** The time of silence of a new cluster. Default: that of `--silence-timeout`. */
+  /** The `--silence-timeout` of a new cluster. Default: that option's default. */
   readonly silenceMs?: number
   readonly logLevel?: string
   /**
@@ -60,7 +61,7 @@ export interface LocalClusterOptions extends LocalStoreOptions {
   /** The cluster's secret, which is written to `secretFile`. Default: none, so there is no authentication. */
   readonly secret?: string
   /** Chooses the host of each process. Default: 127.0.0.1 for all. */
-  readonly site?: (name: string) => ProcessHost
+  readonly hostOf?: (name: string) => ProcessHost
 }
 
 /** Where a process runs, listens and keeps its data. */
@@ -69,9 +70,10 @@ interface Location extends ProcessHost, Pick<StoreProcessOptions, 'path' | 'port
 }
 
 const WAIT_TIMEOUT_MS = 90_000
+const ERROR_OUTPUT_CHARS_MAX = 500
 const LOG_FOLDER = 'logs'
 const SECRET_FILE = 'cluster.secret'
-const LOOPBACK: ProcessHost = { host: '127.0.0.1', launcher: [] }
+const LOOPBACK_HOST: ProcessHost = { host: LOOPBACK_ADDRESS, launcher: [] }
 
 export class LocalCluster extends LocalStore<StoreProcess, LocalClusterOptions> {
   /** The cluster's secret, or null if it has none. */
@@ -83,8 +85,8 @@ export class LocalCluster extends LocalStore<StoreProcess, LocalClusterOptions> 
 
   /** The list of servers to pass to `connect`: addresses for tcp, names for nats. */
   get clientServers(): string[] {
-    const tcp = (this.options.transport ?? 'tcp') === 'tcp'
-    return this.servers.map(({ name }) => (tcp ? this.address(name) : name))
+    const isTcp = (this.options.transport ?? 'tcp') === 'tcp'
+    return this.servers.map(({ name }) => (isTcp ? this.address(name) : name))
   }
 
   process(name: string): StoreProcess {
@@ -138,10 +140,11 @@ export class LocalCluster extends LocalStore<StoreProcess, LocalClusterOptions> 
    */
   async start(): Promise<void> {
     for (const process of this.processes) process.start()
-    const findEnded = () => this.processes.find(({ isRunning }) => !isRunning)
-    await this.until('all chains are whole', () => findEnded() !== undefined || this.isWhole())
-    const ended = findEnded()
-    if (ended !== undefined) throw new Error(`${ended.name} has exited: ${ended.output.trim().slice(-500)}`)
+    const findExited = () => this.processes.find(({ isRunning }) => !isRunning)
+    await this.until('all chains are whole', () => findExited() !== undefined || this.isWhole())
+    const exited = findExited()
+    if (exited !== undefined)
+      throw new Error(`${exited.name} has exited: ${exited.output.trim().slice(-ERROR_OUTPUT_CHARS_MAX)}`)
   }
 
   /** Stops all processes gracefully. Data servers stop first, so that they can still close their sessions. */
@@ -179,25 +182,25 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
     options,
   )
   const addresses = founders.map(({ host, ports }) => formatAddress({ host, port: ports.port }))
-  const coordinator = (ensemble?.addresses ?? addresses).join(',')
+  const coordinatorList = (ensemble?.addresses ?? addresses).join(',')
   const members = founders.map(formatMember).join(',')
   const shape = shapeFlags(options)
   const coordinators = [
     ...founders.map((at) => create('coordinator', at, { ...ownFlags(at), members, ...shape })),
     ...(await locate(options.joining ?? [], options)).map((at) =>
-      create('coordinator', at, { ...ownFlags(at), members: formatMember(at), join: coordinator }),
+      create('coordinator', at, { ...ownFlags(at), members: formatMember(at), join: coordinatorList }),
     ),
   ]
   const managers = (await locate(ensemble ? ['manager-1'] : [], options)).map((at) =>
-    create('manager', at, { name: at.name, coordinator, ...shape }),
+    create('manager', at, { name: at.name, coordinator: coordinatorList, ...shape }),
   )
   const servers = (await locate(numberedNames('n', options.servers ?? 3), options)).map((at) =>
     create('server', at, {
       ...ownFlags(at),
       host: at.host,
       port: at.ports.port,
-      coordinator,
-      // A data server does not need its peer port, so that serves Redis reads at replicas.
+      coordinator: coordinatorList,
+      // A data server has no use for the peer port, so it takes that port as its second Redis port.
       ...(redis && { 'redis-port': at.ports['redis-port'], 'redis-replica-port': at.ports['peer-port'] }),
       ...(redis === 'proxy' && { 'redis-proxy': true }),
       ...(options.ownZones && { zone: at.name }),
@@ -212,11 +215,11 @@ export async function prepareLocalCluster(options: LocalClusterOptions): Promise
 
 async function locate(
   names: readonly string[],
-  { directory, site }: LocalClusterOptions,
+  { directory, hostOf }: LocalClusterOptions,
 ): Promise<Location[]> {
   return (await findFreeNodePorts(names.length)).map((free, i) => {
     const name = names[i] ?? ''
-    const { host, launcher } = site?.(name) ?? LOOPBACK
+    const { host, launcher } = hostOf?.(name) ?? LOOPBACK_HOST
     // A separate process has one port for clients and one for http, whichever kind it is.
     const ports = { ...free, 'coordinator-port': free.port, 'coordinator-http-port': free['http-port'] }
     return { name, path: join(directory, name), host, launcher, ports }
@@ -256,9 +259,9 @@ function environmentOf(options: LocalClusterOptions) {
     ...options.env,
     CATENARY_TRANSPORT: transport,
     ...(options.secret !== undefined && { CATENARY_SECRET_FILE: secretFile }),
-    // Allow running without a secret. The caller has chosen the hosts with `site`, and is responsible for who
-    // can reach them.
-    ...(options.secret === undefined && options.site !== undefined && { CATENARY_INSECURE: 'true' }),
+    // Allow running without a secret. The caller has chosen the hosts with `hostOf`, and is responsible for
+    // who can reach them.
+    ...(options.secret === undefined && options.hostOf !== undefined && { CATENARY_INSECURE: 'true' }),
   }
 }
 

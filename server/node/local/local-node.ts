@@ -8,7 +8,7 @@ import { NODEJS_MEMORY_FLAGS } from '../process/memory-flags.ts'
 import { StoreProcess, type StoreProcessOptions, toFlags } from './store-process.ts'
 
 export interface LocalNodeOptions extends Omit<StoreProcessOptions, 'args' | 'nodeArgs' | 'readSecret'> {
-  /** Further options of each start. */
+  /** Further command-line options, which are passed at every start. */
   readonly moreOptions?: readonly string[]
 }
 
@@ -47,7 +47,7 @@ export class LocalNode extends StoreProcess {
     return this.directory.state.coordinator === 'member'
   }
 
-  /** Null unless a coordinator of the present start holds its lock. */
+  /** The pid in the coordinator's lock file. Null if that process is dead or belongs to an earlier start. */
   get coordinatorPid(): number | null {
     const lock = join(this.options.path, 'coordinator', 'lock')
     try {
@@ -97,7 +97,7 @@ export class LocalNode extends StoreProcess {
   }
 }
 
-/** Returns false if there is no such process. Signal 0 only checks that. */
+/** Sends a signal, and returns false if there is no such process. Signal 0 only tests whether it exists. */
 export function signalIfAlive(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal)

@@ -1,7 +1,4 @@
-/**
- * A cluster of nodes with all their defaults, and the commands of its operator. The nodes are child
- * processes.
- */
+/** Runs a cluster of nodes as child processes with default settings, and runs operator commands on it. */
 import { execFile } from 'node:child_process'
 import { appendFileSync, mkdirSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -23,11 +20,13 @@ interface Logins {
   readonly ca: string
 }
 
+const ERROR_OUTPUT_CHARS_MAX = 1500
+
 export class CommandError extends Error {
   readonly output: string
 
   constructor(message: string, output: string) {
-    super(`${message}: ${output.slice(-1500)}`)
+    super(`${message}: ${output.slice(-ERROR_OUTPUT_CHARS_MAX)}`)
     this.output = output
   }
 }
@@ -119,11 +118,12 @@ export class LocalNodes<Node extends LocalNode = LocalNode> extends LocalStore<N
     const [program = '', ...rest] = [...launcher, process.execPath, entry, ...args]
     const env = { ...inheritedVariables(), XDG_CONFIG_HOME: directory, CATENARY_URL: url }
     const line = `catenary ${args.join(' ')}`
-    const began = new Date().toISOString()
+    const startTime = new Date().toISOString()
     return new Promise((resolve, reject) => {
       execFile(program, rest, { timeout, signal, env }, (error, stdout, stderr) => {
         const output = stdout + stderr
-        appendFileSync(join(directory, 'operator.log'), `${began} $ ${line}\n${output}\n`, { mode: 0o600 })
+        const record = `${startTime} $ ${line}\n${output}\n`
+        appendFileSync(join(directory, 'operator.log'), record, { mode: 0o600 })
         if (error === null) resolve(output)
         else reject(new CommandError(`${line} ended with ${error.code ?? error.signal}`, output))
       })

@@ -18,6 +18,8 @@ export interface LocalProcessOptions {
   readonly logFile?: string
 }
 
+const STOP_GRACE_MS = 10_000
+
 const running = new Set<ChildProcess>()
 process.on('exit', () => {
   for (const child of running) child.kill('SIGKILL')
@@ -26,10 +28,10 @@ process.on('exit', () => {
 /** A Node.js program that runs as a child process. It can be started again after it has ended. */
 export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOptions> {
   readonly options: Options
-  /** The build that the next start runs. */
+  /** The path of the program that the next start runs. Change it to start another build. */
   entry: string
   #child: ChildProcess | null = null
-  #paused = false
+  #isPaused = false
   #pipedOutput = ''
   #exited: Promise<number | null> = Promise.resolve(null)
 
@@ -54,7 +56,7 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
 
   /** Whether the process can answer: it is running, and is not suspended by a signal. */
   get isAwake(): boolean {
-    return this.isRunning && !this.#paused
+    return this.isRunning && !this.#isPaused
   }
 
   /** The text that the process has printed in all its starts. */
@@ -64,7 +66,7 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
   }
 
   /**
-   * Starts the process, unless it runs.
+   * Starts the process, unless it is already running.
    * @param extraArgs - further arguments for this start only.
    */
   start(...extraArgs: string[]): void {
@@ -90,7 +92,7 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
         this.#pipedOutput += chunk
       })
     this.#child = child
-    this.#paused = false
+    this.#isPaused = false
     running.add(child)
     this.#exited = new Promise((resolve) => {
       const ended = (code: number | null) => {
@@ -105,7 +107,7 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
 
   /** Sends a signal such as SIGSTOP or SIGCONT, without waiting. */
   signal(signal: NodeJS.Signals): void {
-    if (signal === 'SIGSTOP' || signal === 'SIGCONT') this.#paused = signal === 'SIGSTOP'
+    if (signal === 'SIGSTOP' || signal === 'SIGCONT') this.#isPaused = signal === 'SIGSTOP'
     this.#child?.kill(signal)
   }
 
@@ -115,8 +117,8 @@ export class LocalProcess<Options extends LocalProcessOptions = LocalProcessOpti
     await this.#exited
   }
 
-  /** Asks the process to stop, and kills it after a while. Resolves with its exit status. */
-  async stop(graceMs = 10_000): Promise<number | null> {
+  /** Sends SIGTERM, and SIGKILL after `graceMs`. Resolves with the exit status, or null if there is none. */
+  async stop(graceMs = STOP_GRACE_MS): Promise<number | null> {
     if (!this.isRunning) return null
     const { child } = this
     child.kill('SIGTERM')

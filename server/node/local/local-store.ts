@@ -23,6 +23,7 @@ export interface LocalStoreOptions {
 
 export const DEFAULT_WAIT_TIMEOUT_MS = 180_000
 export const POLL_MS = 100
+const RETRY_MS = 500
 
 /**
  * A store whose parts are child processes. This class observes them, waits for them and kills them.
@@ -43,7 +44,7 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
     this.coordinators = parts.coordinators
   }
 
-  /** Asks all data servers that are awake for their status. It is null if a server does not answer. */
+  /** Returns the status of each data server that is awake, or null for one that does not answer. */
   serverStatuses(): Promise<(DataServerStatus | null)[]> {
     return Promise.all(this.servers.filter(({ isAwake }) => isAwake).map((server) => server.status()))
   }
@@ -59,7 +60,7 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
     return replicas.filter((replica) => replica.chain === chain).sort((a, b) => b.epoch - a.epoch)[0] ?? null
   }
 
-  /** Returns the process whose coordinator has such a status, or null. */
+  /** Returns the first process whose coordinator's status passes `matches`, or null. */
   async findCoordinator(matches: (status: CoordinatorStatus) => boolean): Promise<Process | null> {
     const awake = this.coordinators.filter(({ isAwake }) => isAwake)
     const statuses = await Promise.all(awake.map((process) => process.coordinatorStatus()))
@@ -86,14 +87,14 @@ export abstract class LocalStore<Process extends StoreProcess, Options extends L
 
   /**
    * Repeats an action until it does not throw.
-   * @throws its last error, when the time is over.
+   * @throws the action's last error, once the timeout has passed.
    */
   async repeat<Result>(
     action: () => Promise<Result>,
     times: { everyMs?: number; timeoutMs?: number | undefined } = {},
   ): Promise<Result> {
     const { signal, waitTimeoutMs = DEFAULT_WAIT_TIMEOUT_MS } = this.options
-    const { everyMs = 5 * POLL_MS, timeoutMs = waitTimeoutMs } = times
+    const { everyMs = RETRY_MS, timeoutMs = waitTimeoutMs } = times
     const endMs = performance.now() + timeoutMs
     for (;;) {
       try {

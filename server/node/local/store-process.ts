@@ -76,7 +76,7 @@ export class StoreProcess extends LocalProcess<StoreProcessOptions> {
   }
 }
 
-/** Returns the words `--name value` of a command line. True gives only the name, and undefined nothing. */
+/** Turns flags into `--name value` arguments. `true` gives only `--name`, and `undefined` is left out. */
 export const toFlags = (flags: Flags): string[] =>
   Object.entries(flags).flatMap(([name, value]) => {
     if (value === undefined) return []

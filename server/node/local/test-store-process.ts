@@ -29,7 +29,7 @@ async function answer({ id, call, argument }: TestStoreIpcRequest): Promise<Test
 
 for (const event of ['disconnect', 'SIGINT', 'SIGTERM', 'SIGHUP']) process.on(event, end)
 process.on('message', async (request: TestStoreIpcRequest) => {
-  // The callback takes the error of a closed channel.
+  // The empty callback ignores the error that occurs if the channel has closed meanwhile.
   process.send?.(await answer(request), () => {})
 })
 if (!process.connected) void end()

@@ -15,14 +15,14 @@ import type { TestMember, TestStoreInfo, TestStoreIpcMethods } from './test-stor
  * The session timeout and the silence timeout. They are long enough for a busy machine. A killed member is
  * noticed much sooner, because its port refuses connections.
  */
-const TIMEOUT_MS = 4000
+const FAILURE_TIMEOUT_MS = 4000
 const SETTLE_MS_MAX = 60_000
 const POLL_EVERY_MS = 20
 const LOG_LINES_SHOWN = 5
 
 export class TestStoreInChildProcess implements TestStoreIpcMethods {
   readonly #directory: string
-  #started: LocalCluster | null = null
+  #clusterIfStarted: LocalCluster | null = null
   /** The processes that the test has killed. Any other process that ends has failed. */
   readonly #killed = new Set<StoreProcess>()
 
@@ -32,8 +32,8 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
   }
 
   get #cluster(): LocalCluster {
-    if (this.#started === null) throw new Error('the store has not started')
-    return this.#started
+    if (this.#clusterIfStarted === null) throw new Error('the store has not started')
+    return this.#clusterIfStarted
   }
 
   async start(replicas: number): Promise<TestStoreInfo> {
@@ -45,10 +45,10 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
       servers: replicas,
       replication: replicas,
       redis: 'proxy',
-      sessionTimeoutMs: TIMEOUT_MS,
-      silenceMs: TIMEOUT_MS,
+      sessionTimeoutMs: FAILURE_TIMEOUT_MS,
+      silenceMs: FAILURE_TIMEOUT_MS,
     })
-    this.#started = cluster
+    this.#clusterIfStarted = cluster
     for (const process of cluster.processes) process.start()
     // A Redis URL has room for one address only, so it needs a port that no kill affects.
     const redis = await openPortForwarder(0, async () =>
@@ -109,7 +109,7 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
 
   /** Ends all processes at once. Their data is no longer needed. */
   async stop(): Promise<void> {
-    await this.#started?.kill()
+    await this.#clusterIfStarted?.kill()
   }
 
   async #kill(server: StoreProcess): Promise<void> {
@@ -159,7 +159,10 @@ export class TestStoreInChildProcess implements TestStoreIpcMethods {
     }
   }
 
-  /** Whether none of the chain's last members runs, or only one of several, which does not serve alone. */
+  /**
+   * Whether the chain stays down until a killed member restarts. Either none of its last members runs, or
+   * only one of several runs, and that one waits for a second.
+   */
   #waitsForKilledMember(config: ChainConfig, statuses: readonly (DataServerStatus | null)[]): boolean {
     const lastMembers = lastMembersOf(config)
     const runningCount = lastMembers.filter((name) => this.#cluster.process(name).isRunning).length

@@ -40,13 +40,11 @@ export interface TestStore extends AsyncDisposable {
   readonly directory: string
   /** Opens a client of this store. `stop` closes it. */
   connect(options?: Omit<ConnectOptions, 'servers'>): Promise<Client>
-  /**
-   * Waits as `settled` does, and returns all data servers. Those of the chain come first, from its head on.
-   */
+  /** Waits as `settled` does, and returns all data servers. The chain's members come first, head to tail. */
   members(): Promise<TestMember[]>
   /**
    * Kills a member with SIGKILL. It resolves when the process has ended, and does not wait for the failover.
-   * So the test's next requests meet that failover. A role is looked up after an earlier failover has ended.
+   * So the test's next requests run during the failover. A role is resolved once the chain has settled.
    *
    * @returns the member's name, for `restart`.
    * @throws if there is no such member.
@@ -100,8 +98,8 @@ export async function startStore(options: StartStoreOptions = {}): Promise<TestS
   }
   return {
     ...info,
-    async connect(more = {}) {
-      const client = await connect(info.url, more)
+    async connect(connectOptions = {}) {
+      const client = await connect(info.url, connectOptions)
       clients.push(client)
       return client
     },
@@ -135,11 +133,11 @@ const nameOf = (member: MemberChoice): string =>
  */
 const UNINHERITED_VARIABLES = /^(CATENARY_.*|NODE_OPTIONS|NODE_EXTRA_CA_CERTS)$/
 
-/** The process that runs the store. It keeps this process alive only while somebody waits for it. */
+/** The child process that runs the store. It keeps the test's process alive only while a call is pending. */
 class TestStoreProcess {
   readonly #child: ChildProcess
   readonly #ended: Promise<void>
-  readonly #waiting = new Map<number, (reply: TestStoreIpcReply) => void>()
+  readonly #pending = new Map<number, (reply: TestStoreIpcReply) => void>()
   #lastId = 0
   /** Why no call can be answered any more, or null. */
   #endReason: string | null = null
@@ -148,14 +146,14 @@ class TestStoreProcess {
     const inherited = Object.entries(process.env).filter(([name]) => !UNINHERITED_VARIABLES.test(name))
     this.#child = spawn(process.execPath, [resolvePackageFilePath('dist/bundle/test-store-process.js')], {
       stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
-      // Node.js passes this variable on unless it is set.
+      // Node.js copies NODE_V8_COVERAGE to a child even if `env` lacks it. An empty value prevents that.
       env: { ...Object.fromEntries(inherited), NODE_V8_COVERAGE: '' },
     })
-    this.#child.on('message', (reply: TestStoreIpcReply) => this.#waiting.get(reply.id)?.(reply))
+    this.#child.on('message', (reply: TestStoreIpcReply) => this.#pending.get(reply.id)?.(reply))
     this.#ended = new Promise((resolve) => {
       const onEnd = (cause: unknown) => {
         this.#endReason ??= `the store's process has ended (${cause})`
-        for (const [id, answer] of this.#waiting) answer({ id, error: this.#endReason })
+        for (const [id, answer] of this.#pending) answer({ id, error: this.#endReason })
         resolve()
       }
       this.#child.on('exit', (status, signal) => onEnd(signal ?? `status ${status}`))
@@ -170,13 +168,13 @@ class TestStoreProcess {
     if (this.#endReason !== null) throw new Error(`${call}: ${this.#endReason}`)
     const request: TestStoreIpcRequest = { id: ++this.#lastId, call, argument }
     const { result, error } = await new Promise<TestStoreIpcReply>((resolve) => {
-      this.#waiting.set(request.id, resolve)
+      this.#pending.set(request.id, resolve)
       this.#child.channel?.ref()
       this.#child.ref()
       this.#child.send(request, () => {}) // if the channel is closed, 'exit' follows
     })
-    this.#waiting.delete(request.id)
-    if (this.#waiting.size === 0 && this.#endReason === null) {
+    this.#pending.delete(request.id)
+    if (this.#pending.size === 0 && this.#endReason === null) {
       this.#child.channel?.unref()
       this.#child.unref()
     }

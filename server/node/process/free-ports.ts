@@ -3,11 +3,12 @@ import { createServer } from 'node:net'
 
 /**
  * The range of ports to choose from. The kernel gives outgoing connections ports from 32,768 upwards, so only
- * a listening server can occupy a port in this range. A second Redis port is 10,000 higher, and so outside
- * it.
+ * a listening server can occupy a port in this range. A server's second Redis port is 10,000 above its
+ * first, and so lies outside the range.
  */
 const FIRST_PORT = 10_000
 const LAST_PORT = 19_999
+const TRIES_PER_PORT = 100
 
 /**
  * Finds unused TCP ports. No other caller of this function on the machine gets them until this process exits,
@@ -18,7 +19,7 @@ const LAST_PORT = 19_999
 export async function findFreePorts(count: number, host = '127.0.0.1'): Promise<number[]> {
   const ports: number[] = []
   for (let tries = 0; ports.length < count; tries++) {
-    if (tries > 100 * count)
+    if (tries > TRIES_PER_PORT * count)
       throw new Error(`${host} has no ${count} free ports from ${FIRST_PORT} to ${LAST_PORT}`)
     const port = FIRST_PORT + Math.floor(Math.random() * (LAST_PORT - FIRST_PORT + 1))
     if ((await claimPort(port)) && (await isPortFree(port, host))) ports.push(port)
@@ -27,10 +28,10 @@ export async function findFreePorts(count: number, host = '127.0.0.1'): Promise<
 }
 
 /**
- * Locks a TCP port number by binding the UDP port of the same number. Only one process can hold that, and the
- * kernel releases it when the process exits.
+ * Claims a TCP port number by binding the UDP port of the same number. Only one process can bind that port,
+ * and the kernel releases it when the process exits.
  *
- * @returns false if it is locked already.
+ * @returns false if the number is claimed already.
  */
 export function claimPort(port: number): Promise<boolean> {
   const socket = createSocket('udp4').unref()

@@ -13,6 +13,7 @@ export const NODEJS_MEMORY_FLAGS = {
 
 /** A server has usually started its threads after this time. */
 const THREADS_STARTED_MS = 10_000
+const FOURFOLD_GROWTH_PERCENT = 300
 
 /**
  * Lets the heap grow fourfold between two full collections, which is the most that V8 chooses by itself.
@@ -26,5 +27,5 @@ export function leaveRoomForBuffers(): void {
   if (process.execArgv.some((given) => given.startsWith(flag))) return
   // Once a flag has changed, V8 refuses the code cache of Node.js, and each new thread takes twice as long to
   // start. So this waits until the server's threads run.
-  setTimeout(() => setFlagsFromString(`${flag}=300`), THREADS_STARTED_MS).unref()
+  setTimeout(() => setFlagsFromString(`${flag}=${FOURFOLD_GROWTH_PERCENT}`), THREADS_STARTED_MS).unref()
 }

@@ -34,7 +34,7 @@ export function describePortHolder(address: Address): string | null {
 /** Returns the sockets that keep us from listening at an address, as the links in /proc/PID/fd name them. */
 function listeningSockets({ host, port }: Address): string[] {
   // The kernel prints an IPv4 address as a hexadecimal number, in the byte order of the machine.
-  const own = isIPv4(host) ? new Uint32Array(Uint8Array.from(host.split('.'), Number).buffer)[0] : null
+  const ownHost = isIPv4(host) ? new Uint32Array(Uint8Array.from(host.split('.'), Number).buffer)[0] : null
   const isWildcard = isWildcardHost(host)
   return `${read('/proc/net/tcp')}${read('/proc/net/tcp6')}`.split('\n').flatMap((line) => {
     const columns = line.trim().split(/\s+/)
@@ -42,7 +42,7 @@ function listeningSockets({ host, port }: Address): string[] {
     const state = columns[TCP_COLUMNS.state]
     const inode = columns[TCP_COLUMNS.inode]
     const [theirHost, theirPort] = local.split(':').map((hex) => Number.parseInt(hex, 16))
-    const overlaps = isWildcard || theirHost === 0 || theirHost === own
+    const overlaps = isWildcard || theirHost === 0 || theirHost === ownHost
     return state === LISTENING && theirPort === port && overlaps ? `socket:[${inode}]` : []
   })
 }
@@ -50,7 +50,7 @@ function listeningSockets({ host, port }: Address): string[] {
 const list = (path: string): string[] => orNull(() => readdirSync(path)) ?? []
 const read = (path: string): string => orNull(() => readFileSync(path, 'utf8')) ?? ''
 
-/** A file in /proc may be gone at any moment, or belong to another user. */
+/** Returns null if `work` throws. A file in /proc may vanish at any moment, or belong to another user. */
 function orNull<Result>(work: () => Result): Result | null {
   try {
     return work()

@@ -94,14 +94,14 @@ interface ServerProcessOptions {
   readonly httpPort: number
   /** Where the server listens. Default: at `host`, and at the ports of these options. */
   readonly binding?: Binding
-  /** Handlers of POST requests at the http port, by path. They get every caller, also without a login. */
+  /** Handlers of POST requests at the http port, by path. These paths need no login. */
   readonly posts?: Readonly<Record<string, RouteHandler>>
   /**
    * Whether the http port serves keys. It must then need a login, or listen on loopback. Default: false,
    * because the http port of a separate server may be open to those who only monitor it.
    */
   readonly servesKeysOverHttp?: boolean
-  /** The answer to `/syncedz`. Default: that of a data server alone. */
+  /** Returns why `/syncedz` fails, or null if it passes. Default: the check of a separate data server. */
   readonly unsynced?: (status: DataServerStatus, query: URLSearchParams) => string | null
   readonly zone: string
   readonly site?: string | undefined
@@ -118,7 +118,7 @@ interface ServerProcessOptions {
    */
   readonly storeDelayMs?: number
   readonly coordinators: readonly string[]
-  /** Given if the coordinators change. Default: they are always at `coordinators`. */
+  /** Provides the coordinators' addresses if these can change. Default: the fixed list `coordinators`. */
   readonly coordinatorSource?: CoordinatorSource
   readonly clusterName: string
   readonly transport: string
@@ -138,7 +138,7 @@ interface ServerProcessOptions {
   readonly redisProxy?: boolean
   /** The cluster's secret. Default: null, which turns authentication by secret off. */
   readonly secret?: ClusterSecret | null
-  /** Default: null, no listener and no link uses TLS, unless the secret asks for it. */
+  /** The operator's certificates. Default: null, which turns TLS off unless the secret asks for it. */
   readonly tls?: TlsFilePaths | null
   /** Further names for a certificate of the cluster's own CA. Default: none. */
   readonly tlsNames?: readonly string[]
@@ -147,7 +147,7 @@ interface ServerProcessOptions {
   /** Version of this program, which the listeners report. */
   readonly version?: string
   readonly logger: Logger
-  /** Asks the caller to stop the server, because it is a clone. It has not registered, and never will. */
+  /** Asks the caller to stop the server, because it is a clone. A clone never registers. */
   readonly onClone?: (message: string) => void
   /** Returns the code of the replication protocol that the cluster's options name. Default: only CRAQ. */
   readonly protocolNamed?: (name: ReplicationProtocolName) => ReplicationProtocol
@@ -162,7 +162,7 @@ export interface RunningDataServer {
 
 /**
  * Starts a data server. Resolves once it listens. It takes part in chains when the manager gives it one.
- * If its disk runs full to the last byte, it starts anew when there is room.
+ * If its disk becomes completely full, it restarts once there is free space.
  *
  * @throws if the directory is another server's, a port is taken, the log is damaged and the protocol cannot
  * rebuild a member, or SIGTERM came first.
@@ -171,7 +171,7 @@ export async function startDataServerInThisProcess(
   options: ServerProcessOptions,
 ): Promise<RunningDataServer> {
   leaveRoomForBuffers()
-  let newest: RunningDataServer
+  let current: RunningDataServer
   const { binding = BIND_AS_ADVERTISED, host, httpPort } = options
   const listen = () => openStartListener(boundAddress(binding, { host, port: httpPort }))
   // One listener opens at once, and the first start takes it over. A restart opens its own.
@@ -182,13 +182,13 @@ export async function startDataServerInThisProcess(
     start: async (onFailure) => {
       const listener = unusedListener ?? listen()
       unusedListener = null
-      newest = await startParts(options, onFailure, listener).finally(listener.close)
-      return newest
+      current = await startParts(options, onFailure, listener).finally(listener.close)
+      return current
     },
     onFatal: crashOnBug,
   })
   const { ports } = await restarts.running
-  return { ports, status: () => newest.status(), stop: () => restarts.stop() }
+  return { ports, status: () => current.status(), stop: () => restarts.stop() }
 }
 
 /** The things that a start opens before it asks the coordinators for the cluster's options. */
@@ -196,7 +196,7 @@ interface Resources {
   readonly data: DataDirectory
   readonly tls: ProcessTlsCertificates | null
   readonly accessControl: AccessControl
-  readonly signs: SignThread
+  readonly signThread: SignThread
   readonly environment: ControlPlaneEnvironment
 }
 
@@ -220,7 +220,7 @@ async function startParts(
   checkOptions(options)
   refuseIfMarkedAsClone(options.dataPath)
   const resources = await openResources(options)
-  const { data, tls, accessControl, signs, environment } = resources
+  const { data, tls, accessControl, signThread, environment } = resources
   const start = await beginIncarnation(options, environment, data).catch((cause: unknown) =>
     closeAndThrow(resources, cause),
   )
@@ -231,7 +231,8 @@ async function startParts(
   const recordCleanStop = await checkStoresAfterDeaths({ dataPath: data.path, maySetAside, logger })
 
   const wiring = new MembershipWiring()
-  let redis: NodeRedisListener | null = null // it needs the server, whose status reads it once it is open
+  // The Redis listener needs the server, so it opens later. The server's status reads this variable.
+  let redis: NodeRedisListener | null = null
   const programs = new SharedProgramServices(nodeRedisListenerEnvironment, createFaultLogger(logger, 'redis'))
   const syncTimes = new LatencyHistogram()
   const context: StartContext = { ...resources, ...start, options, wiring, programs, syncTimes }
@@ -258,7 +259,7 @@ async function startParts(
     status: () => server.status(),
     stop: () =>
       stopAll(
-        { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger },
+        { server, membership, compactor, redis, keys, http, signThread, tls, data, savedState, logger },
         recordCleanStop,
       ),
   }
@@ -280,18 +281,18 @@ async function openResources(options: ServerProcessOptions): Promise<Resources> 
   const access = { ...accessControl.tree, ...(tls && { tls: tls.dial }) }
   const source =
     options.coordinatorSource ?? ownClusterSource(options.coordinators, () => data.clusterId, logger)
-  const signs = signThreadFor(options, tls)
+  const signThread = createSignThread(options, tls)
   const environment = nodeControlPlaneEnvironment(
     logger,
     access,
     source,
-    tls === null ? undefined : signs.dial,
+    tls === null ? undefined : signThread.dial,
   )
-  return { data, tls, accessControl, signs, environment }
+  return { data, tls, accessControl, signThread, environment }
 }
 
-async function closeAndThrow({ signs, tls, data }: Resources, cause: unknown): Promise<never> {
-  await signs.close()
+async function closeAndThrow({ signThread, tls, data }: Resources, cause: unknown): Promise<never> {
+  await signThread.close()
   tls?.close()
   data.close()
   throw isOutOfSpaceError(cause) ? new NoRoomToStartError(asError(cause).message, { cause }) : cause
@@ -311,7 +312,7 @@ function openServer(
     readonly redis: () => NodeRedisListener | null
   },
 ): Promise<DataServer> {
-  const { options, data, tls, accessControl, signs } = context
+  const { options, data, tls, accessControl, signThread } = context
   const { cluster, savedState, incarnation, wiring, programs, syncTimes } = context
   const { id, logger, secret = null, binding = BIND_AS_ADVERTISED } = options
   return openDataServer({
@@ -351,7 +352,7 @@ function openServer(
     syncTimes,
     ...wiring.callbacks(crashOnBug, onFailure),
     onWorkSign: () => wiring.agent?.keepAlive(),
-    workSignCarrier: signs.carrier(cluster.clusterId),
+    workSignCarrier: signThread.carrier(cluster.clusterId),
   })
 }
 
@@ -410,7 +411,7 @@ function joinCluster(
   })
 }
 
-function signThreadFor(
+function createSignThread(
   { transport, clusterName: cluster, secret = null }: ServerProcessOptions,
   tls: ProcessTlsCertificates | null,
 ): SignThread {
@@ -446,8 +447,8 @@ function registrationOf(
 }
 
 /**
- * Sets the other watches of each new session: on the users, on orders to compact and to scrub, and on the
- * manager's notes for the server's status.
+ * Returns the function that sets a new session's watches on the users, on orders to compact and to scrub,
+ * and on the manager's notes for the server's status.
  */
 const createWatchInstaller =
   (accessControl: AccessControl, server: DataServer, compactor: Compactor) =>
@@ -472,7 +473,7 @@ interface RunningParts {
   readonly redis: NodeRedisListener | null
   readonly keys: KeyApi | undefined
   readonly http: HttpListener
-  readonly signs: SignThread
+  readonly signThread: SignThread
   readonly tls: ProcessTlsCertificates | null
   readonly data: DataDirectory
   readonly savedState: SavedClusterState
@@ -480,10 +481,11 @@ interface RunningParts {
 }
 
 async function stopAll(parts: RunningParts, recordCleanStop: () => void): Promise<void> {
-  const { server, membership, compactor, redis, keys, http, signs, tls, data, savedState, logger } = parts
+  const { server, membership, compactor, redis, keys, http } = parts
+  const { signThread, tls, data, savedState, logger } = parts
   compactor.stop()
   await keys?.close()
-  // The next head cannot begin while a client caches keys of this one. So go on serving until none does.
+  // A new head cannot serve while clients hold delegations from this one. So serve until those have ended.
   await server.delegations.end()
   server.loseSession() // stop serving before the session is closed
   await membership?.stop()
@@ -492,7 +494,7 @@ async function stopAll(parts: RunningParts, recordCleanStop: () => void): Promis
   if (server.storageError === null) await savedState.flush()
   recordCleanStop()
   await http.close()
-  await signs.close()
+  await signThread.close()
   tls?.close()
   data.close()
   logger.info('data server has stopped')
@@ -599,7 +601,7 @@ function onlyCraq(name: ReplicationProtocolName): ReplicationProtocol {
 /**
  * Makes the first writes of a start: the cluster's options, and a new incarnation.
  *
- * @throws if the directory belongs to another cluster and remembers nothing of this one.
+ * @throws if the directory belongs to another cluster and has no saved state of this one.
  */
 async function beginIncarnation(
   options: ServerProcessOptions,

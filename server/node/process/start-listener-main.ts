@@ -10,20 +10,21 @@ import { unidentifiedConnectionsMax } from '../../../transport/descriptor-limits
 /** The thread answers `close` with a message as soon as the port is free. */
 export type StartListenerMessage = { readonly type: 'heartbeat' } | { readonly type: 'close' }
 
-/** An event loop that is held for this long is taken to be in an endless loop. */
-const HELD_MS_MAX = 15 * 60_000
+/** If the main thread sends no heartbeat for this long, it is taken to be in an endless loop. */
+const SILENCE_MS_MAX = 15 * 60_000
 const CONNECTION_MS_MAX = 5000
 const CONNECTIONS_MAX = unidentifiedConnectionsMax(1024)
 /** The real listener has the same limit. */
 const HEADER_BYTES_MAX = 32 * 1024
-const STARTING = 'this server is starting'
+const HEALTH_CHECKS = ['healthz', 'readyz', 'syncedz']
+const STARTING_TEXT = 'this server is starting'
 
-let heardAtMs = performance.now()
+let lastHeartbeatAtMs = performance.now()
 
 const server = createServer({ maxHeaderSize: HEADER_BYTES_MAX }, ({ url = '' }, response) => {
   response.setHeader('connection', 'close')
   const [, firstSegment = ''] = url.split(/[/?]/)
-  if (['healthz', 'readyz', 'syncedz'].includes(firstSegment)) return answerCheck(response, firstSegment)
+  if (HEALTH_CHECKS.includes(firstSegment)) return answerHealthCheck(response, firstSegment)
   if (['kv', 'changes', 'metrics'].includes(firstSegment)) return refuse(response)
   // The other paths are for our own processes and commands, which try again after a broken connection.
   response.destroy()
@@ -32,30 +33,30 @@ server.on('connection', (socket) => {
   const timer = setTimeout(() => socket.destroy(), CONNECTION_MS_MAX)
   socket.on('close', () => clearTimeout(timer))
 })
-// This also ends a TLS handshake, which would take CPU time from the start. Its caller has sent no request,
-// so it can safely ask another server.
+// A TLS handshake is a client error here, too. Serving TLS would slow the server's start. Such a client has
+// not sent its request yet, so it can safely ask another server.
 server.on('clientError', (_, socket) => socket.destroy())
 server.maxConnections = CONNECTIONS_MAX
 server.listen(workerData)
 
 parentPort?.on('message', ({ type }: StartListenerMessage) => {
-  heardAtMs = performance.now()
+  lastHeartbeatAtMs = performance.now()
   if (type !== 'close') return
   // The `close` of an http server would also drop the connections whose request is still on its way.
   TcpServer.prototype.close.call(server, () => parentPort?.close())
   parentPort?.postMessage(null)
 })
 
-function answerCheck(response: ServerResponse, check: string): void {
-  const isHung = performance.now() - heardAtMs > HELD_MS_MAX
+function answerHealthCheck(response: ServerResponse, check: string): void {
+  const isHung = performance.now() - lastHeartbeatAtMs > SILENCE_MS_MAX
   const isOk = check === 'healthz' && !isHung
-  const problem = isHung ? 'the start hangs' : STARTING
+  const problem = isHung ? 'the start hangs' : STARTING_TEXT
   response.statusCode = isOk ? 200 : 503
   response.end(`${isOk ? 'ok' : problem}\n`)
 }
 
 function refuse(response: ServerResponse): void {
-  const error = new StoreError('NOT_SERVING', `${STARTING}; try again, or ask another server`)
+  const error = new StoreError('NOT_SERVING', `${STARTING_TEXT}; try again, or ask another server`)
   if (askEventSourceToRetry(response, error)) return
   response.writeHead(503, { 'content-type': 'application/json', 'retry-after': '1' })
   response.end(`${JSON.stringify(errorToJson(error))}\n`)

@@ -1,6 +1,6 @@
 /**
- * Answers the checks at a server's http port until the real listener takes over, so that no liveness probe
- * ends a start. It runs in a thread of its own, because replaying the log holds the event loop.
+ * Answers health checks at a server's http port until the real listener takes over, so that a liveness probe
+ * does not kill a starting server. It runs in its own thread, because replaying the log holds the event loop.
  */
 import { Worker } from 'node:worker_threads'
 import type { Address } from '../../../protocol/transport.ts'
@@ -14,12 +14,12 @@ export interface StartListener {
 
 const HEARTBEAT_MS = 10_000
 
-/** If the port is 0 or is taken, nothing listens. The real listener then reports the reason. */
+/** Opens the listener, unless the port is 0 or is taken. The real listener reports a taken port later. */
 export function openStartListener({ host, port }: Address): StartListener {
   if (port === 0) return { close: async () => {} }
   const program = resolvePackageFilePath('dist/bundle/start-listener-main.js')
   const worker = new Worker(program, { execArgv: [], workerData: { host, port } })
-  const portIsFree = new Promise((resolve) => worker.once('message', resolve).once('exit', resolve))
+  const portFreed = new Promise((resolve) => worker.once('message', resolve).once('exit', resolve))
   worker.on('error', () => {}).unref()
   const tell = (message: StartListenerMessage) => worker.postMessage(message)
   const heartbeat = setInterval(() => tell({ type: 'heartbeat' }), HEARTBEAT_MS).unref()
@@ -28,7 +28,7 @@ export function openStartListener({ host, port }: Address): StartListener {
       clearInterval(heartbeat)
       worker.ref()
       tell({ type: 'close' })
-      await portIsFree
+      await portFreed
       worker.unref()
     },
   }

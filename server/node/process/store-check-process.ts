@@ -22,8 +22,8 @@ async function check({ path, near }: StoreCheckRequest): Promise<StoreCheckMessa
     })
     try {
       for (const _ of store.checkRows(near)) await send({ type: 'progress' })
-      // Only a write reads LMDB's list of free pages. This one stores the same position again, and leaves the
-      // damaged values to the server, which repairs them.
+      // Only a write reads LMDB's list of free pages. So write once, without changing a row: record which
+      // rows are damaged. The server repairs them later.
       const damagedRows = [...new Set([...(store.meta.damagedRows ?? []), ...rows])]
       if (store.meta.applied.seq > 0 && !isDiskFull(path)) store.setMeta({ damagedRows })
     } finally {

@@ -1,10 +1,10 @@
 /**
  * Some damage makes LMDB end the process, or hang, so that a server would die again after every restart. A
- * process cannot tell whether its predecessor has crashed or was killed. So it finds out by trying
+ * server cannot tell whether its last run has crashed or was killed. So it tests its stores
  * (docs/internals/damage.md):
  * 1. After two deaths in a row, the stores note the keys that they are about to read or write.
  * 2. At the next start, a child process opens each store, and reads the rows around its last keys.
- * 3. Only if that ends the child, the store is to blame.
+ * 3. The store is blamed only if the child finds damage, crashes or hangs.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -50,7 +50,7 @@ interface StoreCheckOptions {
 /** Holds the number of runs since the last clean stop or long run. */
 const UNFINISHED_RUNS_FILE = 'unfinished-runs'
 const DEATHS_BEFORE_CHECK = 2
-/** After this long, a run is not part of a crash loop. An interrupted scrub resumes much sooner. */
+/** After this long, a run is not part of a crash loop. A scrub that causes the crash resumes much sooner. */
 const LONG_RUN_MS = 15 * 60_000
 /** A child that reads nothing for this long is taken to be in an endless loop. */
 const SILENCE_MS_MAX = 120_000
@@ -68,14 +68,14 @@ export async function checkStoresAfterDeaths(options: StoreCheckOptions): Promis
   const deaths = fs.existsSync(file) ? Number(fs.readFileSync(file, 'utf8')) || 0 : 0
   const hasDiedTwice = deaths >= DEATHS_BEFORE_CHECK
   await checkStores(options, { hasDiedTwice })
-  /** Records how many runs have died before this one. After too many, the stores note their keys. */
+  /** Records how many runs have died before this one. After two, the stores note their keys. */
   const beginRun = (earlierDeaths: number) => {
     try {
       // The count includes this run. It needs no sync, because it only has to outlast the process.
       fs.writeFileSync(file, `${earlierDeaths + 1}\n`)
       for (const [, path] of storesIn(dataPath))
         if (earlierDeaths >= DEATHS_BEFORE_CHECK) beginNotingKeys(path)
-        else takeLastKeys(path) // this ends the noting
+        else takeLastKeys(path) // the store stops noting its keys
     } catch (err) {
       logger.warn({ err }, `cannot write ${file}`) // a full disk must not prevent the start
     }
@@ -127,7 +127,7 @@ async function checkStores(
   if (child !== null) await endChild(child)
 }
 
-/** Marks a store as damaged. One that no process survives reading is also set aside, if that is allowed. */
+/** Marks a store as damaged. If reading it was fatal, it is also set aside, provided that is allowed. */
 function recordDamage(
   chain: ChainId,
   { type, reason }: Exclude<Verdict, { type: 'sound' }>,

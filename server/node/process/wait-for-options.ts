@@ -37,9 +37,9 @@ export async function waitForClusterOptions(
     servers: coordinators,
     sessionTimeoutMs: sessionTimeoutMs ?? INITIAL_SESSION_TIMEOUT_MS,
   })
-  let isLate = false
-  const deadline = setTimeout(() => {
-    isLate = true
+  let isPastDeadline = false
+  const deadlineTimer = setTimeout(() => {
+    isPastDeadline = true
     if (saved !== null) void client.close() // this aborts the pending request
   }, COORDINATORS_WAIT_MS)
   const reminder = setInterval(
@@ -48,7 +48,7 @@ export async function waitForClusterOptions(
   )
   let loggedInvalidVersion: number | null = null
   let hasLoggedDenial = false
-  // Every failure is retried, and the reminder shows that. Only a denial needs the operator.
+  // Every failure is retried, and the reminder shows that. Only denied access needs the operator.
   const onReadFailed = (error: unknown) => {
     if (isCoordinatorError(error, 'NO_AUTH') && !hasLoggedDenial) {
       logger.error(COORDINATOR_ACCESS_DENIED_MESSAGE)
@@ -61,7 +61,7 @@ export async function waitForClusterOptions(
       const znode = await client.getData(CLUSTER_ZNODE_PATHS.cluster).catch(onReadFailed)
       const found = znode && clusterOptionsFromJson(Buffer.from(znode.data).toString('utf8'))
       if (found !== null) return chooseOptions({ found, saved })
-      if (isLate && saved !== null) {
+      if (isPastDeadline && saved !== null) {
         logger.warn(
           { coordinators },
           'no coordinator answers: this server started with its saved cluster options. It serves nothing until they admit it',
@@ -78,7 +78,7 @@ export async function waitForClusterOptions(
     }
   } finally {
     clearInterval(reminder)
-    clearTimeout(deadline)
+    clearTimeout(deadlineTimer)
     await client.close()
   }
 }

@@ -17,7 +17,7 @@ export interface RedisAuthenticator {
    * certificates do not identify users.
    */
   identify?(socket: ClientSocket): Principal | null
-  /** Checks a password. A refusal is delayed on purpose. No hash begins for a caller who `hasLeft`. */
+  /** Checks a password. A refusal is delayed on purpose. If the client `hasLeft`, no hash is computed. */
   login(user: string, password: string, remote: string, hasLeft?: () => boolean): Promise<LoginResult>
   /** All users, in the order of their names. */
   users(): readonly Principal[]

@@ -1,6 +1,6 @@
 /**
- * Permissions at this listener. Users have roles on key prefixes, and refusals use the error messages of
- * Redis's ACLs.
+ * Permissions at the Redis listener. Users have roles on key prefixes, and refusals use the error messages
+ * of Redis's ACLs.
  */
 
 import { hasRoleOnPrefix, isAdmin, type Principal, type Role } from '../../../protocol/access.ts'
@@ -60,7 +60,7 @@ const ADMIN_COMMANDS = new Set([
   'script|flush',
   'slowlog|reset',
 ])
-/** The commands that change the server, or delete all keys. */
+/** The commands that are written to the audit log, because they change the server or delete all keys. */
 const AUDITED_COMMANDS = new Set([
   'client|kill',
   'config|resetstat',
@@ -110,8 +110,8 @@ export function findPermissionRefusal(
 }
 
 /**
- * Returns the name of a command that belongs in the audit, such as `CONFIG SET`, or null. Its arguments are
- * left out, because they may hold a password.
+ * Returns the name of a command that belongs in the audit log, such as `CONFIG SET`, or null. Its arguments
+ * are left out, because they may hold a password.
  */
 export function auditedCommandName(command: RedisCommand, args: RespRequestArguments): string | null {
   if (!AUDITED_BASE_NAMES.has(command.name)) return null
@@ -136,7 +136,7 @@ function findChannelRefusal(
   return refused === undefined ? null : refusedChannel(refused)
 }
 
-/** Whether a request only asks a sentinel, or subscribes to its events. */
+/** Whether a request is a SENTINEL command, or subscribes only to the channels of a sentinel. */
 export function isSentinelRequest({ name }: RedisCommand, args: RespRequestArguments): boolean {
   const kind = SUBSCRIPTION_KIND_BY_COMMAND[name]
   return kind === undefined
@@ -181,7 +181,7 @@ function keyPrefixRevealedByEvents(channelPrefix: string, kind: SubscriptionKind
   return mayMatchEventChannel ? ALL_KEYS_PREFIX : null
 }
 
-/** Whether a user may keep the subscriptions of a client. */
+/** Whether a user is permitted to have all subscriptions that a client has now. */
 export function mayStaySubscribed(principal: Principal, { subscriptions }: RedisClientState): boolean {
   if (isAdmin(principal)) return true
   for (const kind of SUBSCRIPTION_KINDS)

@@ -36,8 +36,8 @@ export class ScriptKeyGuard {
   #slots: ReadonlySet<number> | null = null
 
   /**
-   * @param program - contains the script. Its `undeclaredKeyPolicy` says which undeclared keys
-   * are allowed. Its `trackedKeys` gets the declared keys at the first read, for client-side caching.
+   * @param program - the program that runs the script. Its `undeclaredKeyPolicy` says which undeclared keys
+   * are allowed. At the first read, the declared keys are added to its `trackedKeys`, for a caching client.
    */
   constructor(
     declared: readonly Key[],
@@ -53,7 +53,7 @@ export class ScriptKeyGuard {
 
   /**
    * Call this before a command sees the key.
-   * @throws {ReplyError} the script may not use it.
+   * @throws {ReplyError} the script may not use the key.
    */
   admit(key: Key, role: 'read' | 'write'): void {
     // As in Redis 7.0, all KEYS of a script are tracked for a caching client once the script has read any

@@ -21,16 +21,17 @@ export function createRedisAuthenticator({
         return login.type === 'accepted' ? login.principal : null
       },
     }),
-    login: async (given, password, remote, hasLeft) => {
+    login: async (requestedName, password, remote, hasLeft) => {
       // Many clients cannot send a user's name, at least not to a sentinel. They arrive as `default`.
       // Unless the cluster has a user of that name, they mean the user for applications.
-      const meansApp = given === DEFAULT_USER && !users.list().some(({ name }) => name === DEFAULT_USER)
-      const name = meansApp ? APPLICATION_USER : given
+      const meansApp =
+        requestedName === DEFAULT_USER && !users.list().some(({ name }) => name === DEFAULT_USER)
+      const name = meansApp ? APPLICATION_USER : requestedName
       return logins === null
         ? 'refused'
         : logins.check({ name, password, remote, listener: 'redis', hasLeft })
     },
     users: () => users.list(),
-    onChange: (listener) => void users.onChange(listener),
+    onChange: (callback) => void users.onChange(callback),
   }
 }

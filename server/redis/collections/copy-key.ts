@@ -7,9 +7,7 @@ import { HashOrSetCollection } from './hash-or-set.ts'
 import { RedisList, replaceKeyWithList } from './list.ts'
 import { SortedSet } from './sorted/sorted-set.ts'
 
-/**
- * No log entry holds more members than this. A smaller collection is copied if the limit on work allows it.
- */
+/** A copy must fit into one log entry. The limit on work may refuse even a smaller collection. */
 const COPIED_MEMBERS_MAX = CHAIN_LIMITS.writesPerEntryMax
 
 export const POINTER_KEY_ADVICE =
@@ -19,7 +17,7 @@ export const POINTER_KEY_ADVICE =
  * Copies a key's value and time to live to another key. A collection is copied member by member, because
  * watchers are shown each of them, and because a trim may have left parts that the collection no longer has.
  *
- * @throws {ReplyError} it has too many members, or a name is too long for the other key.
+ * @throws {ReplyError} the collection has too many members, or a member's name is too long for the other key.
  */
 export function copyKey(keyspace: ProgramKeyspace, from: Key, to: Key): void {
   const source = keyspace.item(from)

@@ -30,20 +30,20 @@ export type DrawMode = 'distinct' | 'with-repeats'
 /** Says what a reply lists of each member. A set has only names. */
 export type MemberReplyContent = 'names' | 'values' | 'both'
 
-/** The positions in the `counts` of a root. */
+/** The indexes into the `counts` of a root. */
 const COUNT_INDEX = { size: 0, isNotCompact: 1 } as const
-/** If a command removes all members, and they are more than this, the head deletes their parts later. */
+/** If a command empties a collection of more members than this, the head deletes their parts later. */
 const DELETED_AT_ONCE_MAX = 1000
-/** The largest collection that is read completely to draw random members. */
-const SHUFFLED_MAX = 256
+/** A collection of up to this many members is always read completely to draw random members. */
+const READ_ALL_SIZE_MAX = 256
 /** A random member is chosen among this many members, which are read from a random position on. */
 const NEIGHBOURS = 16
 /**
  * Random members are drawn at no more than this many positions, because each position costs a range scan. If
- * more members are wanted, each position gives several.
+ * more members are wanted, each position gives a *run* of several adjacent members.
  */
 const RUNS_MAX = 1000
-/** If at least one in this many members is wanted, all are read. Random positions would often repeat. */
+/** A draw of at least 1/3 of the members reads all of them, because random positions would often repeat. */
 const READ_ALL_RATIO = 3
 
 /**
@@ -90,7 +90,7 @@ export class HashOrSetCollection {
     return found < 0 ? null : packed.valueAt(found)
   }
 
-  /** Writes the value of a field into a reply, or null. A packed value is copied as it is stored. */
+  /** Replies with the value of a field, or with null if it is absent. A packed value is already in RESP. */
   replyValue(name: string, reply: ReplyWriter): void {
     const packed = this.#packed
     if (packed === null) return reply.bulkOrNull(this.get(name))
@@ -124,7 +124,7 @@ export class HashOrSetCollection {
     const bytes = packed.bytesWith(found, member)
     if (bytes > PACKED_COLLECTION_BYTES_MAX || (found < 0 && packed.size === PACKED_COLLECTION_MEMBERS_MAX)) {
       for (const each of this.members())
-        this.#keyspace.putItemSilently(this.#keyOfMember(each.name), new Uint8Array(each.value))
+        this.#keyspace.putPartSilently(this.#keyOfMember(each.name), new Uint8Array(each.value))
       this.#packed = null
       return null
     }
@@ -136,7 +136,7 @@ export class HashOrSetCollection {
 
   #setPart(key: Key, value: Uint8Array): boolean {
     const isNew = this.#keyspace.item(key) === null
-    this.#keyspace.putItem(key, value)
+    this.#keyspace.putPart(key, value)
     return isNew
   }
 
@@ -147,7 +147,7 @@ export class HashOrSetCollection {
     if (packed === null) {
       if (this.#keyspace.item(key) === null) return false
       this.#deletedPartCount++
-      this.#keyspace.deleteItem(key)
+      this.#keyspace.deletePart(key)
     } else {
       const found = packed.find(name, hashMemberName(name))
       this.#keyspace.spendOnItem(found < 0 ? name.length : packed.body.length)
@@ -160,7 +160,7 @@ export class HashOrSetCollection {
   }
 
   /**
-   * Replaces whatever a key holds by a copy in the same form.
+   * Replaces the value of another key by a copy of this collection. The copy is packed if the original is.
    * @throws {ReplyError} a name is too long.
    */
   copyTo(key: Key): void {
@@ -169,7 +169,7 @@ export class HashOrSetCollection {
     const copy = new HashOrSetCollection(keyspace, key, { ...this.#root, born: keyspace.seq })
     for (const { name, value } of this.members()) {
       const part = checkCollectionPartKeyLength(copy.#keyOfMember(name))
-      if (this.#packed === null) keyspace.putItem(part, value)
+      if (this.#packed === null) keyspace.putPart(part, value)
       else keyspace.note(part, value, false)
     }
     copy.close()
@@ -248,7 +248,7 @@ export class HashOrSetCollection {
       return drawFrom(indexes, count, random, mode).map((index) => packed.at(index))
     }
     const runs = Math.min(count, RUNS_MAX)
-    if (this.size <= Math.max(SHUFFLED_MAX, runs * NEIGHBOURS, count * READ_ALL_RATIO))
+    if (this.size <= Math.max(READ_ALL_SIZE_MAX, runs * NEIGHBOURS, count * READ_ALL_RATIO))
       return drawFrom([...this.members()], count, random, mode)
     const drawn: PackedCollectionMember[] = []
     const names = new Set<string>()

@@ -53,9 +53,9 @@ export class ListItemStorage {
   /** The number that follows the last item. */
   end: number
   readonly #keyspace: ProgramKeyspace
-  /** It is 0 while the list is packed. */
+  /** How many numbers a chunk covers, or 0 while the list is packed. */
   #itemsPerChunk: number
-  /** The encoded items of a packed list. Until `close`, they may be more than fits into a root. */
+  /** The encoded items of a packed list. Until `close`, they may exceed the size limit of a root. */
   #packedItems: Uint8Array
   readonly #partKeys: CollectionPartKeys
 
@@ -125,7 +125,7 @@ export class ListItemStorage {
     return items
   }
 
-  /** Stores items under the numbers from `from` on. These must touch or overlap the existing numbers. */
+  /** Stores items under the numbers from `from` on. No gap may remain between these and the old items. */
   write(from: number, items: readonly Uint8Array[]): void {
     const to = from + items.length
     this.#keyspace.spend(items.length * COST_PER_COPIED_ITEM)
@@ -149,13 +149,13 @@ export class ListItemStorage {
     const chunk = this.#mergeItems(old, [low, high], from, items)
     const firstStored = old === null ? from : Math.min(from, low)
     chunk[0] = firstStored - start // the chunk's header
-    this.#keyspace.putItem(this.#partKey(chunkKeySuffix(start)), chunk)
+    this.#keyspace.putPart(this.#partKey(chunkKeySuffix(start)), chunk)
     for (const [i, item] of items.entries())
       if (item.length > this.inlineMax)
-        this.#keyspace.putItemSilently(this.#partKey(largeItemKeySuffix(from + i)), item)
+        this.#keyspace.putPartSilently(this.#partKey(largeItemKeySuffix(from + i)), item)
   }
 
-  /** Encodes `items` between those of `old` that exist (from `low` to `high`) and are not overwritten. */
+  /** Encodes `items`, numbered from `from` on, and the remaining items of `old` from `low` up to `high`. */
   #mergeItems(
     old: EncodedListItems | null,
     [low, high]: readonly [number, number],
@@ -189,17 +189,17 @@ export class ListItemStorage {
       const start = this.startOfChunk(number)
       this.#deleteLargeItems(this.encodedItemsAt(number), number, Math.min(to, this.endOfChunk(number)))
       const [low, high] = this.#liveRangeInChunk(start)
-      if (low >= high) this.#keyspace.deleteItem(this.#partKey(chunkKeySuffix(start)))
+      if (low >= high) this.#keyspace.deletePart(this.#partKey(chunkKeySuffix(start)))
     }
   }
 
   /**
-   * Deletes a chunk that a large trim has left, and shows watchers the removal of its items. It does nothing
-   * if the chunk is gone, or in use again. A push also calls it, before it reuses the chunk's numbers.
+   * Deletes a chunk that a large trim has left, and shows watchers the removal of its items. Nothing happens
+   * if the chunk is gone, or in use again. A push also calls this before it reuses the chunk's numbers.
    *
    * @param reused - the numbers that get new items in the same command. Watchers are shown the new items
    * instead of a removal.
-   * @returns how many items the chunk had.
+   * @returns how many numbers the deleted chunk covered, or 0 if nothing was deleted.
    */
   deleteTrimmed(start: number, reused: readonly [number, number] = [0, 0]): number {
     const [low, high] = this.#liveRangeInChunk(start)
@@ -207,7 +207,7 @@ export class ListItemStorage {
     if (chunk === null) return 0
     const end = this.endOfChunk(start)
     this.#deleteLargeItems(encodedItemsOfChunk(chunk, start), start, end)
-    this.#keyspace.deleteItem(this.#partKey(chunkKeySuffix(start)))
+    this.#keyspace.deletePart(this.#partKey(chunkKeySuffix(start)))
     for (let number = start; number < end; number++)
       if (number < reused[0] || number >= reused[1]) this.noteRemoved(number)
       else this.#keyspace.markKnown(this.#partKey(largeItemKeySuffix(number)))
@@ -265,7 +265,7 @@ export class ListItemStorage {
     let at = itemOffset(encoded, from)
     for (let number = from; number < to; number++) {
       if (isLargeItemAt(encoded.bytes, at))
-        this.#keyspace.deleteItemSilently(this.#partKey(largeItemKeySuffix(number)))
+        this.#keyspace.deletePartSilently(this.#partKey(largeItemKeySuffix(number)))
       at = itemEndOffset(encoded.bytes, at)
     }
   }

@@ -72,7 +72,7 @@ export class RedisList {
     return from + count
   }
 
-  /** Yields the indices of the items that equal `item`, among the `itemsMax` that are nearest to an end. */
+  /** Yields the indices of the items that equal `item`, searching at most `itemsMax` items from an end. */
   *indicesOf(item: Uint8Array, fromEnd: ListEnd, itemsMax = this.size): Generator<number, void> {
     const items = this.#items
     const wanted = new Uint8Array(encodedItemsBytes([item], items.inlineMax))
@@ -83,7 +83,7 @@ export class RedisList {
       const from = fromEnd === 'left' ? low : Math.max(low, items.startOfChunk(high - 1))
       const to = Math.min(high, items.endOfChunk(from))
       const found = this.#findInChunk(wanted, from, to)
-      // A chunk knows only the length of a large item.
+      // A chunk stores only the length of a large item, so its bytes still have to be compared.
       for (const number of fromEnd === 'left' ? found : found.reverse())
         if (item.length <= items.inlineMax || Buffer.compare(items.largeItem(number), item) === 0)
           yield number - items.first
@@ -121,7 +121,7 @@ export class RedisList {
 
   /**
    * Removes items from an end, one after the other.
-   * @returns them in that order.
+   * @returns the items, in the order of their removal.
    */
   pop(end: ListEnd, count: number): Uint8Array[] {
     const taken =
@@ -130,7 +130,7 @@ export class RedisList {
     return taken
   }
 
-  /** Removes items from an end. It takes constant time for more than `REPORTED_ITEMS_MAX` items. */
+  /** Removes items from an end. If they are more than `REPORTED_ITEMS_MAX`, the background deletes most. */
   drop(end: ListEnd, count: number): void {
     const items = this.#items
     const from = end === 'left' ? items.first : items.end - count
@@ -139,8 +139,8 @@ export class RedisList {
     else items.keep(items.first, from)
     if (count <= REPORTED_ITEMS_MAX) return this.#release(from, to)
     if (this.size === 0) return // the list is deleted, and its tombstone covers all parts
-    // Only full chunks are left to the background. At least one item is removed now, so that the entry shows
-    // watchers what kind of change it is.
+    // Only full chunks are left to the background. At least one item is removed now, so that watchers are
+    // shown the removal of an item, and not a change of the key itself.
     const low = items.endOfChunk(from)
     const high = items.startOfChunk(to)
     this.#release(from, low)
@@ -179,7 +179,7 @@ export class RedisList {
     }
   }
 
-  /** Removes the items at these ascending indices. It renumbers those between and on the shorter side. */
+  /** Removes the items at these ascending indices. Items from the nearer end move up to fill the gaps. */
   remove(indices: readonly number[]): void {
     const low = indices[0] ?? 0
     const high = (indices.at(-1) ?? 0) + 1
@@ -203,7 +203,7 @@ export class RedisList {
 
 /**
  * Opens the list at a key, or returns null if the key is absent.
- * @throws {ReplyError} it has another type.
+ * @throws {ReplyError} the key holds another type.
  */
 export function openList(keyspace: ProgramKeyspace, key: Key): RedisList | null {
   const root = findCollectionRoot(keyspace, key, 'list')
@@ -212,7 +212,7 @@ export function openList(keyspace: ProgramKeyspace, key: Key): RedisList | null 
 
 /**
  * Opens the list at a key, or creates one.
- * @throws {ReplyError} the key has another type.
+ * @throws {ReplyError} the key holds another type.
  */
 export const openOrCreateList = (keyspace: ProgramKeyspace, key: Key): RedisList =>
   openList(keyspace, key) ?? new RedisList(keyspace, key, { type: 'list', born: keyspace.seq, counts: [] })

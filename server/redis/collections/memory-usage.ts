@@ -10,7 +10,7 @@ import { SortedSet } from './sorted/sorted-set.ts'
 const OVERHEAD_BYTES = 64
 /** The estimated overhead of an item in a chunk of a list. */
 const LIST_ITEM_BYTES = 8
-/** The most members that are looked at, also if the client asks for all. */
+/** The most members that are sampled, even if the client asks for all. */
 const SAMPLES_MAX = 1000
 
 /**
@@ -27,10 +27,10 @@ export function estimateKeyMemoryBytes(keyspace: ProgramKeyspace, key: Key, samp
   if (root === null || root.isPacked) return bytes
   const [size = 0] = root.counts
   const count = Math.min(samples || SAMPLES_MAX, SAMPLES_MAX, size)
-  return bytes + Math.round((size * bytesOfFirst(keyspace, key, root, count)) / count)
+  return bytes + Math.round((size * sampledBytes(keyspace, key, root, count)) / count)
 }
 
-function bytesOfFirst(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot, count: number): number {
+function sampledBytes(keyspace: ProgramKeyspace, key: Key, root: CollectionRoot, count: number): number {
   const partBytes = OVERHEAD_BYTES + key.length
   let bytes = 0
   if (root.type === 'list')

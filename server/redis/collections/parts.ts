@@ -38,7 +38,7 @@ export function findCollectionRoot(
   return root
 }
 
-/** The keys of one collection's parts. Their prefix is built late, because a packed read needs none. */
+/** The keys of one collection's parts. Their prefix is built on first use, which a packed read avoids. */
 export class CollectionPartKeys {
   readonly #key: Key
   readonly #born: Seq
@@ -60,8 +60,8 @@ export class CollectionPartKeys {
 }
 
 /**
- * Returns the key of a part that is to be written or noted. The limit also holds for a member of a packed
- * collection, which may need a part at any time.
+ * Checks the length of a part's key, and returns the key. The limit also holds for a member of a packed
+ * collection, because that member gets a part when the collection is unpacked.
  *
  * @throws {ReplyError} the key is too long.
  */
@@ -71,11 +71,11 @@ export function checkCollectionPartKeyLength(key: Key): Key {
 }
 
 /**
- * Yields the parts of members from a position on, page by page. The first page has `wanted` parts, and later
- * ones grow.
+ * Yields the parts of members from a position (the hash of a name) on, page by page. The first page has up
+ * to `wanted` parts, and later pages are larger.
  *
- * @param prefix - what the keys of these parts have before the position.
- * @param options.countMax - there are no more parts than this.
+ * @param prefix - the common beginning of the keys of these parts, up to the position.
+ * @param options.countMax - the scan ends after this many parts.
  */
 export function* scanCollectionMemberPages(
   keyspace: ProgramKeyspace,

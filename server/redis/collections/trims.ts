@@ -18,7 +18,7 @@ import { decodeLatin1, encodeLatin1 } from '../resp/latin1.ts'
 
 /**
  * Deletes some of the parts that a job names, until the budget is spent. It must check each part against
- * `root`, which is the newest one, because a later command may have put the part to use again. It must be
+ * `root`, the collection's current root, because a later command may have reused the part. It must be
  * deterministic, and must not write the root.
  *
  * @returns the rest of the job, or null if the job is done.
@@ -42,8 +42,8 @@ function jobCount(keyspace: ProgramKeyspace, key: Key, born: Seq): number {
 }
 
 function setJobCount(keyspace: ProgramKeyspace, key: Key, born: Seq, count: number): void {
-  if (count === 0) keyspace.deleteItem(trimRecordKey(key, born))
-  else keyspace.putItem(trimRecordKey(key, born), encodeLatin1(String(count)))
+  if (count === 0) keyspace.deletePart(trimRecordKey(key, born))
+  else keyspace.putPart(trimRecordKey(key, born), encodeLatin1(String(count)))
 }
 
 /** Whether a collection may still have parts that a trim has made unreachable. It takes one lookup. */
@@ -53,7 +53,7 @@ export const hasPendingTrimCleanup = (keyspace: ProgramKeyspace, key: Key, born:
 /** Adds a job for the `TrimCleaner` of the collection's type. */
 export function scheduleTrimCleanup(keyspace: ProgramKeyspace, key: Key, born: Seq, job: Uint8Array): void {
   const count = jobCount(keyspace, key, born)
-  keyspace.putItem(jobKey(key, born, count), job)
+  keyspace.putPart(jobKey(key, born, count), job)
   setJobCount(keyspace, key, born, count + 1)
 }
 
@@ -70,7 +70,7 @@ export function runTrimCleanupStep(
   // A job is missing if one transaction has created, trimmed, deleted and again created the collection.
   const job = keyspace.item(latestJobKey)
   const rest = job === null ? null : cleaner(keyspace, key, root, job.value, budget)
-  if (rest === null) keyspace.deleteItem(latestJobKey)
-  else keyspace.putItem(latestJobKey, rest)
+  if (rest === null) keyspace.deletePart(latestJobKey)
+  else keyspace.putPart(latestJobKey, rest)
   setJobCount(keyspace, key, root.born, rest === null ? count - 1 : count)
 }

@@ -17,8 +17,8 @@ import {
   type SubcommandTable,
 } from './subcommands.ts'
 
-const GENERATED_BITS = 256
-const GENERATED_BITS_MAX = 4096
+const PASSWORD_BITS_DEFAULT = 256
+const PASSWORD_BITS_MAX = 4096
 
 const COMMANDS_BY_ROLE = { read: '-@all +@read', write: '-@all +@read +@write', admin: '+@all' } as const
 
@@ -41,14 +41,15 @@ const formatRule = ({ commands, keys, channels }: Rule): string =>
     .filter((part) => part !== '')
     .join(' ')
 
-/** A user as a line of Redis's users.acl, without a password. */
-function formatUserLine({ name, grants }: Principal): string {
-  const [first = NO_RULE, ...others] = grants.map(grantToRule)
+/** Formats a user as a line of Redis's users.acl, without a password. */
+function formatUserLine(user: Principal): string {
+  const [first = NO_RULE, ...others] = user.grants.map(grantToRule)
   const selectors = others.map((rule) => `(${formatRule(rule)})`)
-  return ['user', name, 'on', ...flagsOf(name), formatRule(first), ...selectors].join(' ')
+  return ['user', user.name, ...userFlags(user), formatRule(first), ...selectors].join(' ')
 }
 
-const flagsOf = (name: string): readonly string[] => (name === UNRESTRICTED_PRINCIPAL.name ? ['nopass'] : [])
+/** Only the user of a cluster without users needs no password. A real user may also be named `default`. */
+const userFlags = (user: Principal): string[] => (user === UNRESTRICTED_PRINCIPAL ? ['on', 'nopass'] : ['on'])
 
 function userNamed(session: RedisSession, name: string): Principal | null {
   return session.listener.access.users().find((user) => user.name === name) ?? null
@@ -58,10 +59,9 @@ const getUser: SessionCommandHandler = (session, args, reply) => {
   const user = userNamed(session, args.text(2))
   if (user === null) return reply.null()
   const [first = NO_RULE, ...others] = user.grants.map(grantToRule)
-  const flags = ['on', ...(session.listener.access.initial === null ? [] : flagsOf(user.name))]
-  reply.map(6)
+  reply.map(6) // flags, passwords, the three fields of a rule, and selectors
   reply.text('flags')
-  reply.textSet(flags)
+  reply.textSet(userFlags(user))
   reply.pairs({ passwords: [], ...first })
   reply.text('selectors')
   reply.array(others.length)
@@ -74,9 +74,9 @@ const dryRun: SessionCommandHandler = (session, args, reply) => {
   const name = args.text(3)
   const command = session.listener.commands.get(name.toLowerCase())
   if (command === undefined) throw new ReplyError(`ERR Command '${name}' not found`)
-  const asked = RespRequestArguments.of(args.texts(3))
-  checkArity(command, asked, command.name)
-  const refusal = findPermissionRefusal(user, command, asked)
+  const commandArgs = RespRequestArguments.of(args.texts(3))
+  checkArity(command, commandArgs, command.name)
+  const refusal = findPermissionRefusal(user, command, commandArgs)
   if (refusal === null) reply.ok()
   else reply.text(refusal.dryRun)
 }
@@ -93,13 +93,13 @@ const categories: SessionCommandHandler = ({ listener }, args, reply) => {
 
 /** Generates a random password, for example for `catenary user add --password-file -`. */
 const generatePassword: SessionCommandHandler = ({ listener }, args, reply) => {
-  const bits = args.count > 2 ? parseInt64Argument(args, 2) : BigInt(GENERATED_BITS)
-  if (bits < 1n || bits > BigInt(GENERATED_BITS_MAX))
+  const bits = args.count > 2 ? parseInt64Argument(args, 2) : BigInt(PASSWORD_BITS_DEFAULT)
+  if (bits < 1n || bits > BigInt(PASSWORD_BITS_MAX))
     throw new ReplyError(
       'ERR ACL GENPASS argument must be the number of bits for the output password, a positive number up to 4096',
     )
-  const digits = Math.ceil(Number(bits) / 4)
-  reply.text(Buffer.from(listener.environment.randomBytes(digits)).toString('hex').slice(0, digits))
+  const hexDigits = Math.ceil(Number(bits) / 4)
+  reply.text(Buffer.from(listener.environment.randomBytes(hexDigits)).toString('hex').slice(0, hexDigits))
 }
 
 const refusedUserChange = alwaysFailingSubcommand(

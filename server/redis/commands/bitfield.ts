@@ -25,6 +25,7 @@ interface Field {
   readonly at: number
 }
 
+/** One GET, SET or INCRBY of a request. */
 interface Step {
   readonly type: 'GET' | 'SET' | 'INCRBY'
   readonly field: Field
@@ -104,12 +105,10 @@ function applyOverflowRule(number: bigint, { isSigned, bits }: Field, overflow: 
   return isSigned ? BigInt.asIntN(bits, number) : BigInt.asUintN(bits, number)
 }
 
-/**
- * Reading and writing this many bits counts as one unit of work.
- */
+/** Reading and writing this many bits counts as one unit of work. */
 const BITS_PER_UNIT = 6
 
-/** Executes the operations in order. Each one sees the changes of the earlier ones. */
+/** Executes the steps in order. Each one sees the changes of the earlier ones. */
 const bitField: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const steps = parseSteps(args)
   for (const { field } of steps) keyspace.spend(1 + field.bits / BITS_PER_UNIT)

@@ -41,7 +41,7 @@ const setBit: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer((byte & mask) === 0 ? 0 : 1)
 }
 
-/** Positions of bits, both included. The range is empty if `first` is greater than `last`. */
+/** A range of bit positions that includes both ends. It is empty if `first` is greater than `last`. */
 interface Range {
   readonly first: number
   readonly last: number
@@ -76,7 +76,7 @@ const SET_BITS_BY_BYTE = Uint8Array.from(
   (_, byte) => byte.toString(2).replaceAll('0', '').length,
 )
 
-/** The work on a long value is counted as it advances, for this many bytes at a time. */
+/** The work on a long value is counted in steps of this many bytes. */
 const METERED_BYTES = 64 * 1024
 
 /** Runs BITCOUNT key [start end [BYTE|BIT]]. */

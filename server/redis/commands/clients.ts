@@ -8,7 +8,7 @@ import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 import { invalidationRedirectClientId } from './tracking.ts'
 
-/** A client is selected if it fits all fields that are given. */
+/** A client is selected if it matches all fields that are given. */
 interface ClientFilter {
   ids?: number[]
   remote?: string
@@ -57,7 +57,7 @@ const LIST_CLIENTS: ListenerTask<ClientFilter, string> = {
 
 const KILL_CLIENTS: ListenerTask<ClientFilter, number> = {
   name: 'kill-clients',
-  changes: true,
+  changesState: true,
   run(listener, filter, meter, asker) {
     const found = selectClients(listener, filter, meter)
     // A client that closes its own connection still gets the reply.
@@ -72,22 +72,23 @@ const KILL_CLIENTS: ListenerTask<ClientFilter, number> = {
 export const CLIENT_TASKS = [LIST_CLIENTS, KILL_CLIENTS]
 
 export const listClients: SessionCommandHandler = (session, args, reply, mayWait) => {
-  const input: ClientFilter = {}
+  const filter: ClientFilter = {}
   if (args.count > 2 && args.upper(2) === 'ID')
-    input.ids = Array.from({ length: args.count - 3 }, (_, i) => Number(parseInt64Argument(args, i + 3)))
+    filter.ids = Array.from({ length: args.count - 3 }, (_, i) => Number(parseInt64Argument(args, i + 3)))
   else if (args.count === 4 && args.upper(2) === 'TYPE') {
     if (!CLIENT_TYPE.test(args.text(3))) throw new ReplyError(`ERR Unknown client type '${args.text(3)}'`)
-    input.type = args.lower(3)
+    filter.type = args.lower(3)
   } else if (args.count > 2) throwSyntaxError()
-  return serveEverywhere(session, { task: LIST_CLIENTS, input, mayWait }, reply, (lists, to) =>
+  return serveEverywhere(session, { task: LIST_CLIENTS, input: filter, mayWait }, reply, (lists, to) =>
     to.verbatim(lists.join('')),
   )
 }
 
 export const killClients: SessionCommandHandler = (session, args, reply, mayWait) => {
+  // The old form is CLIENT KILL address. The new form takes pairs of options and values.
   const isOldForm = args.count === 3
-  const input: ClientFilter = isOldForm ? { remote: args.text(2) } : parseKillFilter(session, args)
-  return serveEverywhere(session, { task: KILL_CLIENTS, input, mayWait }, reply, (counts, to) => {
+  const filter: ClientFilter = isOldForm ? { remote: args.text(2) } : parseKillFilter(session, args)
+  return serveEverywhere(session, { task: KILL_CLIENTS, input: filter, mayWait }, reply, (counts, to) => {
     const count = counts.reduce((sum, each) => sum + each, 0)
     if (!isOldForm) return to.integer(count)
     if (count === 0) throw new ReplyError('ERR No such client')

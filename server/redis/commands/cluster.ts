@@ -41,8 +41,9 @@ function writeEndpoint({ id, address }: ChainMemberRedisEndpoint, reply: ReplyWr
 const slots: SessionCommandHandler = ({ listener: { topology } }, _, reply) => {
   const ranges = topology.routes.flatMap(({ config }) => {
     const endpoints = topology.endpointsOf(config)
-    const headKnown = endpoints[0]?.server === config.members[0]?.server
-    return headKnown ? config.slots.map((range) => ({ range, endpoints })) : []
+    // Clients take the first endpoint as the master, so omit a chain whose head has no known address.
+    const isHeadKnown = endpoints[0]?.server === config.members[0]?.server
+    return isHeadKnown ? config.slots.map((range) => ({ range, endpoints })) : []
   })
   ranges.sort((a, b) => a.range[0] - b.range[0])
   reply.array(ranges.length)

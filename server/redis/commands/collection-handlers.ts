@@ -15,7 +15,7 @@ import { ReplyError, throwSyntaxError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
-/** The methods of a collection that scans and random picks use. */
+/** The methods of a collection that scans and random draws use. */
 interface Members extends Pick<HashOrSetCollection, 'draw'> {
   members(position: number, wanted: number): Iterable<ScannedMember>
 }
@@ -37,7 +37,7 @@ export interface CollectionTypeAdapter {
   readonly withValuesOption?: string
   /** Writes the value of a random member into the reply. Absent for sets. */
   readonly writeValue?: (value: Uint8Array, reply: ReplyWriter) => void
-  /** Converts the value of a member to the string that a scan returns. */
+  /** Converts the value of a member to the string that a scan returns. Absent for sets. */
   readonly formatForScan?: (value: Uint8Array) => Uint8Array
 }
 
@@ -79,7 +79,7 @@ export const removeMembersHandler =
 
 /** The maximum number of random members when repetitions are allowed. Redis has no such limit. */
 const REPEATED_MAX = 10_000
-/** Redis refuses this many members with values, because twice the count would overflow 64 bits. */
+/** Redis refuses a count from here on if values are wanted, because twice the count overflows 64 bits. */
 const PAIR_COUNT_LIMIT = 2 ** 62
 
 /**

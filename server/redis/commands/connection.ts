@@ -26,19 +26,19 @@ import { TRACKING_SUBCOMMANDS } from './tracking.ts'
 
 /** Longest name of a client or library. */
 const NAME_BYTES_MAX = 1024
-const NO_PASSWORD =
+const ERR_NO_PASSWORD =
   'ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?'
-const BUSY =
+const ERR_LOGIN_NOT_CHECKED =
   'ERR this login was not checked: too many logins from your address are pending, or this server does not know its users yet; try again in a second'
-const WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.'
+const ERR_WRONG_PASSWORD = 'WRONGPASS invalid username-password pair or user is disabled.'
 
 async function login(session: RedisSession, user: string, password: string): Promise<void> {
   const address = unbracketedHost(session.remote.replace(/:\d+$/, ''))
   const check = session.listener.access.login(user, fromUtf8(password), address, () => session.hasLeft)
   session.listener.unauthenticated.waitForCheck(session, check)
   const result = await check
-  if (result === 'refused') throw new ReplyError(WRONG_PASSWORD)
-  if (result === 'busy') throw new ReplyError(BUSY)
+  if (result === 'refused') throw new ReplyError(ERR_WRONG_PASSWORD)
+  if (result === 'busy') throw new ReplyError(ERR_LOGIN_NOT_CHECKED)
   session.principal = result
   if (!session.isEncrypted) session.listener.plainLogins++
   // The connection has logged in as another user. Cancel its subscriptions if the new user is not allowed to
@@ -53,7 +53,7 @@ const fromUtf8 = (bytes: string): string => Buffer.from(bytes, 'latin1').toStrin
 
 async function auth(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   if (args.count > 3) throwSyntaxError()
-  if (args.count === 2 && session.listener.access.initial !== null) throw new ReplyError(NO_PASSWORD)
+  if (args.count === 2 && session.listener.access.initial !== null) throw new ReplyError(ERR_NO_PASSWORD)
   if (args.count === 2) await login(session, DEFAULT_USER, args.text(1))
   else await login(session, args.text(1), args.text(2))
   return (reply) => reply.ok()
@@ -75,7 +75,7 @@ async function hello(session: RedisSession, args: RespRequestArguments): Promise
       i += 2
     } else if (option === 'SETNAME' && i + 1 < args.count) {
       i++
-      name = clientName(args, i)
+      name = parseClientName(args, i)
     } else throw new ReplyError(`ERR Syntax error in HELLO option '${args.text(i)}'`)
   }
   if (session.principal === null && !session.listener.hasOpenSentinel)
@@ -100,8 +100,8 @@ function writeHelloReply(session: RedisSession, reply: ReplyWriter): void {
   })
 }
 
-/** @throws {ReplyError} the name would not fit into a line of CLIENT LIST. */
-function clientName(args: RespRequestArguments, index: number): string {
+/** @throws {ReplyError} the name is too long, or has a character that would break a line of CLIENT LIST. */
+function parseClientName(args: RespRequestArguments, index: number): string {
   const name = args.text(index)
   if (/[^!-~]/.test(name) || name.length > NAME_BYTES_MAX)
     throw new ReplyError('ERR Client names cannot contain spaces, newlines or special characters.')
@@ -119,7 +119,7 @@ const CLIENT: SubcommandTable = {
   setname: {
     arity: 3,
     serve: (session, args, reply) => {
-      session.name = clientName(args, 2)
+      session.name = parseClientName(args, 2)
       reply.ok()
     },
   },
@@ -155,7 +155,7 @@ const CLIENT: SubcommandTable = {
   unpause: { arity: 2, serve: replyOk },
 }
 
-const WAIT_AT_REPLICA =
+const ERR_WAIT_AT_REPLICA =
   'ERR WAIT cannot be used with replica instances. Please also note that since Redis 4.0 if a replica is configured to be writable (which is not the default) writes to replicas are just local and are not propagated.'
 
 /**
@@ -168,7 +168,7 @@ const wait: SessionCommandHandler = (session, args, reply) => {
   if (timeout === null) throw new ReplyError('ERR timeout is not an integer or out of range')
   if (timeout < 0n) throw new ReplyError('ERR timeout is negative')
   const routes = chainRoutesVisibleToSession(session)
-  if (routes.length === 0) throw new ReplyError(WAIT_AT_REPLICA)
+  if (routes.length === 0) throw new ReplyError(ERR_WAIT_AT_REPLICA)
   reply.integer(Math.min(...routes.map(({ config }) => servingMembers(config).length - 1)))
 }
 
@@ -178,6 +178,7 @@ function pong(_: unknown, args: RespRequestArguments, reply: ReplyWriter): void 
   else reply.simple('PONG')
 }
 
+/** Implements PING. A subscribed RESP2 client expects the reply in the form of a Pub/Sub message. */
 const ping: SessionCommandHandler = (session, args, reply) => {
   if (args.count > 2 || session.protocol === 3 || !session.isSubscribed) pong(session, args, reply)
   else reply.texts(['pong', args.count === 2 ? args.text(1) : ''])

@@ -156,7 +156,7 @@ function putValue(keyspace: ProgramKeyspace, key: Key, value: RdbValue | null): 
   if (value.type === 'unsupported') throw new ReplyError(`ERR ${value.reason}`)
   // Copy the data. It may point into the payload, which would then stay in memory.
   if (value.type === 'string') return keyspace.put(key, new Uint8Array(value.value), EXPIRY_NEVER)
-  if (value.type === 'list') return replaceKeyWithList(keyspace, key, itemsIn(value.members))
+  if (value.type === 'list') return replaceKeyWithList(keyspace, key, readListItems(value.members))
   if (value.type === 'zset') return putSortedSet(keyspace, key, value.members)
   keyspace.delete(key)
   const collection = openOrCreateHashOrSet(keyspace, key, value.type)
@@ -174,7 +174,7 @@ function putValue(keyspace: ProgramKeyspace, key: Key, value: RdbValue | null): 
 }
 
 /** @throws {RdbError} the items are corrupt. */
-function itemsIn(members: Iterable<RdbMember>): Uint8Array[] {
+function readListItems(members: Iterable<RdbMember>): Uint8Array[] {
   const items: Uint8Array[] = []
   for (const [, item] of members) {
     items.push(new Uint8Array(item))

@@ -40,14 +40,14 @@ const READ = { ...HASH, flags: ['readonly', 'fast'] } as const
 const READ_ALL = { ...HASH, flags: ['readonly'] } as const
 const WRITE = { ...HASH, flags: ['write', 'denyoom', 'fast'] } as const
 
-const openStoredHash = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
+const openHash = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection | null =>
   openHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
 const openOrCreateHash = (keyspace: ProgramKeyspace, args: RespRequestArguments): HashOrSetCollection =>
   openOrCreateHashOrSet(keyspace, readKeyArgument(args, 1), 'hash')
 
 /**
  * Sets the fields of HSET and HMSET.
- * @returns how many are new.
+ * @returns how many fields are new.
  */
 function setFields(keyspace: ProgramKeyspace, args: RespRequestArguments, name: string): number {
   if (args.count % 2 !== 0) throw new ReplyError(wrongArityMessage(name))
@@ -67,33 +67,33 @@ const setIfAbsent: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const increment: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const by = parseInt64Argument(args, 3)
+  const amount = parseInt64Argument(args, 3)
   const hash = openOrCreateHash(keyspace, args)
-  const sum = addToStoredInteger(hash.get(args.text(2)), by, 'ERR hash value is not an integer')
+  const sum = addToStoredInteger(hash.get(args.text(2)), amount, 'ERR hash value is not an integer')
   hash.set(args.text(2), encodeLatin1(sum.toString()))
   hash.close()
   reply.integer(sum)
 }
 
 const incrementFloat: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const by = args.text(3)
-  if (Number.isNaN(parseFloatOrNaN(by))) throw new NotFloatError(ERR_NOT_FLOAT)
-  if (/inf/i.test(by)) throw new ReplyError('ERR value is NaN or Infinity')
+  const amount = args.text(3)
+  if (Number.isNaN(parseFloatOrNaN(amount))) throw new NotFloatError(ERR_NOT_FLOAT)
+  if (/inf/i.test(amount)) throw new ReplyError('ERR value is NaN or Infinity')
   const hash = openOrCreateHash(keyspace, args)
-  const sum = addToStoredDecimal(hash.get(args.text(2)), by, 'ERR hash value is not a float')
+  const sum = addToStoredDecimal(hash.get(args.text(2)), amount, 'ERR hash value is not a float')
   hash.set(args.text(2), encodeLatin1(sum))
   hash.close()
   reply.text(sum)
 }
 
 const getField: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const hash = openStoredHash(keyspace, args)
+  const hash = openHash(keyspace, args)
   if (hash === null) reply.null()
   else hash.replyValue(args.text(2), reply)
 }
 
 const getFields: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const hash = openStoredHash(keyspace, args)
+  const hash = openHash(keyspace, args)
   reply.array(args.count - 2)
   for (let i = 2; i < args.count; i++)
     if (hash === null) reply.null()
@@ -101,12 +101,12 @@ const getFields: KeyspaceCommandHandler = (keyspace, args, reply) => {
 }
 
 const listAll =
-  (listed: MemberReplyContent): PausableCommandHandler =>
+  (content: MemberReplyContent): PausableCommandHandler =>
   (keyspace, args, reply) => {
-    const hash = openStoredHash(keyspace, args)
-    if (listed === 'both') reply.map(hash?.size ?? 0)
+    const hash = openHash(keyspace, args)
+    if (content === 'both') reply.map(hash?.size ?? 0)
     else reply.array(hash?.size ?? 0)
-    return hash?.list(listed, reply) ?? FINISHED_COMMAND_ITERATOR
+    return hash?.list(content, reply) ?? FINISHED_COMMAND_ITERATOR
   }
 
 const HASH_ADAPTER: CollectionTypeAdapter = {
@@ -205,8 +205,7 @@ export const HASH_COMMANDS: readonly RedisCommand[] = [
     name: 'hstrlen',
     arity: 3,
     summary: 'Length of the value of a field.',
-    run: (keyspace, args, reply) =>
-      reply.integer(openStoredHash(keyspace, args)?.get(args.text(2))?.length ?? 0),
+    run: (keyspace, args, reply) => reply.integer(openHash(keyspace, args)?.get(args.text(2))?.length ?? 0),
   },
   {
     ...READ_ALL,

@@ -158,15 +158,16 @@ type KeyCounts = ReadonlyMap<string, number> | null
 
 /**
  * How long INFO waits for the key counts of its Keyspace section, if it can answer without them. The wait is
- * short, because many clients send INFO when they connect. Monitors ask for `all`.
+ * short for a plain INFO, which many clients send when they connect. It is longer for INFO ALL, which
+ * monitoring tools send.
  */
 const COUNT_WAIT_MS = { plain: 200, all: 3000 }
 
-const mayCount = ({ principal }: RedisSession): boolean =>
+const mayCountKeys = ({ principal }: RedisSession): boolean =>
   principal !== null && hasRoleOnPrefix(principal, 'read', asKey(''))
 
 function localKeyCounts(session: RedisSession): KeyCounts {
-  const total = mayCount(session) ? localKeyCount(session) : null
+  const total = mayCountKeys(session) ? localKeyCount(session) : null
   return total === null ? null : new Map([['0', total]])
 }
 
@@ -218,20 +219,20 @@ export function formatInfoReply(
 }
 
 /**
- * Answers INFO after counting the keys, if the client has named their section, or if this server's replicas
- * do not know their number. Returns null if no counting is needed.
+ * Answers INFO after counting the keys, if the client has named the Keyspace section, or if this server's
+ * replicas do not know the number of keys. Returns null if no counting is needed.
  */
 export function answerInfoAfterKeyCount(
   session: RedisSession,
   wanted: readonly string[],
 ): Promise<AsyncReply> | null {
-  if (!isWanted('Keyspace', wanted) || !mayCount(session)) return null
+  if (!isWanted('Keyspace', wanted) || !mayCountKeys(session)) return null
   const isNamed = wanted.some((name) => name.toLowerCase() === 'keyspace')
-  const isKnown = localKeyCount(session) !== null
-  if (isKnown && !isNamed) return null
+  const hasLocalCount = localKeyCount(session) !== null
+  if (hasLocalCount && !isNamed) return null
   const isAll = wanted.some((name) => /^(all|everything)$/i.test(name))
-  // A client that has named the section needs a number. If there is no local one, wait without a time limit.
-  const needsCount = isNamed && !isKnown
+  // A client that has named the section needs a count. If there is no local one, wait without a time limit.
+  const needsCount = isNamed && !hasLocalCount
   const counted = needsCount ? countKeysByDatabase(session) : countKeysWithTimeout(session, isAll)
   return counted.then(
     (counts) => (reply) =>
@@ -239,9 +240,7 @@ export function answerInfoAfterKeyCount(
   )
 }
 
-/**
- * Counts the keys of each database for INFO. Resolves to null if that takes longer than `COUNT_WAIT_MS`.
- */
+/** Counts the keys of each database for INFO. Resolves to null if that takes longer than `COUNT_WAIT_MS`. */
 function countKeysWithTimeout(session: RedisSession, isAll: boolean): Promise<KeyCounts> {
   return new Promise((resolve) => {
     const timer = session.listener.environment.timers.after(COUNT_WAIT_MS[isAll ? 'all' : 'plain'], () =>

@@ -1,5 +1,5 @@
 /** COMMAND, by which clients learn about the commands of this server. */
-import { extractCommandKeys, hasValidArity, type RedisCommand } from '../command.ts'
+import { extractCommandKeys, hasValidArity, isWriteCommand, type RedisCommand } from '../command.ts'
 import type {
   RedisListenerServices,
   RedisSession,
@@ -17,20 +17,18 @@ import { createSubcommandDispatcher, type SubcommandTable } from './subcommands.
 const NAMES_MAX = 1024
 const COMMAND_INFO_FIELD_COUNT = 10
 const NO_KEYS = { first: 0, last: 0, step: 0 }
-/** The key positions that are reported for a command whose keys have no fixed positions. */
-const MOVABLE_KEYS = { first: 2, last: 2, step: 1 }
 
 function writeCommandInfo(
   command: Pick<SessionCommand, 'name' | 'arity' | 'flags' | 'keys' | 'keysOf' | 'subcommands' | 'group'>,
   reply: ReplyWriter,
 ): void {
-  const { name, arity, flags, keys, group, subcommands = [] } = command
+  const { name, arity, flags, keys = NO_KEYS, group, subcommands = [] } = command
   reply.array(COMMAND_INFO_FIELD_COUNT)
   reply.text(name)
   reply.integer(arity)
   reply.lines(command.keysOf === undefined ? flags : [...flags, 'movablekeys'], 'set')
-  const defaultKeySpec = command.keysOf === undefined ? NO_KEYS : MOVABLE_KEYS
-  const { first, last, step } = keys ?? defaultKeySpec
+  // As in Redis 7, the key of a command such as OBJECT is reported with its subcommands, except HELP.
+  const { first, last, step } = subcommands.length > 0 ? NO_KEYS : keys
   reply.integer(first)
   reply.integer(last)
   reply.integer(step)
@@ -38,8 +36,10 @@ function writeCommandInfo(
   reply.array(0) // tips
   reply.array(0) // key specifications
   reply.array(subcommands.length)
-  for (const each of subcommands)
-    writeCommandInfo({ name: `${name}|${each}`, arity: -2, flags, group }, reply)
+  for (const each of subcommands) {
+    const subcommandKeys = each === 'help' ? NO_KEYS : keys
+    writeCommandInfo({ name: `${name}|${each}`, arity: -2, flags, keys: subcommandKeys, group }, reply)
+  }
 }
 
 /**
@@ -114,7 +114,7 @@ const COMMAND: SubcommandTable = {
       for (const key of keys) {
         reply.array(2)
         reply.text(key)
-        reply.texts(command.flags.includes('write') ? ['RW', 'ACCESS', 'UPDATE'] : ['RO', 'ACCESS'])
+        reply.texts(isWriteCommand(command) ? ['RW', 'ACCESS', 'UPDATE'] : ['RO', 'ACCESS'])
       }
     },
   },

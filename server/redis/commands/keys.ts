@@ -1,7 +1,7 @@
 /** Commands on keys of any type, and on their time to live. */
 
 import { decodeCollectionRoot } from '../../../protocol/collections.ts'
-import type { Key } from '../../../protocol/ids.ts'
+import { NEVER_EXPIRES } from '../../../protocol/ids.ts'
 import { copyKey } from '../collections/copy-key.ts'
 import { redisEncodingName } from '../collections/encodings.ts'
 import { estimateKeyMemoryBytes } from '../collections/memory-usage.ts'
@@ -27,8 +27,6 @@ const WRITE = { flags: ['write', 'fast'], group: 'generic' } as const
 
 const TTL_OF_ABSENT_KEY = -2
 const TTL_WITHOUT_EXPIRY = -1
-/** The `expiresAtWallMs` of a key without a time to live. */
-const NO_EXPIRY_TIME = 0
 
 const roundToSeconds = (ms: number): number => Math.floor((ms + 500) / 1000)
 
@@ -60,10 +58,10 @@ const readExpiryCommand = (
   keys: KEY_SPEC_FIRST_ARGUMENT,
   summary: 'Reads when a key expires.',
   run: (keyspace, args, reply) => {
-    const value = keyspace.item(readKeyArgument(args, 1))
-    if (value === null) reply.integer(TTL_OF_ABSENT_KEY)
-    else if (value.expiresAtWallMs === NO_EXPIRY_TIME) reply.integer(TTL_WITHOUT_EXPIRY)
-    else reply.integer(toReply(value.expiresAtWallMs, keyspace.wallMs))
+    const found = keyspace.item(readKeyArgument(args, 1))
+    if (found === null) reply.integer(TTL_OF_ABSENT_KEY)
+    else if (found.expiresAtWallMs === NEVER_EXPIRES) reply.integer(TTL_WITHOUT_EXPIRY)
+    else reply.integer(toReply(found.expiresAtWallMs, keyspace.wallMs))
   },
 })
 
@@ -84,7 +82,7 @@ function parseExpireCondition(args: RespRequestArguments): (current: number, nex
   if (gt && lt) throw new ReplyError('ERR GT and LT options at the same time are not compatible')
   // A key without a time to live counts as one that expires last.
   return (current, next) => {
-    if (current === NO_EXPIRY_TIME) return !xx && !gt
+    if (current === NEVER_EXPIRES) return !xx && !gt
     if (nx) return false
     return !(gt && next <= current) && !(lt && next >= current)
   }
@@ -136,6 +134,7 @@ const copy: KeyspaceCommandHandler = (keyspace, args, reply) => {
     if (option === 'REPLACE') replace = true
     else if (option === 'DB' && i + 1 < args.count) {
       i++
+      // Copying to another database is not supported, so DB may name only the client's own.
       if (databaseKeyPrefix(parseIntegerArgument(args, i)) !== args.databasePrefix)
         throw new ReplyError('ERR DB index is out of range')
     } else throwSyntaxError()
@@ -206,8 +205,7 @@ const type: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.simple(found === null ? 'none' : (decodeCollectionRoot(found.value)?.type ?? 'string'))
 }
 
-const keyAfterSubcommand = (args: RespRequestArguments): Key[] =>
-  args.count > 2 ? [readKeyArgument(args, 2)] : []
+const KEY_SPEC_AFTER_SUBCOMMAND = { first: 2, last: 2, step: 1 }
 
 export const KEY_COMMANDS: readonly RedisCommand[] = [
   {
@@ -257,7 +255,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     events: changeEvent('persist'),
     run: (keyspace, args, reply) => {
       const old = keyspace.item(readKeyArgument(args, 1))
-      const hadExpiry = old !== null && old.expiresAtWallMs !== NO_EXPIRY_TIME
+      const hadExpiry = old !== null && old.expiresAtWallMs !== NEVER_EXPIRES
       if (hadExpiry) keyspace.expire(readKeyArgument(args, 1), EXPIRY_NEVER)
       reply.integer(hadExpiry ? 1 : 0)
     },
@@ -298,7 +296,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     name: 'object',
     arity: -2,
     flags: ['readonly'],
-    keysOf: keyAfterSubcommand,
+    keys: KEY_SPEC_AFTER_SUBCOMMAND,
     group: 'generic',
     summary: 'Reads how a value is stored.',
     subcommands: ['encoding', 'freq', 'idletime', 'refcount', 'help'],
@@ -308,7 +306,7 @@ export const KEY_COMMANDS: readonly RedisCommand[] = [
     name: 'memory',
     arity: -2,
     flags: ['readonly'],
-    keysOf: keyAfterSubcommand,
+    keys: KEY_SPEC_AFTER_SUBCOMMAND,
     group: 'server',
     summary: 'Estimates the memory of a key.',
     subcommands: ['usage'],

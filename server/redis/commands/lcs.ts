@@ -25,7 +25,7 @@ interface Match {
   readonly b: [number, number]
 }
 
-function readOptions(args: RespRequestArguments) {
+function parseOptions(args: RespRequestArguments) {
   let wantsLength = false
   let wantsIndexes = false
   let withMatchLength = false
@@ -98,7 +98,7 @@ const run: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const [a = EMPTY, b = EMPTY] = [1, 2].map((i) => keyspace.item(readKeyArgument(args, i))?.value ?? EMPTY)
   if (isCollectionRoot(a) || isCollectionRoot(b))
     throw new ReplyError('ERR The specified keys must contain string values')
-  const options = readOptions(args)
+  const options = parseOptions(args)
   const cells = buildLengthTable(a, b)
   keyspace.spend((a.length * b.length) / CELLS_PER_UNIT)
   const length = cells[cells.length - 1] as number

@@ -152,7 +152,7 @@ const insert: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(list.size)
 }
 
-/** Skips some indices of a search, and then takes `count` of them, or all if it is 0. */
+/** Skips the first `skipped` indices, and returns the next `count`. A `count` of 0 means all the rest. */
 function skipAndTake(
   indices: Iterable<number>,
   { skipped, count }: { skipped: number; count: number },
@@ -182,7 +182,7 @@ const remove: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(found.length)
 }
 
-const RANK_ZERO =
+const ERR_RANK_ZERO =
   "ERR RANK can't be zero: use 1 to start from the first match, 2 from the second ... or use negative to start from the end of the list"
 
 /** Runs LPOS key item [RANK rank] [COUNT count] [MAXLEN items]. */
@@ -197,7 +197,7 @@ const position: KeyspaceCommandHandler = (keyspace, args, reply) => {
     else if (option === 'COUNT') count = parseCountArgument(args, i + 1, "ERR COUNT can't be negative")
     else if (option === 'MAXLEN') itemsMax = parseCountArgument(args, i + 1, "ERR MAXLEN can't be negative")
     else throwSyntaxError()
-    if (rank === 0) throw new ReplyError(RANK_ZERO)
+    if (rank === 0) throw new ReplyError(ERR_RANK_ZERO)
   }
   const list = openStoredList(keyspace, args)
   const indices = list?.indicesOf(args.bytes(2), rank < 0 ? 'right' : 'left', itemsMax || list.size) ?? []
@@ -228,12 +228,12 @@ function move(
 ): void {
   const source = openStoredList(keyspace, args)
   if (source === null) return reply.null()
-  const isSame = readKeyArgument(args, 1) === readKeyArgument(args, 2)
-  const target = isSame ? source : openOrCreateList(keyspace, readKeyArgument(args, 2))
+  const isSameList = readKeyArgument(args, 1) === readKeyArgument(args, 2)
+  const destination = isSameList ? source : openOrCreateList(keyspace, readKeyArgument(args, 2))
   const items = source.pop(popAt, 1)
-  target.push(pushAt, items)
-  if (!isSame) source.close()
-  target.close()
+  destination.push(pushAt, items)
+  if (!isSameList) source.close()
+  destination.close()
   reply.bulkOrNull(items[0] ?? null)
 }
 
@@ -242,11 +242,11 @@ function eventsOfMove(
   args: RespRequestArguments,
   { popAt, pushAt }: MoveEnds,
 ): ReturnType<EventRule> {
-  const from = readKeyArgument(args, 1)
-  const to = readKeyArgument(args, 2)
+  const source = readKeyArgument(args, 1)
+  const destination = readKeyArgument(args, 2)
   return [
-    [to, [PUSH_EVENTS[pushAt]]],
-    [from, [POP_EVENTS[popAt], ...deletionOf(from, changed)]],
+    [destination, [PUSH_EVENTS[pushAt]]],
+    [source, [POP_EVENTS[popAt], ...deletionOf(source, changed)]],
   ]
 }
 

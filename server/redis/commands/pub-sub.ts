@@ -31,8 +31,9 @@ const COST_OF_SUBSCRIBER = 1 / 64
 const COMPARISONS_PER_UNIT = 256
 
 /**
- * Resolves when the subscriptions among these requests may be confirmed: published messages arrive, and the
- * change feed has begun if they ask for keyspace events. Returns null if there is no need to wait.
+ * Resolves when the subscriptions among these requests may be confirmed. A subscription to published messages
+ * waits until such messages reach this server. One to keyspace events waits until the change feed has begun.
+ * Returns null if there is no need to wait.
  */
 export function untilSubscribable(
   { changes, channels }: RedisListenerServices,
@@ -62,7 +63,7 @@ function writeConfirmation(
   reply.integer(kind === 'shardChannels' ? shardChannels.size : channels.size + patterns.size)
 }
 
-function subscribeCommand(name: string, kind: SubscriptionKind): SessionCommand {
+function subscribeCommand(commandName: string, kind: SubscriptionKind): SessionCommand {
   const subscribeAll = (session: RedisSession, args: RespRequestArguments, reply: ReplyWriter): void => {
     const { listener, subscriptions } = session
     const added: string[] = []
@@ -75,7 +76,7 @@ function subscribeCommand(name: string, kind: SubscriptionKind): SessionCommand 
         listener.channels.subscribe(session, kind, channel)
         if (isNew) added.push(channel)
         if (canMatchPublishedChannel(kind, channel)) session.noteUseOfData()
-        writeConfirmation(session, name, channel, kind, reply)
+        writeConfirmation(session, commandName, channel, kind, reply)
       }
     } catch (error) {
       // Undo the subscriptions that this command has already added. The client gets only the error and no
@@ -85,14 +86,14 @@ function subscribeCommand(name: string, kind: SubscriptionKind): SessionCommand 
     }
   }
   return {
-    name,
+    name: commandName,
     arity: -2,
     flags: ['pubsub', 'noscript', 'loading', 'stale'],
     group: 'pubsub',
     summary: 'Subscribes to channels.',
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
-      const ready = mayWait ? untilSubscribable(listener, [{ command: { name }, args }]) : null
+      const ready = mayWait ? untilSubscribable(listener, [{ command: { name: commandName }, args }]) : null
       if (ready === null) return subscribeAll(session, args, reply)
       return ready.then(() => (later) => {
         listener.writeReplyOrError(later, () => subscribeAll(session, args, later))
@@ -103,18 +104,18 @@ function subscribeCommand(name: string, kind: SubscriptionKind): SessionCommand 
   }
 }
 
-const unsubscribeCommand = (name: string, kind: SubscriptionKind): SessionCommand => ({
-  name,
+const unsubscribeCommand = (commandName: string, kind: SubscriptionKind): SessionCommand => ({
+  name: commandName,
   arity: -1,
   flags: ['pubsub', 'noscript', 'loading', 'stale'],
   group: 'pubsub',
   summary: 'Ends subscriptions.',
   serve: (session, args, reply) => {
     const names = args.count > 1 ? args.texts(1) : [...session.subscriptions[kind]]
-    if (names.length === 0) writeConfirmation(session, name, null, kind, reply)
+    if (names.length === 0) writeConfirmation(session, commandName, null, kind, reply)
     for (const channel of names) {
       session.listener.channels.unsubscribe(session, kind, channel)
-      writeConfirmation(session, name, channel, kind, reply)
+      writeConfirmation(session, commandName, channel, kind, reply)
     }
   },
 })
@@ -129,7 +130,10 @@ const checkShard = (listener: RedisListenerServices, channel: string) =>
 const maySeeChannel = ({ principal }: RedisSession, kind: SubscriptionKind, name: string): boolean =>
   principal !== null && maySubscribe(principal, kind, name)
 
-/** Counts subscribers. A cluster client sees each of a server's two ports as a node of its own. */
+/**
+ * Counts subscribers. A cluster client sees each of a server's two ports as a node of its own, so only the
+ * subscribers at the asker's port count for it.
+ */
 function countAtPort(
   clients: ReadonlySet<RedisClientState> | undefined,
   asker: RedisSession | null,
@@ -164,10 +168,7 @@ const COUNT_SUBSCRIBERS: ListenerTask<{ kind: SubscriptionKind; names: string[] 
 
 export const PUB_SUB_TASKS = [LIST_NAMES, COUNT_SUBSCRIBERS]
 
-/**
- * Creates a subcommand that shows the names with subscribers, except those that the user may not subscribe
- * to.
- */
+/** Creates a subcommand that lists the names that have subscribers and that the user may subscribe to. */
 const listingSubcommand = (
   kind: SubscriptionKind,
   arity: number,
@@ -176,10 +177,10 @@ const listingSubcommand = (
   arity,
   serve: (session, args, reply, mayWait) => {
     const input = { kind, pattern: args.count > 2 ? readGlobPatternArgument(args, 2) : '*' }
-    return serveEverywhere(session, { task: LIST_NAMES, input, mayWait }, reply, (lists, to) =>
+    return serveEverywhere(session, { task: LIST_NAMES, input, mayWait }, reply, (lists, writer) =>
       writeReply(
         [...new Set(lists.flat())].filter((name) => maySeeChannel(session, kind, name)),
-        to,
+        writer,
       ),
     )
   },
@@ -189,14 +190,14 @@ const countingSubcommand = (kind: SubscriptionKind): Subcommand => ({
   arity: -2,
   serve: (session, args, reply, mayWait) => {
     const names = args.texts(2)
-    // A name that the user may not know is not sent to the other servers. An empty name keeps its index.
+    // A name that the user may not see is sent as an empty one, so the other names keep their indices.
     const asked = names.map((name) => (maySeeChannel(session, kind, name) ? name : ''))
-    const writeCounts = (countsByServer: readonly number[][], to: ReplyWriter) => {
-      to.array(2 * names.length)
+    const writeCounts = (countsByServer: readonly number[][], writer: ReplyWriter) => {
+      writer.array(2 * names.length)
       for (const [i, name] of names.entries()) {
         const total = countsByServer.reduce((sum, counts) => sum + (counts[i] ?? 0), 0)
-        to.text(name)
-        to.integer(maySeeChannel(session, kind, name) ? total : 0)
+        writer.text(name)
+        writer.integer(maySeeChannel(session, kind, name) ? total : 0)
       }
     }
     const input = { kind, names: asked }
@@ -216,7 +217,7 @@ const PUBSUB: SubcommandTable = {
  * Publishes from a script. The message is sent only after the script has committed, so the reply always
  * reports 0 receivers.
  */
-const publishLater =
+const publishFromScript =
   (kind: 'channels' | 'shardChannels'): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     const channel = args.text(1)
@@ -234,7 +235,7 @@ const publishHandlers = (kind: 'channels' | 'shardChannels'): Pick<SessionComman
     if (kind === 'shardChannels') checkShard(listener, args.text(1))
     return encodePubSubMessageForServers(kind, args.text(1), args.bytes(2))
   },
-  run: publishLater(kind),
+  run: publishFromScript(kind),
 })
 
 const PUBLISH = { arity: 3, flags: ['pubsub', 'loading', 'stale', 'fast'], group: 'pubsub' } as const

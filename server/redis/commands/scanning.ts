@@ -51,9 +51,8 @@ const DELETE_RETRY_MS = 50
  * always close to the last position that this server remembers.
  */
 const RESUME_SEARCH_PAGE_KEYS = 64
-/** Longest reply of KEYS. */
-const KEYS_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
-const KEYS_INITIAL_BUFFER_BYTES = 256
+const KEYS_REPLY_BYTES_MAX = REDIS_LISTENER_LIMITS.outputBytesMax / 2
+const KEYS_REPLY_INITIAL_BYTES = 256
 /** An upper bound for the bytes that RESP adds to each key in a reply. */
 const KEY_FRAMING_BYTES = 16
 
@@ -74,10 +73,10 @@ async function takeFirstKeys(scan: AsyncIterable<RawChainScanItem>, count: numbe
   return found
 }
 
-async function keys(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
+async function listKeys(session: RedisSession, args: RespRequestArguments): Promise<AsyncReply> {
   const pattern = readGlobPatternArgument(args, 1)
   // The reply is written incrementally, because a million keys would block the event loop for too long.
-  const found = new ReplyWriter(KEYS_INITIAL_BUFFER_BYTES)
+  const found = new ReplyWriter(KEYS_REPLY_INITIAL_BYTES)
   let count = 0
   let bytes = 0
   for await (const { key } of scanKeysOfSelectedDatabase(session, {
@@ -89,7 +88,7 @@ async function keys(session: RedisSession, args: RespRequestArguments): Promise<
     found.text(name)
     count++
     bytes += key.length + KEY_FRAMING_BYTES
-    if (bytes > KEYS_BYTES_MAX) throw new ReplyError('ERR too many keys for one reply; use SCAN')
+    if (bytes > KEYS_REPLY_BYTES_MAX) throw new ReplyError('ERR too many keys for one reply; use SCAN')
   }
   return (reply) => {
     reply.array(count)
@@ -98,7 +97,7 @@ async function keys(session: RedisSession, args: RespRequestArguments): Promise<
 }
 
 /**
- * Searches for the key at which a SCAN continues. The cursor contains only a hash of that key, `resumeKeyHash`.
+ * Searches for the key at which a SCAN continues. The cursor contains only a hash of that key.
  * @returns the position before that key, or null if the key was deleted.
  */
 async function findResumePosition(
@@ -120,8 +119,8 @@ async function findResumePosition(
 
 /**
  * Finds the position at which a SCAN continues. The scan restarts if another server answered the previous
- * page, and the key that the cursor points to has been deleted. It then returns some keys twice, which SCAN
- * allows, but misses none.
+ * page and the key that the cursor points to has been deleted. The scan then returns some keys twice, which
+ * SCAN allows, but misses none.
  */
 async function resolveCursor(
   session: RedisSession,
@@ -167,6 +166,7 @@ async function scan(session: RedisSession, args: RespRequestArguments): Promise<
   const names: string[] = []
   let { after } = position
   let left = Math.min(count, KEYS_PER_SCAN_PAGE)
+  // Read one key more than the page holds: the next cursor points to it.
   const range = { ...position, count: left + 1, hasCursor: true }
   for await (const { key, value } of scanKeysOfSelectedDatabase(session, range)) {
     if (left === 0) return scanPageReply(cursors.add(cursor, { slots: position.slots, after }, key), names)
@@ -198,6 +198,7 @@ async function randomKey(session: RedisSession): Promise<AsyncReply> {
   return (reply) => reply.textOrNull(picked === undefined ? null : withoutDatabasePrefix(session, picked.key))
 }
 
+/** Implements DBSIZE. It scans the keys if the database is not 0, or if no count is available. */
 async function countKeys(session: RedisSession): Promise<AsyncReply> {
   const total = session.databasePrefix === '' ? await fetchKeyCount(session) : null
   let scanned = 0
@@ -265,7 +266,10 @@ function withCacheFlush(session: RedisSession, writeReply: AsyncReply): AsyncRep
 const isSlotMovedError = (error: unknown): boolean =>
   error instanceof StoreError && (error.code === 'WRONG_CHAIN' || error.code === 'CROSS_CHAIN')
 
-/** @throws {StoreError} a deletion failed. No other deletion is in flight then. */
+/**
+ * Deletes the keys of one chain at a time, so that no deletion is still in flight after a failure.
+ * @throws {StoreError} a deletion failed.
+ */
 async function deleteKeys({ listener: { store } }: RedisSession, found: readonly FoundKey[]): Promise<void> {
   for (const chain of new Set(found.map((each) => each.chain))) {
     const writes = found
@@ -302,7 +306,7 @@ export const SCAN_COMMANDS: readonly SessionCommand[] = [
     name: 'keys',
     arity: 2,
     summary: 'Finds the keys that match a pattern.',
-    serve: keys,
+    serve: listKeys,
     run: listKeysInScript,
   },
   {

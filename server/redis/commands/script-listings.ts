@@ -1,7 +1,7 @@
 /**
- * KEYS, SCAN and DBSIZE inside a script. The script sees one chain, so they need a cluster of one chain, or
- * at a proxy a pattern that begins with a `{tag}`. They show the keys that the user may read, with the
- * script's own changes, and each key counts as work.
+ * KEYS, SCAN and DBSIZE inside a script. A script sees only one chain. So these commands work only in a
+ * cluster of one chain, or at a proxy with a pattern that begins with a `{tag}`. They list the keys that the
+ * user may read, including the script's own changes. Each key counts as work.
  */
 
 import { decodeCollectionRoot } from '../../../protocol/collections.ts'
@@ -22,10 +22,10 @@ const KEYS_PER_PAGE = 256
 const COST_OF_CURSOR = 2
 const CURSOR_HEX_DIGITS = 11
 const CURSORS_MAX = 1024
-const NEEDS_ONE_CHAIN =
+const ERR_NEEDS_ONE_CHAIN =
   'ERR a script may use KEYS, SCAN and DBSIZE only in a cluster of one chain, or at a proxy with a pattern that begins with a {tag}'
 
-interface Range {
+interface KeyRange {
   readonly databasePrefix: string
   readonly prefix?: string
   readonly after?: Key | null
@@ -36,13 +36,13 @@ interface Range {
  * Yields the keys of a database in byte order.
  * @throws {ReplyError} the script may not list keys.
  */
-function* listKeys(keyspace: ProgramKeyspace, range: Range): Generator<Key, void> {
+function* listKeys(keyspace: ProgramKeyspace, range: KeyRange): Generator<Key, void> {
   const { databasePrefix, pageKeys: limit = KEYS_PER_PAGE } = range
   const wantedPrefix = asKey(databasePrefix + (range.prefix ?? ''))
   const policy = declareListing(keyspace, wantedPrefix)
   const skipsOtherDatabases = policy.isOfProxy && databasePrefix === ''
   const isSkipped = (key: Key) => skipsOtherDatabases && isOutsideDefaultDatabase(key)
-  // One user's grants narrow the scan. Each key is still checked for all users.
+  // Scan only the prefixes that the last user may read. Each key is still checked for all users.
   for (const prefix of permittedReadPrefixesUnder(policy.users.at(-1) ?? null, wantedPrefix)) {
     let after = range.after ?? null
     if (after !== null && !after.startsWith(prefix)) {
@@ -66,12 +66,12 @@ function declareListing({ undeclaredKeyPolicy: policy }: ProgramKeyspace, prefix
   // If the prefix contains a complete `{tag}`, all its keys are in one slot. So only the prefix is checked.
   const [taggedPrefix] = /^[^{]*\{[^}]+\}/.exec(prefix) ?? []
   if (policy?.isOfProxy && taggedPrefix !== undefined) policy.undeclared.use(asKey(taggedPrefix))
-  else if (!policy?.undeclared.isOnlyChain) throw new ReplyError(NEEDS_ONE_CHAIN)
+  else if (!policy?.undeclared.isOnlyChain) throw new ReplyError(ERR_NEEDS_ONE_CHAIN)
   policy.undeclared.useAll()
   return policy
 }
 
-/** Matches a name that is known to begin with the pattern's prefix. */
+/** Whether a name matches the pattern. The name must begin with the pattern's literal prefix. */
 function matches(
   keyspace: ProgramKeyspace,
   { prefix, rest }: ReturnType<typeof splitGlob>,
@@ -97,7 +97,7 @@ export const countKeysInScript: KeyspaceCommandHandler = (keyspace, { databasePr
 }
 
 /**
- * Returns the cursor that leads to a key. It is never 0, which begins and ends a scan. It has at most 14
+ * Returns the cursor that points to a key. It is never 0, which begins and ends a scan. It has at most 14
  * decimal digits, which Lua prints exactly.
  */
 function cursorForKey(keyspace: ProgramKeyspace, key: Key): string {
@@ -106,10 +106,11 @@ function cursorForKey(keyspace: ProgramKeyspace, key: Key): string {
 }
 
 /**
- * Finds the key after which a scan goes on. A cursor that this server does not know is searched for. If its
- * key has been deleted, the scan begins again: it then shows keys twice, which SCAN allows, and misses none.
+ * Finds the key after which a scan continues. If this server does not know the cursor, it searches for the
+ * cursor's key. If that key has been deleted, the scan restarts. It then returns some keys twice, which SCAN
+ * allows, but misses none.
  */
-function resolveCursor(keyspace: ProgramKeyspace, cursor: string, range: Range): Key | null {
+function resolveCursor(keyspace: ProgramKeyspace, cursor: string, range: KeyRange): Key | null {
   const known = cursor === '0' ? null : keyspace.programServices.scanCursors.get(cursor)
   if (known !== undefined) return known
   let after: Key | null = null

@@ -15,18 +15,12 @@ import {
 import type { SessionCommand } from '../connection/session.ts'
 import { parseScriptFlags } from '../lua/shebang.ts'
 import { askOthersIfPossible, runTaskHere, serveEverywhere } from '../peers/listener-tasks.ts'
-import {
-  FLUSH_SCRIPTS,
-  HAS_SCRIPTS,
-  KEEP_SCRIPT,
-  mayFindScriptElsewhere,
-  SCRIPT_HASH_LENGTH,
-} from '../peers/shared-scripts.ts'
+import { FLUSH_SCRIPTS, HAS_SCRIPTS, KEEP_SCRIPT, mayFindScriptElsewhere } from '../peers/shared-scripts.ts'
 import { NO_KEY_EVENTS } from '../programs/command-events.ts'
 import type { ProgramKeyspace } from '../programs/program-keyspace.ts'
 import { runCommandInProgram } from '../programs/run-command.ts'
 import type { ScriptCache } from '../programs/script-cache.ts'
-import { sha1 } from '../programs/sha1.ts'
+import { SHA1_HEX_LENGTH, sha1 } from '../programs/sha1.ts'
 import { tooMuchLua, WorkMeter } from '../programs/work-meter.ts'
 import { parseIntegerArgument } from '../resp/numbers.ts'
 import { BatchAbortedError, ReplyError } from '../resp/reply-error.ts'
@@ -48,8 +42,8 @@ interface EvalVariant {
 const callReply = new ReplyWriter(undefined, MULTI_GET_BYTES_MAX)
 
 /**
- * The keys that a script was given.
- * @throws {ReplyError} their number is wrong.
+ * Reads the KEYS of a script.
+ * @throws {ReplyError} the argument `numkeys` is invalid.
  */
 function readAllKeys(args: RespRequestArguments): Key[] {
   const count = parseIntegerArgument(args, 2)
@@ -65,7 +59,7 @@ function readAllKeys(args: RespRequestArguments): Key[] {
 const readDeclaredKeys = (args: RespRequestArguments): Key[] =>
   readAllKeys(args).filter((_, i) => args.length(3 + i) > 0)
 
-/** Converts EVALSHA to EVAL, because the head of the chain may not know the script. */
+/** Converts EVALSHA to EVAL, because the head may not know the script. Returns null without a `source`. */
 function asEval(
   args: RespRequestArguments,
   source: string | undefined,
@@ -77,7 +71,7 @@ function asEval(
   return expanded
 }
 
-/** The units of work for a command that a script may not call. */
+/** The units of work for a command that a script calls and that is refused. */
 const COST_OF_REFUSAL = 12
 
 /** Runs EVAL or EVAL_RO: script numkeys [key ...] [arg ...]. */
@@ -171,7 +165,7 @@ function evalCommand(name: string, variant: EvalVariant): RedisCommand {
   return {
     name,
     arity: -3,
-    flags: isReadOnly ? ['readonly', 'noscript', 'movablekeys'] : ['write', 'noscript', 'movablekeys'],
+    flags: isReadOnly ? ['readonly', 'noscript'] : ['write', 'noscript'],
     group: 'scripting',
     summary: isEvalSha ? 'Runs a script that the server knows by its hash.' : 'Runs a script.',
     keysOf: readDeclaredKeys,
@@ -192,7 +186,7 @@ function evalCommand(name: string, variant: EvalVariant): RedisCommand {
   }
 }
 
-/** A longer script is not sent to the other proxies until they ask for it. */
+/** SCRIPT LOAD sends a script up to this size to the other proxies. They must ask for a longer one. */
 const SENT_SCRIPT_BYTES_MAX = 256 * 1024
 
 const SCRIPT: SubcommandTable = {
@@ -217,14 +211,12 @@ const SCRIPT: SubcommandTable = {
     arity: -3,
     serve: (session, args, reply, mayWait) => {
       const { listener } = session
-      // An argument that is no hash becomes empty, so that no long text is sent to the other servers.
-      const hashes = args
-        .texts(2)
-        .map((hash) => (hash.length === SCRIPT_HASH_LENGTH ? hash.toLowerCase() : ''))
-      const writeReply = (others: boolean[][]) => (to: ReplyWriter) => {
+      // An argument that is not a hash is emptied, so that no long text is sent to the other servers.
+      const hashes = args.texts(2).map((hash) => (hash.length === SHA1_HEX_LENGTH ? hash.toLowerCase() : ''))
+      const writeReply = (others: boolean[][]) => (writer: ReplyWriter) => {
         const lists = [runTaskHere(listener, HAS_SCRIPTS, hashes, session), ...others]
-        to.array(hashes.length)
-        for (const i of hashes.keys()) to.integer(lists.some((has) => has[i]) ? 1 : 0)
+        writer.array(hashes.length)
+        for (const i of hashes.keys()) writer.integer(lists.some((has) => has[i]) ? 1 : 0)
       }
       if (!mayWait || !hashes.some((hash) => mayFindScriptElsewhere(listener, hash)))
         return writeReply([])(reply)
@@ -236,8 +228,8 @@ const SCRIPT: SubcommandTable = {
     serve: (session, args, reply, mayWait) => {
       if (args.count > 3 || (args.count === 3 && !/^(a?sync)$/i.test(args.text(2))))
         throw new ReplyError('ERR SCRIPT FLUSH only support SYNC|ASYNC option')
-      return serveEverywhere(session, { task: FLUSH_SCRIPTS, input: null, mayWait }, reply, (_, to) =>
-        to.ok(),
+      return serveEverywhere(session, { task: FLUSH_SCRIPTS, input: null, mayWait }, reply, (_, writer) =>
+        writer.ok(),
       )
     },
   },

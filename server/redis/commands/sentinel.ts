@@ -2,19 +2,19 @@
 
 import { parseHostPort, resolveWildcard } from '../../../protocol/address.ts'
 import type { RedisSession, SessionCommand, SessionCommandHandler } from '../connection/session.ts'
-import { MASTER_NAME, nameOfReplica, type SentinelNode } from '../peers/sentinel.ts'
+import { MASTER_NAME, nameOfReplica, type ProxyEndpoint } from '../peers/sentinel.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { commandWithSubcommands, type Subcommand, type SubcommandTable } from './subcommands.ts'
 
-/** Returns a node with the address at which this client finds it. */
-const asSeenBy = ({ localAddress }: RedisSession, { server, address }: SentinelNode): SentinelNode => ({
+/** Replaces a wildcard in a node's address by the host that this client has connected to. */
+const asSeenBy = ({ localAddress }: RedisSession, { server, address }: ProxyEndpoint): ProxyEndpoint => ({
   server,
   address: resolveWildcard(address, parseHostPort(localAddress)),
 })
 
 /** @throws {ReplyError} this server cannot name a master. */
-function requireMaster(session: RedisSession): SentinelNode {
+function requireMaster(session: RedisSession): ProxyEndpoint {
   const master = session.listener.sentinel.masterOf(session)
   if (master === null) throw new ReplyError('CLUSTERDOWN this server knows no ready node; ask another one')
   return asSeenBy(session, master)
@@ -23,7 +23,7 @@ function requireMaster(session: RedisSession): SentinelNode {
 /** Returns the fields that masters, replicas and sentinels have. Predis reads them by their positions. */
 const commonFields = (
   { listener }: RedisSession,
-  { server, address }: SentinelNode,
+  { server, address }: ProxyEndpoint,
   name: string,
   flags: string,
 ) => ({
@@ -79,7 +79,7 @@ function checkIsSentinel({ listener }: RedisSession): void {
     throw new ReplyError('ERR only a server with --redis-proxy is a sentinel; use a client of Redis Cluster')
 }
 
-/** Creates a subcommand without arguments. It answers once this sentinel knows where the clients are. */
+/** Creates a subcommand without arguments. It waits until we know which proxy each client uses. */
 function subcommand(write: WriteReply): Subcommand {
   const serve: SessionCommandHandler = (session, _, reply, mayWait) => {
     checkIsSentinel(session)

@@ -30,7 +30,7 @@ import {
   type SubcommandTable,
 } from './subcommands.ts'
 
-/** The maximum number of patterns in one request. Each pattern is compared with every setting. */
+/** The maximum number of patterns in one CONFIG GET. Each pattern is compared with every setting. */
 const PATTERNS_MAX = 256
 const ERR_INVALID_EVENT_CLASS =
   "ERR CONFIG SET failed (possibly related to argument 'notify-keyspace-events') - Invalid event class character. Use 'Ag$lshzxeKEtmdn'."
@@ -39,7 +39,7 @@ const ERR_EVENTS_UNSUPPORTED =
 
 export const SET_EVENT_CLASSES: ListenerTask<string, void> = {
   name: 'set-event-classes',
-  changes: true,
+  changesState: true,
   run({ events }, classes) {
     events.classes = classes
   },
@@ -65,13 +65,14 @@ const setConfig: SessionCommandHandler = (session, args, reply, mayWait) => {
   }
   if (classes === null) return reply.ok()
   const request = { task: SET_EVENT_CLASSES, input: classes, mayWait }
-  return serveEverywhere(session, request, reply, (_, later) => later.ok())
+  return serveEverywhere(session, request, reply, (_, writer) => writer.ok())
 }
 
 /** @throws {ReplyError} a class is unknown, or this cluster has no keyspace events. */
 function parseEventClasses({ listener }: RedisSession, text: string): string {
   const classes = normalizeKeyspaceEventClasses(text)
   if (classes === null) throw new ReplyError(ERR_INVALID_EVENT_CLASS)
+  // K and E select the keyspace and keyevent channels. Without either, no event is published.
   const enablesEvents = classes.includes('K') || classes.includes('E')
   if (enablesEvents && !listener.changes.isSupported) throw new ReplyError(ERR_EVENTS_UNSUPPORTED)
   return classes
@@ -140,6 +141,7 @@ const role: SessionCommandHandler = (session, _, reply) => {
   for (const { host, port } of replicas) reply.texts([host, String(port), String(offset)])
 }
 
+/** Writes the reply of TIME: Unix seconds, and the microseconds within that second. */
 function writeTime(reply: ReplyWriter, wallMs: number): void {
   reply.texts([String(Math.floor(wallMs / 1000)), String(Math.floor((wallMs % 1000) * 1000))])
 }

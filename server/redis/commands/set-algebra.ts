@@ -9,6 +9,7 @@ import { EMPTY_MEMBER_VALUE } from '../collections/parts.ts'
 import { compareByScore, replaceKeyWithSortedSet, SortedSet } from '../collections/sorted/sorted-set.ts'
 import {
   KEY_SPEC_ALL_ARGUMENTS,
+  KEY_SPEC_FIRST_ARGUMENT,
   type KeyspaceCommandHandler,
   type RedisCommand,
   readKeyArgument,
@@ -133,8 +134,8 @@ function countCommon(sources: readonly Source[], limit: number): number {
 }
 
 /**
- * Yields the members that only the first set has, with their scores. Another set is read whole if it is not
- * larger than the first one, and is otherwise asked for each member. So no set costs more than its size.
+ * Yields the members that only the first set has, with their scores. Each other set is read whole, unless it
+ * is larger than the first. Then the members of the first are looked up in it, which costs less.
  */
 function* difference([first, ...others]: readonly Source[]): Generator<NameAndScore, void> {
   if (first === undefined) return
@@ -172,7 +173,7 @@ type OptionName = 'WEIGHTS' | 'AGGREGATE' | 'WITHSCORES' | 'LIMIT'
 
 /**
  * Reads the options from `at` on.
- * @throws {ReplyError} they are wrong, or not allowed here.
+ * @throws {ReplyError} an option is invalid, or is not one of `allowed`.
  */
 function parseOptions(
   args: RespRequestArguments,
@@ -231,9 +232,9 @@ function openSortedSources(
 function combineSorted(
   keyspace: ProgramKeyspace,
   args: RespRequestArguments,
-  { operation, ...form }: { operation: Operation; at: number; allowed: readonly OptionName[] },
+  { operation, ...syntax }: { operation: Operation; at: number; allowed: readonly OptionName[] },
 ): { readonly scores: Map<string, number>; readonly options: Options } {
-  const { sources, options } = openSortedSources(keyspace, args, form)
+  const { sources, options } = openSortedSources(keyspace, args, syntax)
   const scores = combine(operation, sources, options.aggregate)
   keyspace.spend(scores.size * COST_PER_RESULT_MEMBER)
   return { scores, options }
@@ -263,6 +264,7 @@ const sortedSetStoreCommand = (operation: Operation): RedisCommand => ({
   arity: -4,
   flags: ['write', 'denyoom'],
   group: 'sorted-set',
+  keys: KEY_SPEC_FIRST_ARGUMENT,
   keysOf: (args) => [readKeyArgument(args, 1), ...readCountedKeys(args, 2)],
   summary: 'Combines sorted sets and stores the result.',
   events: eventOrDel(`z${operation}store`),
@@ -322,8 +324,9 @@ const plainSetStoreCommand = (operation: Operation): RedisCommand => ({
 
 /** Reads the keys of SINTERCARD, whose errors differ from those of ZINTERCARD. */
 function readSintercardKeys(args: RespRequestArguments): Key[] {
-  const count = parseCountArgument(args, 1, 'ERR numkeys should be greater than 0')
-  if (count === 0) throw new ReplyError('ERR numkeys should be greater than 0')
+  const notPositive = 'ERR numkeys should be greater than 0'
+  const count = parseCountArgument(args, 1, notPositive)
+  if (count === 0) throw new ReplyError(notPositive)
   if (count > args.count - 2) throw new ReplyError("ERR Number of keys can't be greater than number of args")
   return readKeyArguments(args, 2, count)
 }

@@ -38,7 +38,7 @@ export const isExpiryOption = (option: string): boolean => option in EXPIRY_FORM
  * Parses the options from argument `first` on. As in Redis, NX or XX may be repeated.
  *
  * @param name - the command, for error messages.
- * @throws {ReplyError} an option is unknown, or excluded by another one.
+ * @throws {ReplyError} an option is unknown, or conflicts with another one.
  */
 export function parseSetCommandOptions(
   args: RespRequestArguments,
@@ -79,8 +79,8 @@ export function parsePositiveExpiry(
 
 /**
  * Parses an expiry argument. A relative time stays relative, and the head adds it to its own clock. This
- * server's clock is used only to refuse the values that Redis would refuse. A negative time becomes a time
- * far in the past.
+ * server's clock is used only to refuse the values that Redis would refuse. A time that is not positive
+ * becomes a time far in the past.
  *
  * @throws {ReplyError} the time has more than 64 bits.
  */
@@ -91,8 +91,9 @@ export function parseExpiryArgument(
   { wallMs, name }: { readonly wallMs: number; readonly name: string },
 ): Exclude<Expiry, { type: 'keep' }> {
   const ms = parseInt64Argument(args, index) * BigInt(unitMs)
-  clampExpiryTime(ms, name) // the time alone must fit, too
-  const at = clampExpiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
+  clampExpiryTime(ms, name) // only a check: the time must fit 64 bits before the clock is added, too
+  const atWallMs = clampExpiryTime(ms + BigInt(relative ? Math.floor(wallMs) : 0), name)
   if (relative && ms > 0n) return { type: 'span', ms: asMillis(Math.min(Number(ms), MILLIS_MAX)) }
-  return { type: 'set', atWallMs: asMillis(relative ? EARLIEST_WALL_MS : Math.max(EARLIEST_WALL_MS, at)) }
+  if (relative) return { type: 'set', atWallMs: asMillis(EARLIEST_WALL_MS) }
+  return { type: 'set', atWallMs: asMillis(Math.max(EARLIEST_WALL_MS, atWallMs)) }
 }

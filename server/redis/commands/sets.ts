@@ -43,7 +43,7 @@ const add: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(added)
 }
 
-const haveMembers: KeyspaceCommandHandler = (keyspace, args, reply) => {
+const areMembers: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const set = openStoredSet(keyspace, args)
   reply.array(args.count - 2)
   for (const name of args.texts(2)) reply.integer(set?.get(name) ? 1 : 0)
@@ -73,12 +73,12 @@ const move: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const name = args.text(3)
   const source = openHashOrSet(keyspace, from, 'set')
   if (source === null) return reply.integer(0)
-  const target = openOrCreateHashOrSet(keyspace, to, 'set')
+  const destination = openOrCreateHashOrSet(keyspace, to, 'set')
   const isMember = source.get(name) !== null
   if (isMember && from !== to) {
     source.delete(name)
     source.close()
-    if (target.get(name) === null && target.set(name, EMPTY_MEMBER_VALUE)) target.close()
+    if (destination.get(name) === null && destination.set(name, EMPTY_MEMBER_VALUE)) destination.close()
   }
   reply.integer(isMember ? 1 : 0)
 }
@@ -119,7 +119,7 @@ export const SET_COMMANDS: readonly RedisCommand[] = [
     summary: 'Tells whether a set has a member.',
     run: memberExistsHandler('set'),
   },
-  { ...READ, name: 'smismember', arity: -3, summary: 'Tells which members a set has.', run: haveMembers },
+  { ...READ, name: 'smismember', arity: -3, summary: 'Tells which members a set has.', run: areMembers },
   {
     ...REMOVE,
     name: 'spop',

@@ -9,7 +9,7 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { SubcommandTable } from './subcommands.ts'
 
 const DEFAULT_COUNT = 10n
-const ALL = -1n
+const COUNT_ALL = -1n
 
 const get: SessionCommandHandler = (session, args, reply) => {
   if (args.count > 3)
@@ -17,8 +17,9 @@ const get: SessionCommandHandler = (session, args, reply) => {
       `ERR unknown subcommand or wrong number of arguments for '${args.text(1)}'. Try SLOWLOG HELP.`,
     )
   const count = args.count === 3 ? parseInt64OrNull(args.text(2)) : DEFAULT_COUNT
-  if (count === null || count < ALL) throw new ReplyError('ERR count should be greater than or equal to -1')
-  const shown = visibleRequests(session).slice(0, count === ALL ? undefined : Number(count))
+  if (count === null || count < COUNT_ALL)
+    throw new ReplyError('ERR count should be greater than or equal to -1')
+  const shown = visibleRequests(session).slice(0, count === COUNT_ALL ? undefined : Number(count))
   reply.array(shown.length)
   for (const request of shown) writeEntry(request, reply)
 }
@@ -53,7 +54,7 @@ function writeEntry(
   reply.array(6)
   reply.integer(id)
   reply.integer(Math.floor(endedAtWallMs / 1000))
-  reply.integer(Math.round(durationMs * 1000))
+  reply.integer(Math.round(durationMs * 1000)) // microseconds
   reply.texts(key === null ? [operation] : [operation, key])
   reply.text(client.address)
   reply.text(client.name)

@@ -127,8 +127,8 @@ const countRangeCommand = (name: string, type: SortedSetRangeType): RedisCommand
     const zset = openSortedSet(keyspace, readKeyArgument(args, 1))
     if (zset === null) return reply.integer(0)
     const selection = selectSortedSetRange(zset, range)
-    // A range of names needs a test of each member if the scores differ. Like Redis, count a large set by
-    // ranks anyway.
+    // If the scores differ, the names are not in order, so a range of names needs a test of each member. Like
+    // Redis, we test only a small set, and count a large one by ranks.
     const testsEachMember = selection.admits !== undefined && zset.size <= LINEAR_SEARCH_MEMBERS_MAX
     reply.integer(
       testsEachMember ? readSelectedMembers(zset, selection).length : selection.to - selection.from,
@@ -151,7 +151,7 @@ const removeRangeCommand = (name: string, type: SortedSetRangeType): RedisComman
   },
 })
 
-/** Removes the selected members, and returns their number. Removing whole ranks is much faster. */
+/** Removes the selected members, and returns their number. A range of ranks is much faster to remove. */
 function removeSelected(zset: SortedSet, selection: SortedSetSelection): number {
   const rankCount = selection.to - selection.from
   const members = selection.admits === undefined ? null : readSelectedMembers(zset, selection)

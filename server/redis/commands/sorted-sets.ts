@@ -1,4 +1,4 @@
-/** Commands on the members of sorted sets. `sorted-ranges.ts` has those on ranges. */
+/** Commands on the members of sorted sets. Commands on ranges are in `sorted-ranges.ts`. */
 
 import type { ScoredMember } from '../../../protocol/sorted-set-layout.ts'
 import {
@@ -47,11 +47,11 @@ interface ZaddArguments {
 }
 
 /**
- * Reads the arguments of ZADD from the third on.
- * @throws {ReplyError} they contradict each other.
+ * Parses the arguments of ZADD after the key. `implied` are the options that the command's name implies.
+ * @throws {ReplyError} an argument is invalid, or two options conflict.
  */
-function parseZaddArguments(args: RespRequestArguments, given: readonly Option[]): ZaddArguments {
-  const options = new Set(given)
+function parseZaddArguments(args: RespRequestArguments, implied: readonly Option[]): ZaddArguments {
+  const options = new Set(implied)
   let at = 2
   for (; at < args.count; at++) {
     const option = args.upper(at)
@@ -87,11 +87,11 @@ function scoreAfter(old: number | null, score: number, options: ReadonlySet<Opti
   return (options.has('GT') && next <= old) || (options.has('LT') && next >= old) ? null : next
 }
 
-/** Implements ZADD and, with INCR as a given option, ZINCRBY. */
+/** Implements ZADD and, with INCR as an implied option, ZINCRBY. */
 const add =
-  (...given: readonly Option[]): KeyspaceCommandHandler =>
+  (...implied: readonly Option[]): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
-    const { options, pairs } = parseZaddArguments(args, given)
+    const { options, pairs } = parseZaddArguments(args, implied)
     const zset = openStoredSortedSet(keyspace, args) ?? newSortedSet(keyspace, readKeyArgument(args, 1))
     if (!options.has('XX')) for (const { name } of pairs) zset.checkName(name)
     let added = 0
@@ -177,7 +177,7 @@ export function replyWithScoredMembers(
   }
 }
 
-/** Writes a range of ranks as `replyWithScoredMembers` would. It copies the names straight from the leaves. */
+/** Writes a range of ranks like `replyWithScoredMembers`, but copies the names from the tree's leaves. */
 export function replyWithRankRange(
   zset: SortedSet,
   ranks: RankRange,

@@ -39,21 +39,21 @@ const bytesOf = (keyspace: ProgramKeyspace, key: Key): Uint8Array => keyspace.ge
 const get: KeyspaceCommandHandler = (keyspace, args, reply) =>
   replyWithValue(keyspace.get(readKeyArgument(args, 1)), reply)
 
-const length: KeyspaceCommandHandler = (keyspace, args, reply) =>
+const getLength: KeyspaceCommandHandler = (keyspace, args, reply) =>
   reply.integer(bytesOf(keyspace, readKeyArgument(args, 1)).length)
 
 const set: KeyspaceCommandHandler = (keyspace, args, reply) => {
-  const { condition, expiry, get } = parseSetCommandOptions(args, 3, keyspace.wallMs)
+  const { condition, expiry, get: returnsOld } = parseSetCommandOptions(args, 3, keyspace.wallMs)
   const key = readKeyArgument(args, 1)
-  const old = get ? keyspace.get(key) : keyspace.item(key)
+  const old = returnsOld ? keyspace.get(key) : keyspace.item(key)
   const applies = condition === null || conditionHolds(condition, old)
   if (applies) keyspace.put(key, args.bytes(2), expiry)
-  if (get) replyWithValue(old, reply)
+  if (returnsOld) replyWithValue(old, reply)
   else if (applies) reply.ok()
   else reply.null()
 }
 
-/** A value whose time has passed already is never stored. Redis stores it, and finds it expired later. */
+/** A value whose expiry time has passed is not stored. It gets the events that Redis would send for it. */
 const eventsOfSetWithExpiry = eventsPerKey(({ exists }) =>
   exists ? ['set', 'expire'] : ['set', 'expire', 'expired'],
 )
@@ -72,7 +72,7 @@ const eventsOfSetAll: EventRule = (_, args) =>
   keyIndexesOfPairs(args).map((i) => [readKeyArgument(args, i), ['set']])
 
 /** Implements SETEX and PSETEX. */
-const setWithTime = (name: string, unitMs: number): RedisCommand => ({
+const setWithExpiryCommand = (name: string, unitMs: number): RedisCommand => ({
   ...WRITE,
   name,
   arity: 4,
@@ -154,20 +154,20 @@ const setRange: KeyspaceCommandHandler = (keyspace, args, reply) => {
   reply.integer(part.length === 0 ? before.length : overwrite(keyspace, key, before, offset, part))
 }
 
-/** Implements GETEX key [PERSIST | EX seconds | ...]. The time is checked only if the key exists. */
+/** Implements GETEX key [PERSIST | EX seconds | ...]. The expiry is checked only if the key exists. */
 const getWithExpiry: KeyspaceCommandHandler = (keyspace, args, reply) => {
   const key = readKeyArgument(args, 1)
   const option = args.count > 2 ? args.upper(2) : ''
   const persists = option === 'PERSIST' && args.count === 3
-  const hasTime = args.count === 4 && isExpiryOption(option)
-  if (args.count > 2 && !persists && !hasTime) throwSyntaxError()
+  const hasExpiry = args.count === 4 && isExpiryOption(option)
+  if (args.count > 2 && !persists && !hasExpiry) throwSyntaxError()
   const old = keyspace.get(key)
   if (old === null) return reply.null()
   let expiry: Expiry | null = persists ? EXPIRY_NEVER : null
-  if (hasTime) expiry = parseSetCommandOptions(args, 2, keyspace.wallMs, 'getex').expiry
+  if (hasExpiry) expiry = parseSetCommandOptions(args, 2, keyspace.wallMs, 'getex').expiry
   reply.bulk(old.value)
-  const isTheSame = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
-  if (expiry !== null && !isTheSame) keyspace.put(key, old.value, expiry)
+  const isUnchanged = expiry?.type === 'set' && expiry.atWallMs === old.expiresAtWallMs
+  if (expiry !== null && !isUnchanged) keyspace.put(key, old.value, expiry)
 }
 
 /** Implements GETRANGE. Both positions are inclusive, and a negative one counts from the end. */
@@ -193,7 +193,7 @@ const getAll: KeyspaceCommandHandler = (keyspace, args, reply) => {
 
 export const STRING_COMMANDS: readonly RedisCommand[] = [
   { ...READ, name: 'get', arity: 2, summary: 'Reads a value.', run: get },
-  { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', run: length },
+  { ...READ, name: 'strlen', arity: 2, summary: 'Length of a value.', run: getLength },
   {
     ...READ,
     name: 'mget',
@@ -214,8 +214,8 @@ export const STRING_COMMANDS: readonly RedisCommand[] = [
     events: changeEvent('set'),
     run: setAllIfAbsent,
   },
-  setWithTime('setex', 1000),
-  setWithTime('psetex', 1),
+  setWithExpiryCommand('setex', 1000),
+  setWithExpiryCommand('psetex', 1),
   {
     ...FAST_WRITE,
     name: 'getset',

@@ -5,26 +5,26 @@ import { ReplyError } from '../resp/reply-error.ts'
 import type { ReplyWriter } from '../resp/reply-writer.ts'
 
 export interface Subcommand {
-  /**
-   * The number of arguments, including the command and subcommand names. A negative value -n means at least
-   * n.
-   */
+  /** The number of arguments, including the command and subcommand names. A value -n means at least n. */
   readonly arity: number
   readonly serve: SessionCommandHandler
 }
 
 export type SubcommandTable = Readonly<Record<string, Subcommand>>
 
+/** An error quotes at most this many characters of an unknown subcommand, as in Redis. */
+const QUOTED_SUBCOMMAND_LENGTH_MAX = 128
+
 /** Creates a handler that dispatches to a subcommand by its name. */
 export const createSubcommandDispatcher =
   (name: string, table: SubcommandTable): SessionCommandHandler =>
   (session, args, reply, mayWait) => {
     const wanted = args.lower(1)
-    if (wanted === 'help' && args.count === 2) return help(name, table, reply)
+    if (wanted === 'help' && args.count === 2) return writeHelp(name, table, reply)
     const found = Object.hasOwn(table, wanted) ? table[wanted] : undefined
     if (found === undefined)
       throw new ReplyError(
-        `ERR unknown subcommand '${args.text(1).slice(0, 128)}'. Try ${name.toUpperCase()} HELP.`,
+        `ERR unknown subcommand '${args.text(1).slice(0, QUOTED_SUBCOMMAND_LENGTH_MAX)}'. Try ${name.toUpperCase()} HELP.`,
       )
     checkArity(found, args, `${name}|${wanted}`)
     return found.serve(session, args, reply, mayWait)
@@ -50,7 +50,7 @@ export const replyOk: SessionCommandHandler = (_, __, reply) => reply.ok()
 export const replyEmptyArray: SessionCommandHandler = (_, __, reply) => reply.array(0)
 export const replyZero: SessionCommandHandler = (_, __, reply) => reply.integer(0)
 
-function help(name: string, table: SubcommandTable, reply: ReplyWriter): void {
+function writeHelp(name: string, table: SubcommandTable, reply: ReplyWriter): void {
   reply.lines([
     `${name.toUpperCase()} <subcommand> [<arg> [value] [opt] ...]. Subcommands are:`,
     ...Object.keys(table).map((subcommand) => subcommand.toUpperCase()),

@@ -17,7 +17,7 @@ const PROXY_REDIRECT_HINT =
 
 /**
  * Reads the options of CLIENT TRACKING ON.
- * @throws {ReplyError} they exclude each other.
+ * @throws {ReplyError} an option is invalid, or conflicts with another one.
  */
 function parseTrackingOptions(session: RedisSession, args: RespRequestArguments): ClientTrackingOptions {
   let redirect: number | null = null
@@ -43,7 +43,7 @@ function parseTrackingOptions(session: RedisSession, args: RespRequestArguments)
   if (opt !== null && broadcast) throw new ReplyError('ERR OPTIN and OPTOUT are not compatible with BCAST')
   const existing = session.tracking?.prefixes ?? []
   checkPrefixLimits([...existing, ...prefixes])
-  refuseOverlap(prefixes, existing)
+  checkNoOverlap(prefixes, existing)
   const all = [...new Set([...existing, ...prefixes])].sort()
   return { redirect, broadcast, prefixes: all, opt, noLoop: given.has('NOLOOP') }
 }
@@ -71,16 +71,16 @@ function parseOptMode(given: ReadonlySet<string>): ClientTrackingOptions['opt'] 
 }
 
 /** @throws {ReplyError} one of the prefixes is the beginning of another. */
-function refuseOverlap(provided: readonly string[], existing: readonly string[]): void {
+function checkNoOverlap(provided: readonly string[], existing: readonly string[]): void {
   for (const [i, prefix] of provided.entries()) {
-    // This comparison is many times faster than `startsWith` where the texts are long.
+    // This comparison is many times faster than `startsWith` for long prefixes.
     const overlaps = (other: string) => prefix.slice(0, other.length) === other.slice(0, prefix.length)
-    const old = existing.find((other) => other !== prefix && overlaps(other))
-    const other = old ?? provided.slice(i + 1).find(overlaps)
-    if (other === undefined) continue
-    const whose = old === undefined ? 'another provided' : 'an existing'
+    const existingConflict = existing.find((other) => other !== prefix && overlaps(other))
+    const conflict = existingConflict ?? provided.slice(i + 1).find(overlaps)
+    if (conflict === undefined) continue
+    const origin = existingConflict === undefined ? 'another provided' : 'an existing'
     throw new ReplyError(
-      `ERR Prefix '${prefix}' overlaps with ${whose} prefix '${other}'. Prefixes for a single client must not overlap.`,
+      `ERR Prefix '${prefix}' overlaps with ${origin} prefix '${conflict}'. Prefixes for a single client must not overlap.`,
     )
   }
 }
@@ -107,7 +107,7 @@ function setTracking(session: RedisSession, args: RespRequestArguments, reply: R
 }
 
 /**
- * Implements CLIENT TRACKING. With ON, it first waits until the change feed has started. Otherwise the
+ * Implements CLIENT TRACKING. With ON, it first waits until the change feed has begun. Otherwise the
  * client's first reads would have to be invalidated immediately.
  */
 const track: SessionCommandHandler = (session, args, reply, mayWait) => {

@@ -35,7 +35,7 @@ import { untilSubscribable } from './pub-sub.ts'
 
 const workLimitMessage = (unitsMax: number) =>
   `ERR the commands of this transaction that are not on keys have reached the limit of ${unitsMax} ${UNITS_OF_WORK}; this one was not carried out. Send it outside MULTI`
-const EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
+const ERR_EXEC_ABORT = 'EXECABORT Transaction discarded because of previous errors.'
 
 /**
  * Reads the versions of the keys of a WATCH, at a replica. The reply goes to `parseWatchedVersions`, and not
@@ -87,7 +87,7 @@ function watch(session: RedisSession, args: RespRequestArguments): void {
   })
 }
 
-/** Returns the keys of a read that were absent at their WATCH, at a replica that remembers no deletions. */
+/** Returns the keys of a read that WATCH found absent at a replica that remembers no deletions. */
 export const watchedKeysThatWereAbsent = (
   { multi }: RedisSession,
   command: RedisCommand,
@@ -127,9 +127,10 @@ export function submitReadWithAbsentKeyCheck(
 }
 
 /**
- * Some queued commands cannot wait inside the transaction, so EXEC waits for them first. A subscription
- * waits as it does outside MULTI. DBSIZE counts the keys of this server's
- * replicas, and a strong read makes those commit every acknowledged write.
+ * Implements EXEC. A queued command cannot wait, so EXEC first does the waiting for two kinds of commands:
+ * - A subscription needs the same wait as outside MULTI.
+ * - DBSIZE counts the keys of this server's replicas. A strong read before it ensures that these replicas
+ *   have committed every acknowledged write.
  */
 const execWhenReady: SessionCommandHandler = (session) => {
   const { multi, listener } = session
@@ -153,7 +154,7 @@ function exec(session: RedisSession): void {
   const { requests, hasQueueError } = multi
   const watched = new Map(multi.watched)
   multi.clear()
-  if (hasQueueError) throw new ReplyError(EXEC_ABORT)
+  if (hasQueueError) throw new ReplyError(ERR_EXEC_ABORT)
   recheckPermissions(session, requests)
   // Cache the scripts of queued SCRIPT LOAD commands now. EXEC runs the commands on keys before any SCRIPT
   // LOAD, but an EVALSHA in the same transaction may already need the script.
@@ -171,7 +172,7 @@ function exec(session: RedisSession): void {
   })
 }
 
-/** Encodes the messages of the queued PUBLISH commands. A refused one fails only its own request. */
+/** Encodes the messages of the queued PUBLISH commands. A refusal fails only that command. */
 function encodeQueuedMessages(session: RedisSession, requests: readonly RedisRequest<SessionCommand>[]) {
   const messages: Uint8Array[] = []
   const refusals = new Map<RedisRequest, ReplyError>()
@@ -188,9 +189,10 @@ function encodeQueuedMessages(session: RedisSession, requests: readonly RedisReq
 
 interface ExecutedTransaction {
   readonly requests: readonly RedisRequest<SessionCommand>[]
-  /** The messages that were not published, and why. */
+  /** The PUBLISH requests that were refused, with their errors. */
   readonly refusals: ReadonlyMap<RedisRequest, ReplyError>
   readonly result: ExecutedBatchResult
+  /** The number of receivers of each published message. */
   readonly receivers: readonly number[]
 }
 
@@ -225,15 +227,17 @@ function writeExecReply(
       meter.spend(costOfQueuedCommand(request))
       const before = reply.length
       command.serve(session, args, reply, false)
-      meter.units += (reply.length - before) / REPLY_BYTES_PER_UNIT // the next command is refused, not this one
+      // This command has run already, so do not call `spend`, which could refuse it.
+      meter.units += (reply.length - before) / REPLY_BYTES_PER_UNIT
     })
   meter.reportWork()
   session.multi.meter = null
   session.caching = null
 }
 
-/** The units of work for a command such as INFO, and the bytes of its reply that count as one more. */
+/** The units of work for a command such as INFO. */
 const COST_OF_SLOW_COMMAND = 100
+/** This many bytes of a reply count as one unit of work. */
 const REPLY_BYTES_PER_UNIT = 32
 
 function costOfQueuedCommand({ command, args }: RedisRequest): number {
@@ -244,7 +248,7 @@ function costOfQueuedCommand({ command, args }: RedisRequest): number {
 
 /**
  * Checks permissions once more, because they may have changed.
- * @throws {ReplyError} one is missing.
+ * @throws {ReplyError} a permission is missing.
  */
 function recheckPermissions({ principal }: RedisSession, requests: readonly RedisRequest[]): void {
   for (const { command, args } of requests) {

@@ -17,11 +17,11 @@ export interface ClientTrackingOptions {
    * CLIENT CACHING NO.
    */
   readonly opt: 'in' | 'out' | null
+  /** If true, the client gets no invalidations for its own writes. */
   readonly noLoop: boolean
 }
 
 export const SUBSCRIPTION_KINDS = ['channels', 'patterns', 'shardChannels'] as const
-/** The kind of a subscription. */
 export type SubscriptionKind = (typeof SUBSCRIPTION_KINDS)[number]
 
 export const SUBSCRIPTION_KIND_BY_COMMAND: Readonly<Record<string, SubscriptionKind>> = {
@@ -63,7 +63,7 @@ export abstract class RedisClientState {
   abstract readonly closed: boolean
   /**
    * True if the client is connected to this server's replica port. There the server appears as a Redis
-   * replica: a proxy for all chains, and another server for the chains of which it is not the head.
+   * replica. A proxy does so for all chains. Any other server does so for the chains whose head it is not.
    */
   abstract readonly isReplicaPort: boolean
 

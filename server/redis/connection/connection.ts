@@ -41,8 +41,9 @@ const NO_COMMAND = 'NULL'
 const QUIT_GRACE_MS = 500
 /** Among cheap reads, the time slice is checked after this many bytes of requests. */
 const SLICE_CHECK_INTERVAL_BYTES = 4096
-/** Longer replies are sent at once. To copy them would cost more than a burst saves. */
+/** Longer replies do not wait for a burst (`reply-bursts.ts`): copying them costs more than it saves. */
 const BURST_REPLY_BYTES_MAX = 4000
+const MESSAGE_BUFFER_INITIAL_BYTES = 256
 const TOO_MANY_USER_CONNECTIONS = 'max number of clients of this user reached'
 
 /** The parts of a listener that a connection needs, besides those that commands may use. */
@@ -101,11 +102,11 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
    */
   #awaitsScheduler = false
   #countedInputBytes = 0
-  /** Whether input has just arrived, and has needed nothing but the fast path so far. */
+  /** Whether input has just arrived, and all its requests so far were short reads (`short-reads.ts`). */
   #isOnFastPath = false
   /** The replies that wait for the listener's next burst. */
   #burstReplies: Buffer | null = null
-  /** The messages that wait for that burst. Either they or replies wait, and never both. */
+  /** The messages that wait for the next burst. This and `#burstReplies` are never both set. */
   #burstMessages: ReplyWriter | null = null
   /**
    * Which replies are sent, as set by CLIENT REPLY. CLIENT REPLY SKIP sets `skip-next`. That becomes
@@ -217,12 +218,12 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
   #onData(chunk: Buffer): void {
     if (this.#closed || this.#isEnding || this.#isDraining || this.#protocolError !== null) return
     this.lastActiveMs = this.listener.environment.timers.nowMs()
-    const mistake = this.lastCommand === NO_COMMAND ? adviceIfPeerUsesTls(chunk) : null
-    if (mistake !== null) return this.giveUp(mistake)
+    const tlsAdvice = this.lastCommand === NO_COMMAND ? adviceIfPeerUsesTls(chunk) : null
+    if (tlsAdvice !== null) return this.giveUp(tlsAdvice)
     this.listener.statistics.inputBytes += chunk.length
     this.#reader.push(chunk)
-    // The scheduler may call `#work` at once, or later. `#work` clears `#awaitsScheduler`, so the flag is still
-    // set afterwards only if the input has to wait.
+    // The scheduler may call `#work` at once, or later. `#work` clears `#awaitsScheduler`, so the flag is
+    // still set afterwards only if the input has to wait.
     this.#awaitsScheduler = true
     this.#isOnFastPath = true
     this.queue.run()
@@ -315,7 +316,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       const isFull = reply.length > REDIS_LISTENER_LIMITS.flushBytes
       if (isFull) this.#flush(reply)
 
-      // A read that was answered at once, or has only joined a batch, has cost less than the next two checks.
+      // The two checks below cost more than a read that is answered at once or only joins a batch.
       const wasCheap = wasAnsweredAtOnce || this.pipeline.hasOpenReadBatch
       if (!wasCheap || isFull || this.#reader.takenBytes > checkAtByte) {
         checkAtByte = this.#reader.takenBytes + SLICE_CHECK_INTERVAL_BYTES
@@ -330,7 +331,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       wasAnsweredAtOnce = step === 'answered-at-once'
       if (step === 'answered-at-once' || step === 'taken') continue
 
-      // No further read can join the open batch now. If there is one, the next round sends it.
+      // No further read can join the open batch now. If there is one, the next pass of this loop sends it.
       if (this.pipeline.closeReadBatch()) continue
       if (step === 'no-request') this.#endIfOver(reply)
       return
@@ -354,7 +355,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return 'taken'
   }
 
-  /** Answers the `GET`s that come next, unless a mode of this connection needs the usual path for them. */
+  /** Answers the `GET`s that come next, unless the connection's state rules out the fast path. */
   #tryAnswerGets(reply: ReplyWriter): boolean {
     const { multi, listener } = this
     if (
@@ -472,15 +473,15 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       admitted = command
       if (command.serve === undefined) this.noteUseOfData()
       if (command.expandScriptHash !== undefined && this.#waitsForScript(args)) return false
-      // A command with `serve` is dispatched again until the connection is idle. Audit it only that last time.
+      // A command with `serve` is dispatched repeatedly until the connection is idle. Audit it only once.
       if (command.serve !== undefined && this.#isIdle) this.listener.audit(this, command, args)
       if (this.multi.isOpen && !MultiState.isNeverQueued(command))
         return this.#isIdle && this.#queueForExec(command, args, reply)
-      const done =
+      const isTaken =
         command.serve === undefined
           ? this.#addToPipeline(command, args, reply)
           : this.#serve(command.name, command.serve, args, reply)
-      if (!done) return false
+      if (!isTaken) return false
       if (this.lastCommand !== command.name) this.lastCommand = command.name
       this.#onRequestTaken(command)
       return true
@@ -503,7 +504,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     reply: ReplyWriter,
   ): boolean {
     if (!this.#isIdle) {
-      // Only MOVED is queued behind the pending writes. Any other request waits, and is then dispatched again.
+      // Only MOVED is queued behind pending writes. After any other error, the request is dispatched again.
       const isQueued = hasRespErrorCode(error, 'MOVED') && this.pipeline.refuseNext(error)
       if (!isQueued) return false
     } else if (isHttpRequest(args)) {
@@ -521,7 +522,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     return true
   }
 
-  /** Lets an EVALSHA wait, once, while this proxy asks the other servers for its script. */
+  /** Whether an EVALSHA must wait while this proxy asks the other servers for its script. It asks once. */
   #waitsForScript(args: RespRequestArguments): boolean {
     if (this.#hasAskedForScript || !this.listener.proxies) return false
     const hash = args.lower(1)
@@ -568,6 +569,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     const keys = extractCommandKeys(command, args)
     if (keys.length > 0) this.listener.routeFor(this, command, keys)
     this.multi.queue({ command, args: args.keep() })
+    this.#hasAskedForScript = false
     reply.simple('QUEUED')
     return true
   }
@@ -669,6 +671,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     const bytes = this.inputBytes
     this.listener.inputBytes += bytes - this.#countedInputBytes
     this.#countedInputBytes = bytes
+    // If all connections together hold too much, close this one if it holds more than an equal share.
     if (
       this.listener.inputBytes > REDIS_LISTENER_LIMITS.inputBytesMax &&
       bytes > REDIS_LISTENER_LIMITS.inputBytesMax / REDIS_LISTENER_LIMITS.connectionsMax
@@ -680,18 +683,18 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
       return this.kill()
     }
     const isOutputBackedUp = this.#socket.writableLength > REDIS_LISTENER_LIMITS.outputPauseBytes
-    const blocked =
+    const isBlocked =
       this.#waitingRequest !== null || !this.#isIdle || this.#awaitsScheduler || isOutputBackedUp
     const bytesMax = isOutputBackedUp
       ? REDIS_LISTENER_LIMITS.pipelineBytesMax
       : REDIS_LISTENER_LIMITS.inputPauseBytes
-    const pause = this.#isEnding || (blocked && bytes > bytesMax)
-    if (pause === this.#isPaused) return
-    this.#isPaused = pause
+    const shouldPause = this.#isEnding || (isBlocked && bytes > bytesMax)
+    if (shouldPause === this.#isPaused) return
+    this.#isPaused = shouldPause
     this.#socket.setTimeout(
-      (pause && isOutputBackedUp) || this.#isHalfClosed ? REDIS_LISTENER_LIMITS.deadlockMs : 0,
+      (shouldPause && isOutputBackedUp) || this.#isHalfClosed ? REDIS_LISTENER_LIMITS.deadlockMs : 0,
     )
-    if (pause) this.#socket.pause()
+    if (shouldPause) this.#socket.pause()
     else this.#socket.resume()
   }
 
@@ -701,7 +704,7 @@ export class RedisClientConnection extends RedisClientState implements RedisSess
     // overtake them.
     if (this.#isWorking && !this.#isSilent) return write(this.listener.reply)
     if (this.#burstMessages === null) this.sendBurst()
-    const reply = this.#burstMessages ?? new ReplyWriter(256)
+    const reply = this.#burstMessages ?? new ReplyWriter(MESSAGE_BUFFER_INITIAL_BYTES)
     const replyStart = reply.length
     reply.protocol = this.protocol
     try {

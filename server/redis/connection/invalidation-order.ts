@@ -1,6 +1,6 @@
 /**
- * Decides which invalidations a tracking connection gets around the reply to a batch. They cannot be left to
- * the change feed, because the client would then read its cache between the reply and the invalidation.
+ * Decides which invalidations a tracking connection gets before and after the reply to a batch. The change
+ * feed would send them too late: the client could read its cache between the reply and the invalidation.
  *
  * The order is that of Redis. What others have changed is invalidated before the reply. What the batch has
  * changed is invalidated right after the reply, which may carry the older value.
@@ -17,7 +17,7 @@ export const keysNamedByWrites = ({ requests }: AtomicRequestBatch): Key[] => [
   ...new Set(requests.flatMap(({ command, keys }) => (isWriteCommand(command) ? keys : []))),
 ]
 
-/** Invalidates the keys of which the reply may reveal that somebody else has changed them. */
+/** Invalidates a key if the reply may reveal that another client has changed it. */
 export function trackBeforeReply(
   session: RedisSession,
   batch: AtomicRequestBatch,
@@ -32,7 +32,7 @@ export function trackBeforeReply(
   const changed = new Set(outcome.changed)
   tracking.endWrite(session, named, { keys: changed, seq: outcome.at })
   if (session.tracking?.noLoop) return
-  // A DEL changes nothing if another client was faster. Still, its client must not see the value again.
+  // A DEL changes nothing if another client was faster. Still, the cached value must not be read again.
   const unchanged = named.filter((key) => !changed.has(key))
   tracking.invalidate(session, unchanged)
 }

@@ -42,6 +42,7 @@ export class MultiState<Command extends RedisCommand> {
    */
   refuse(args: RespRequestArguments, error: string): string {
     if (this.isOpen) this.hasQueueError = true
+    // Compare the length first, so that a huge command name is not decoded.
     if (args.length(0) !== 'exec'.length || args.lower(0) !== 'exec') return error
     this.clear()
     return `EXECABORT Transaction discarded because of: ${error.replace(/^ERR /, '')}`
@@ -68,14 +69,14 @@ export class MultiState<Command extends RedisCommand> {
     this.requests.push(request)
   }
 
-  /** A key that is watched already keeps its first version. */
+  /** Watches a key. If it is watched already, it keeps its first version. */
   watch(key: Key, version: WatchedVersion): void {
     if (this.watched.has(key)) return
     this.watched.set(key, version)
     this.watchedBytes += totalKeyCostBytes([key])
   }
 
-  /** Records that a watched key has changed, so that EXEC does nothing whatever becomes of the key. */
+  /** Records that a watched key has changed. EXEC then does nothing, even if the change is undone. */
   noteChange(key: Key): void {
     this.watched.set(key, CHANGED)
   }

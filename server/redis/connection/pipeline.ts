@@ -4,8 +4,8 @@
  * the store, and `#writeReplies` writes every reply.
  *
  * Requests are executed in order, but share the chain's round trips. Consecutive reads form one batch, and so
- * see one snapshot. Consecutive writes are in flight together, and small reads may be between them.
- * Consecutive published messages are in flight together, too.
+ * see one snapshot. Consecutive writes are in flight together, and reads of small values may be between
+ * them. Consecutive published messages are in flight together, too.
  */
 
 import type {
@@ -58,7 +58,7 @@ interface Batch extends RequestGroup {
   readonly isAtHead: boolean
   readonly transaction: RedisTransaction | null
   isSent: boolean
-  /** When the batch began to run, by the clock of the server's record of clients. */
+  /** When the batch began to run, by the clock of `store.activity`. */
   beganMs: number
   outcome: BatchOutcome | null
   /** The number of receivers of each message of the transaction. */
@@ -96,9 +96,9 @@ export class CommandPipeline {
   readonly #lane: WriteLane
   readonly #refusedWrites: RefusedWrites
   /**
-   * The batches that accept no more requests, oldest first. They are all at the head (writes, and small reads
-   * between them), or all messages, or all reads. The first two kinds have already been sent. Batches of reads
-   * are sent one at a time.
+   * The batches that accept no more requests, oldest first. They are all at the head (writes, and reads of
+   * small values between them), or all messages, or all reads. The first two kinds have already been sent.
+   * Batches of reads are sent one at a time.
    */
   #batches: Batch[] = []
   /** The batch that further reads may join. */
@@ -149,7 +149,7 @@ export class CommandPipeline {
     return this.#refusedWrites.isEmpty
   }
 
-  /** Whether `advance` has more to do. */
+  /** Whether `advance` has a batch to send or a reply to write. */
   get hasMore(): boolean {
     const first = this.#batches[0]
     return first !== undefined && (!first.isSent || first.outcome !== null)
@@ -197,7 +197,7 @@ export class CommandPipeline {
       // master) for the key. If it is not, redirect the client, which then updates its slot map.
       if (!isWriter && !this.#session.readOnly && !this.#listener.proxies)
         throw new ReplyError(this.#listener.topology.redirection(keys[0] as Key))
-      if (!this.#isSmallRead(command, chain, keys) || !this.#mayGoToHead(chain)) return false
+      if (!this.#readsSmallValue(command, chain, keys) || !this.#mayGoToHead(chain)) return false
       this.#readsInRow++
     }
     return this.#start(createBatch(this.#groupWith({ command, args, keys }), chain, 'head'))
@@ -381,7 +381,7 @@ export class CommandPipeline {
   }
 
   /**
-   * Runs a step of a split request. An error ends the request, and is definite only if no part has written.
+   * Runs a step of a split request. An error ends the request, and is UNCERTAIN if a part has written.
    */
   #runSplitStep(split: SplitRequest, reply: ReplyWriter, step: () => void): void {
     try {
@@ -436,7 +436,7 @@ export class CommandPipeline {
   #startKeyless(batch: Batch, outcome: BatchOutcome): true {
     batch.beganMs = this.#listener.store.activity.inputBeganMs
     this.#batches.push(batch)
-    this.#publishAndSettle(batch, outcome)
+    this.#publishAndFinish(batch, outcome)
     return true
   }
 
@@ -482,7 +482,7 @@ export class CommandPipeline {
    * Otherwise the read waits for the earlier writes, and the later writes wait for the read. An application
    * that mixes reads and writes on one connection would then get only one write per round trip.
    */
-  #isSmallRead({ flags, group }: RedisCommand, chain: ChainId, keys: readonly Key[]): boolean {
+  #readsSmallValue({ flags, group }: RedisCommand, chain: ChainId, keys: readonly Key[]): boolean {
     const readsOneValue =
       keys.length === 1 && flags.includes('fast') && (group === 'string' || group === 'generic')
     if (!readsOneValue || this.#readsInRow >= REDIS_LISTENER_LIMITS.readsBehindWriteMax) return false
@@ -530,29 +530,29 @@ export class CommandPipeline {
     result: ReadResult | WriteResult | Failure,
   ): void {
     try {
-      this.#publishAndSettle(batch, storeResultToBatchOutcome(command, result))
+      this.#publishAndFinish(batch, storeResultToBatchOutcome(command, result))
     } catch (error) {
       this.#session.giveUp(this.#listener.programServices.errorFor(error).message)
     }
   }
 
   /**
-   * Publishes the messages of a finished batch, for which its reply waits. This happens even if the client has
-   * disconnected.
+   * Publishes the messages of a finished batch, even if the client has disconnected. The batch gets its
+   * outcome only afterwards, so its reply waits for the messages.
    */
-  #publishAndSettle(batch: Batch, outcome: BatchOutcome): void {
-    if (outcome.type !== 'done') return this.#settle(batch, outcome)
+  #publishAndFinish(batch: Batch, outcome: BatchOutcome): void {
+    if (outcome.type !== 'done') return this.#finish(batch, outcome)
     const transactionMessages = batch.transaction?.messages ?? NONE
-    if (outcome.messages.length + transactionMessages.length === 0) return this.#settle(batch, outcome)
+    if (outcome.messages.length + transactionMessages.length === 0) return this.#finish(batch, outcome)
     this.#listener.channels.publish([...outcome.messages, ...transactionMessages], (result) => {
       if (!Array.isArray(result))
-        return this.#settle(batch, batch.isAtHead ? failureAfterWrite(result) : result)
+        return this.#finish(batch, batch.isAtHead ? failureAfterWrite(result) : result)
       batch.receivers = result.slice(outcome.messages.length)
-      this.#settle(batch, outcome)
+      this.#finish(batch, outcome)
     })
   }
 
-  #settle(batch: Batch, outcome: BatchOutcome): void {
+  #finish(batch: Batch, outcome: BatchOutcome): void {
     batch.outcome = outcome
     if (this.#split === null && !shouldRetrySeparately(batch, outcome))
       recordEndedRequest(this.#session, describeEndedBatch(batch, outcome))
@@ -569,7 +569,6 @@ export class CommandPipeline {
     if (batch.refusals !== null) for (const text of batch.refusals) this.#listener.refuse(reply, text)
   }
 
-  /** Writes the replies of a batch. */
   #writeReplies(batch: Batch, outcome: BatchOutcome, reply: ReplyWriter): void {
     const listener = this.#listener
     const { requests, transaction } = batch
@@ -644,7 +643,7 @@ const writeReceiverCount: RedisTransaction['writeReply'] = (_, reply, [count = 0
 
 const isMessage = ({ transaction }: Batch): boolean => transaction?.operation === PUBLISH_OPERATION
 
-/** Names a batch for the record of clients. A batch of reads is named after the first that may take long. */
+/** Describes a batch for `store.activity`. A batch of reads is named after its first slow command. */
 function describeEndedBatch(batch: Batch, outcome: BatchOutcome) {
   const { requests, keys, transaction, beganMs } = batch
   if (transaction !== null) return { operation: transaction.operation, key: keys[0], beganMs, count: 1 }
@@ -653,7 +652,7 @@ function describeEndedBatch(batch: Batch, outcome: BatchOutcome) {
   return { operation: named?.command.name ?? '', key: named?.keys[0], beganMs, count }
 }
 
-/** The failure of a request that has written, and whose messages have failed. It must not be repeated. */
+/** Reports a failure to publish after a write as indefinite, so that clients do not repeat the write. */
 const failureAfterWrite = ({ message }: Failure): Failure => ({
   type: 'failure',
   code: 'CONNECTION_LOST',

@@ -1,4 +1,4 @@
-/** Describes Redis requests and errors to the server's record of its clients (server/data/activity/). */
+/** Records Redis requests and errors in the server's activity statistics (server/data/activity/). */
 
 import type { Key } from '../../../protocol/ids.ts'
 import { extractCommandKeys, isWriteCommand } from '../command.ts'
@@ -22,7 +22,10 @@ const COUNTED_ERROR_CODES = [
   'EXECABORT',
 ]
 
-/** Returns the code under which an error is counted. A script can make up any code, even from a value. */
+/**
+ * Returns the code under which an error is counted. An unknown code counts as ERR, because a script can make
+ * up any code, and could reveal a stored value in it.
+ */
 export const countedErrorCode = (error: string): string =>
   COUNTED_ERROR_CODES.find((code) => error.startsWith(`${code} `)) ?? 'ERR'
 

@@ -1,4 +1,4 @@
-/** Tells a client what to do about a request that was too large, in the terms of its command. */
+/** Tells a client what to do about a request that was too large. The advice depends on the command. */
 
 import { isOverLimitMessage } from '../../../protocol/limit-messages.ts'
 import { POINTER_KEY_ADVICE } from '../collections/copy-key.ts'
@@ -13,8 +13,8 @@ import {
 const TOO_MUCH_WORK = new RegExp(`^ERR .* ${UNITS_OF_WORK}`)
 
 /**
- * Whether an error refuses too large an entry, too much work, or too long a reply. All three have the code
- * ERR on the wire, so they are recognised by the constants from which their producers build them.
+ * Whether an error says that a log entry, the work or a reply was too large. All three have the code ERR on
+ * the wire, so they are recognised by the constants from which their messages are built.
  */
 export const isTooLargeError = (error: string): boolean =>
   hasRespErrorCode(error, 'ERR') &&
@@ -35,9 +35,7 @@ const WRITE_ADVICE: Readonly<Record<string, string>> = {
   list: 'One request may add about 32,000 short items',
 }
 
-/**
- * Returns an error with advice if it says that these requests were too large, and any other one unchanged.
- */
+/** Appends advice to an error that says that these requests were too large. Other errors stay unchanged. */
 export function withAdvice(error: string, requests: readonly RedisRequest[]): string {
   const [first] = requests
   if (first === undefined || !isTooLargeError(error)) return error

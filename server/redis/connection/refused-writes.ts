@@ -12,8 +12,9 @@ import type { Key } from '../../../protocol/ids.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import { hasRespErrorCode, ReplyError } from '../resp/reply-error.ts'
 
-/** Positions in the bytes that a connection has received. */
+/** Byte offsets in a connection's input. */
 export interface ConnectionInputOffsets {
+  /** The end of all input that has arrived. */
   readonly receivedBytes: number
   /** The end of the request that is being handled. */
   readonly takenBytes: number

@@ -53,10 +53,10 @@ export type SessionCommand = RedisCommand & {
   readonly serve?: SessionCommandHandler
   /**
    * Encodes the message that the request publishes.
-   * @throws {ReplyError} it is refused.
+   * @throws {ReplyError} the message is refused.
    */
   readonly message?: (listener: RedisListenerServices, args: RespRequestArguments) => Uint8Array
-  /** Whether it may be part of a transaction. Default: it may. */
+  /** Whether the command may be part of a transaction. Default: true. */
   readonly isAllowedInTransaction?: (listener: RedisListenerServices) => boolean
 }
 
@@ -82,7 +82,7 @@ export interface ExecutedBatchResult extends ProgramSideEffects {
  * WATCH.
  */
 export interface RedisTransaction {
-  /** The command under which the transaction is listed if it is slow. */
+  /** The command name under which the transaction appears in the list of slow requests. */
   readonly operation: string
   readonly requests: readonly RedisRequest[]
   readonly watched: WatchedKeyVersions
@@ -102,7 +102,7 @@ export interface RedisTransaction {
 export interface RedisSession extends RedisClientState {
   readonly id: number
   readonly isEncrypted: boolean
-  /** Whether the client has closed its side of the connection, and no further request of it waits. */
+  /** Whether the connection is closed, or the client has closed its side and no request is waiting. */
   readonly hasLeft: boolean
   /** The address and port of this server that the client has connected to. */
   readonly localAddress: string
@@ -117,13 +117,13 @@ export interface RedisSession extends RedisClientState {
   readonly listener: RedisListenerServices
   /** Gives this connection its share of the server's time. */
   readonly queue: WorkQueue
-  /** Tells the sentinels that this connection uses keys or channels, so that they keep its address here. */
+  /** Records that this connection uses keys or channels, so that this proxy stays its client's master. */
   noteUseOfData(): void
-  /** Switches replies on or off, as CLIENT REPLY asks for. */
+  /** Switches replies on or off, for CLIENT REPLY. */
   setReplyMode(mode: 'all' | 'none' | 'skip-next'): void
   /** Returns to the state of a new connection. */
   reset(): void
-  /** Closes the connection after the replies that are written. */
+  /** Sends the replies that are already written, and then closes the connection. */
   end(): void
   /** Closes the connection immediately. */
   kill(): void
@@ -173,7 +173,7 @@ export interface RedisListenerServices {
   /** Called with an error that is a bug of ours. */
   readonly onBug: (error: unknown) => void
   wallMs(): number
-  /** Returns the chain of a key, or null unless `routeFor` would let this server answer a read of it. */
+  /** Returns the chain of a key, or null if `routeFor` would refuse a read of that key. */
   chainForRead(client: { readOnly: boolean }, key: Key): ChainId | null
   /** The client whose replies are being written, if any. `refuse` records an error for it. */
   replyingTo: RedisClientState | null
@@ -219,8 +219,8 @@ export function requireClusterMode({ proxies }: RedisListenerServices): void {
 }
 
 /**
- * Refuses most commands while a RESP2 client is subscribed, because it cannot distinguish a reply from a
- * message.
+ * Refuses most commands while a RESP2 client is subscribed, because that client cannot distinguish a reply
+ * from a message.
  */
 export function checkCommandAllowedWhileSubscribed(
   session: RedisSession,

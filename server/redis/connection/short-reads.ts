@@ -20,7 +20,7 @@ import type { RedisSession } from './session.ts'
 
 /** A read with more arguments is not short, whatever its command is. */
 const ARGUMENTS_MAX = 64
-/** `answerGets` stops after this many, so that the connection can check its time slice. */
+/** `answerGets` stops after this many requests, so that the connection can check its time slice. */
 const GETS_MAX = 128
 
 /** A read whose rights have been checked, and whose keys belong to one chain. */
@@ -33,10 +33,10 @@ interface RoutedRead {
 
 /**
  * Answers the `GET`s at the front of a connection's input, from their bytes. The connection must have no
- * request under way, and no state that changes what a read does. It stops at a key that needs more than a
- * value: a refusal, a redirection or a wait.
+ * request under way, and no state that changes what a read does. The function stops at the first `GET` that
+ * must be refused or redirected, or must wait.
  *
- * @returns how many it has answered.
+ * @returns the number of `GET`s that were answered.
  */
 export function answerGets(session: RedisSession, reader: RespRequestReader, reply: ReplyWriter): number {
   const { listener, principal, databasePrefix } = session
@@ -82,8 +82,8 @@ export function answerShortRead(session: RedisSession, read: RoutedRead, reply: 
 }
 
 /**
- * Whether a command only reads, and takes a time that hardly depends on the size of a collection. A `GET`
- * that gets here was left over by `answerGets`.
+ * Whether a command only reads, and takes a time that hardly depends on the size of a collection. `GET`
+ * is excluded, because it has its own fast path in `answerGets`.
  */
 const isShort = ({ name, flags, run, steps }: RedisCommand): boolean =>
   name !== 'get' &&

@@ -11,7 +11,7 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import type { RedisClusterTopology } from '../routing/topology.ts'
 
-/** How often a request is split anew, because slots have moved while a part was under way. */
+/** The maximum number of times that a request is split again, because slots moved during one of its parts. */
 const RETRIES_MAX = 3
 
 export class SplitRequest {
@@ -24,12 +24,13 @@ export class SplitRequest {
    */
   readonly endedParts: { readonly part: AtomicRequestBatch; readonly outcome: BatchOutcome }[] = []
   readonly #whole: RedisRequestWithKeys
-  /** The indexes of the keys that are not done yet, and of those among them that are under way. */
+  /** The indexes of the keys that have no reply yet. */
   #remainingIndexes: readonly number[]
+  /** The indexes of the keys in the part that is under way. */
   #currentIndexes: readonly number[] = []
   /** The reply's element for each key. */
   readonly #values: Buffer[] = []
-  #bytes = 0
+  #replyBytes = 0
   #sum = 0
   #retries = 0
 
@@ -51,7 +52,7 @@ export class SplitRequest {
 
   /**
    * Counts a further attempt of a part that has had no effect.
-   * @returns whether it is allowed.
+   * @returns whether the attempt is allowed.
    */
   takeRetry(): boolean {
     return this.#retries++ < RETRIES_MAX
@@ -59,31 +60,31 @@ export class SplitRequest {
 
   /** Returns the request for the first key that is left, and for all other keys that are now in its chain. */
   nextPart(topology: RedisClusterTopology): RedisRequestWithKeys {
-    const { command, args: all, keys } = this.#whole
+    const { command, args: wholeArgs, keys } = this.#whole
     const groups = this.#remainingIndexes.map((index) => topology.requestGroupOf(keys[index] as Key))
     this.#currentIndexes = this.#remainingIndexes.filter((_, i) => groups[i] === groups[0])
     const step = command.keys?.step ?? 1
     const argumentsForKey = (index: number) =>
-      Array.from({ length: step }, (_, i) => all.text(1 + index * step + i))
+      Array.from({ length: step }, (_, i) => wholeArgs.text(1 + index * step + i))
     const args = RespRequestArguments.of([command.name, ...this.#currentIndexes.flatMap(argumentsForKey)])
-    args.databasePrefix = all.databasePrefix
+    args.databasePrefix = wholeArgs.databasePrefix
     return { command, args, keys: this.#currentIndexes.map((index) => keys[index] as Key) }
   }
 
   /**
-   * Takes the reply to the last part.
-   * @throws {ReplyError} it is an error, or all replies are too long.
+   * Adds the reply to the part that is under way.
+   * @throws {ReplyError} the reply is an error, or the replies together are too long.
    */
   addPartReply(reply: Buffer): void {
     if (reply.toString('latin1', 0, 1) === '-') throw new ReplyError(reply.toString('latin1', 1).trimEnd())
-    this.#bytes += reply.length
-    if (this.#bytes > MULTI_GET_BYTES_MAX)
+    this.#replyBytes += reply.length
+    if (this.#replyBytes > MULTI_GET_BYTES_MAX)
       throw new ReplyError(`${ERR_REPLIES_EXCEED} ${MULTI_GET_BYTES_MAX} bytes`)
-    const part = new Set(this.#currentIndexes)
-    this.#remainingIndexes = this.#remainingIndexes.filter((index) => !part.has(index))
+    const answered = new Set(this.#currentIndexes)
+    this.#remainingIndexes = this.#remainingIndexes.filter((index) => !answered.has(index))
     if (this.command.joins === 'counts') this.#sum += Number(reply.toString('latin1', 1))
     if (this.command.joins !== 'values') return
-    // Each element of the array is a bulk string, or a null without a length of its own.
+    // Each element of the array is a bulk string, or a null. A null has only a header: `$-1` or `_`.
     let start = reply.indexOf('\n') + 1
     for (const index of this.#currentIndexes) {
       const headerEnd = reply.indexOf('\n', start) + 1

@@ -17,6 +17,7 @@ export function failureToRedisError(
 ): string {
   if (ERRORS[code].retry === 'after-refresh')
     return key === null ? `CLUSTERDOWN ${message}` : topology.redirection(key)
+  // A `Failure` has only a code and a message, so two special cases are recognized by their message.
   if (code === 'OVERLOADED') return hasRespErrorCode(message, 'OOM') ? message : `TRYAGAIN ${message}`
   if (code === 'CROSS_CHAIN') return ERR_CROSS_SLOT
   if (code === 'TOO_LARGE') return isValueGrowthMessage(message) ? ERR_VALUE_TOO_LONG : `ERR ${message}`

@@ -1,7 +1,7 @@
 /**
- * Redis's numbered databases: SELECT 1, or `/1` in a URL. They exist only if the listener answers for all
- * chains; cluster clients have database 0 alone, as in Redis. The keys of database 1 begin with `redis-db-1/`
- * in the store. Database 0 holds all other keys.
+ * Redis's numbered databases: SELECT 1, or `/1` in a URL. They exist only at a proxy; cluster clients have
+ * only database 0, as in Redis. In the store, the keys of database 1 begin with `redis-db-1/`, and so on.
+ * Database 0 holds all other keys.
  */
 import { asKey, type Key } from '../../../protocol/ids.ts'
 import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'

@@ -81,7 +81,7 @@ function matchesAllAtOnce(pattern: string, text: string): boolean {
 
 /**
  * Splits a pattern into elements that each match one character, such as `a`, `?` or `[a-z]`. `starts` has the
- * index in the pattern of each element. `starred` has the numbers of the elements that follow a `*`.
+ * index at which each element begins. `starred` has the positions in `starts` of the elements after a `*`.
  */
 function parseElements(pattern: string): { readonly starts: number[]; readonly starred: number[] } {
   const starts: number[] = []
@@ -99,8 +99,8 @@ function parseElements(pattern: string): { readonly starts: number[]; readonly s
 }
 
 /**
- * Says whether a character matches a pattern element, and at which index that element ends. It is the index
- * for a match, and its complement (`~`) otherwise, so that the inner loop allocates nothing.
+ * Says whether a character matches a pattern element, and at which index that element ends. The value is that
+ * index for a match, and its complement (`~`) otherwise, so that the inner loop allocates nothing.
  */
 type ElementOutcome = number
 const mismatch = (end: number): ElementOutcome => ~end
@@ -136,7 +136,7 @@ function matchClass(pattern: string, start: number, code: number): ElementOutcom
   return found === negated ? mismatch(end) : end
 }
 
-/** Matches the elements that stand for one character each: `a`, `\\*`, and a class such as `[*]`. */
+/** Matches the leading elements that allow only one fixed character each, such as `a`, `\*` and `[*]`. */
 const LITERALS = /^(?:[^*?[\\]|\\.|\[[^\\^\]]\])*/s
 
 /** Splits a pattern into the literal prefix that every match has, and the pattern for the rest of a match. */

@@ -11,15 +11,13 @@ import {
 
 export type KeyCounts = ReadonlyMap<string, number>
 
-/** A full count scans any number of keys. Its result is cached for its duration times this factor. */
+/** A full count scans any number of keys. Its result is cached this many times as long as the count took. */
 const CACHE_TIME_FACTOR = 20
-/**
- * A quick count scans at most one page. If it finds more keys, the next one is tried only after this time.
- */
+/** A quick count scans at most one page. If there are more keys, no quick count is tried for this long. */
 const QUICK_COUNT_BACKOFF_MS = 60_000
 
 /**
- * Counts the keys of each database. It scans only the numbered ones, unless slots are moving.
+ * Counts the keys of each database. Database 0 is scanned only while slots are moving.
  *
  * @returns null if that would need a scan of more than `scannedMax` keys.
  */
@@ -66,8 +64,8 @@ export class DatabaseKeyCounts {
   /**
    * Counts the keys if that takes one page of a scan. Otherwise it returns the last full count, or null.
    *
-   * @param mayScan - whether to begin a full count if one is due. The call waits for it only if
-   * no result is cached.
+   * @param mayScan - whether to begin a full count if one is due. The call waits for that count only if no
+   * result is cached.
    */
   async get(session: RedisSession, mayScan: boolean): Promise<KeyCounts | null> {
     const { timers } = this.#listener.environment
@@ -84,10 +82,10 @@ export class DatabaseKeyCounts {
     const listener = this.#listener
     const { timers } = listener.environment
     const beganMs = timers.nowMs()
-    // The count goes on if the client that has asked for it leaves.
-    const reader = { listener, isReplicaPort: false, queue: listener.store.scheduler.queue(), closed: false }
+    // The count has a session of its own, so that it goes on if the client that asked for it leaves.
+    const session = { listener, isReplicaPort: false, queue: listener.store.scheduler.queue(), closed: false }
     try {
-      this.#cachedCounts = await countKeysByDatabase(reader)
+      this.#cachedCounts = await countKeysByDatabase(session)
     } catch (error) {
       // A `ReplyError` means that a chain cannot be read now. The last counts then stay in the cache.
       if (!(error instanceof ReplyError)) listener.onBug(error)

@@ -106,6 +106,7 @@ const readPage = (
 export function readErrorToReplyError({ topology }: RedisListenerServices, error: unknown): unknown {
   if (!(error instanceof StoreError)) return error
   const { message } = error
+  // A read has no effect, so the client gets TRYAGAIN instead of UNCERTAIN.
   const code = ERRORS[error.code].outcome === 'indefinite' ? 'OVERLOADED' : error.code
   return new ReplyError(failureToRedisError({ type: 'failure', code, message }, null, topology))
 }
@@ -152,6 +153,7 @@ export async function* scanKeysOfSelectedDatabase(
     session.principal,
     asKey(session.databasePrefix + (range.prefix ?? '')),
   )) {
+    // Skip a prefix whose keys all come before the start of the scan.
     if (after !== null && prefix < after && !after.startsWith(prefix)) continue
     // When the scan meets a key of another database, it starts again after the last key of that database.
     for (;;) {
@@ -210,8 +212,8 @@ function scanOneKey(
 }
 
 /**
- * Returns the number of keys according to this server's own replicas, or null if they do not know it. It may
- * lack acknowledged writes whose acks are on their way here, unless `fetchKeyCount` has just been answered.
+ * Returns the number of keys according to this server's own replicas, or null if they do not know it. The
+ * number may miss writes whose acks are on their way here, unless `fetchKeyCount` has just been answered.
  */
 export function localKeyCount(session: RedisSession): number | null {
   if (session.listener.proxies) return null

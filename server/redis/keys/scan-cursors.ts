@@ -6,7 +6,7 @@
  * - a hash of the user and of the scanned slots, the *scope*. So an invented cursor is nearly always refused,
  *   and so is the cursor of another shard. Otherwise a client that asks a different shard for each page would
  *   never finish;
- * - the number of the scan, under which a server remembers its last position.
+ * - the number of the scan, under which a server remembers the scan's last position.
  */
 import type { ClientRng } from '../../../client/core/events.ts'
 import type { Key } from '../../../protocol/ids.ts'

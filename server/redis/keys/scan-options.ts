@@ -12,10 +12,10 @@ interface ScanOptions {
   readonly type: string | null
 }
 
-/** @throws {ReplyError} an option is unknown, or lacks its value. */
+/** @throws {ReplyError} an option is unknown, or its value is missing or invalid. */
 export function readScanOptions(args: RespRequestArguments): ScanOptions {
   let pattern: string | null = null
-  let count: number = DEFAULT_COUNT
+  let count = DEFAULT_COUNT
   let type: string | null = null
   for (let i = 2; i < args.count; i += 2) {
     const option = args.upper(i)

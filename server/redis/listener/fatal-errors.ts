@@ -7,7 +7,7 @@
 import { DamagedRowError } from '../../../chain/store/clean-store.ts'
 import { InvariantViolation } from '../../../protocol/invariants.ts'
 
-const storeErrors = new WeakSet<object>()
+const fatalErrors = new WeakSet<object>()
 
 /** Calls the store or a replica, and marks any exception from it as fatal. */
 export function callMarkingErrorsFatal<T>(call: () => T): T {
@@ -15,7 +15,7 @@ export function callMarkingErrorsFatal<T>(call: () => T): T {
     return call()
   } catch (thrown) {
     const error = thrown instanceof Object ? thrown : new Error(String(thrown))
-    storeErrors.add(error)
+    fatalErrors.add(error)
     throw error
   }
 }
@@ -24,4 +24,4 @@ export function callMarkingErrorsFatal<T>(call: () => T): T {
 export const mustPassThroughCommand = (error: unknown): boolean =>
   error instanceof InvariantViolation ||
   error instanceof DamagedRowError ||
-  (error instanceof Object && storeErrors.has(error))
+  (error instanceof Object && fatalErrors.has(error))

@@ -51,15 +51,12 @@ const SENTINEL_CONNECTION_COMMANDS = /^(ping|p?unsubscribe|client\|set(name|info
 export interface RedisListenerCoreOptions {
   readonly store: RedisStore
   readonly host: string
-  /**
-   * The state for running programs, such as the script cache. The listener shares
-   * it with this server's replicas.
-   */
+  /** The state for running programs, such as the script cache. This server's replicas use it, too. */
   readonly programs: SharedProgramServices
   /** If true, requests for keys of other servers are forwarded. By default the client is redirected. */
   readonly proxies?: boolean
   readonly access?: RedisAuthenticator
-  /** The most connections. `UserQuotas` divides them among the users. Default: 10,000. */
+  /** The maximum number of connections. `UserQuotas` divides them among the users. Default: 10,000. */
   readonly connectionsMax?: number
   /**
    * Limits for connections that have not logged in. Default: 1000 connections, with 10 s for each to log in.
@@ -74,7 +71,7 @@ export interface RedisListenerCoreOptions {
   /** Version of Catenary. */
   readonly version: string
   readonly onProtocolError: (remote: string, reason: string) => void
-  /** Gets a line for each command of an admin that changes the server or deletes all keys. */
+  /** Receives an audit line whenever an admin runs a command that changes the server or deletes all keys. */
   readonly onAudit?: (line: string) => void
   /** Called with a violated invariant or an error of the store. The server must not go on. */
   readonly onBug: (error: unknown) => void
@@ -123,12 +120,12 @@ export class RedisListenerCore implements RedisConnectionServices {
   readonly unauthenticated: UnauthenticatedClientLimiter
   readonly pendingReplyMemory: PendingReplyMemory
   readonly connectionsMax: number
-  readonly #connectionSlots: UserQuotas
+  readonly #connectionQuotas: UserQuotas
   /** For each logged-in connection, the user whose quota it counts against. */
-  readonly #owners = new Map<RedisClientConnection, string>()
+  readonly #quotaOwners = new Map<RedisClientConnection, string>()
   readonly #options: RedisListenerCoreOptions
   readonly #connections = new Map<number, RedisClientConnection>()
-  /** The ids of clients count up from a random number, so that no two servers give out the same one. */
+  /** Connection ids count up from a random number, so that no two servers give out the same id. */
   #nextId: number
   /** Becomes true once this server knows which server has each hash slot. It never becomes false again. */
   #knowsCluster = false
@@ -144,7 +141,7 @@ export class RedisListenerCore implements RedisConnectionServices {
       options.pendingReplyBytesMax ?? REDIS_LISTENER_LIMITS.pendingReplyBytesMax,
     )
     this.connectionsMax = options.connectionsMax ?? REDIS_LISTENER_LIMITS.connectionsMax
-    this.#connectionSlots = new UserQuotas(this.connectionsMax, MAIN_CONNECTION_SHARE)
+    this.#connectionQuotas = new UserQuotas(this.connectionsMax, MAIN_CONNECTION_SHARE)
     const { unauthenticatedMax: countMax, loginTimeoutMs: timeoutMs } = REDIS_LISTENER_LIMITS
     this.unauthenticated = new UnauthenticatedClientLimiter(
       options.unauthenticated ?? { countMax, timeoutMs },
@@ -154,9 +151,9 @@ export class RedisListenerCore implements RedisConnectionServices {
     this.topology = new RedisClusterTopology(options.store)
     this.access = options.access ?? UNRESTRICTED_AUTHENTICATOR
     const { store } = options
-    this.#nextId = this.#randomStart()
-    this.channels = new PubSubChannels(store, this.environment, this.#randomStart())
-    this.peerRequests = new PeerRequests(store, this.#randomStart(), (name, input) =>
+    this.#nextId = this.#randomFirstId()
+    this.channels = new PubSubChannels(store, this.environment, this.#randomFirstId())
+    this.peerRequests = new PeerRequests(store, this.#randomFirstId(), (name, input) =>
       this.#runTask(name, input),
     )
     this.sentinel = new Sentinel(store, this.channels, this.environment.timers)
@@ -169,7 +166,7 @@ export class RedisListenerCore implements RedisConnectionServices {
       find: (id) => this.#connections.get(id) ?? null,
       bytesMax: options.trackedBytesMax ?? REDIS_LISTENER_LIMITS.trackedBytesMax,
     })
-    this.changes.listeners.push(this.events, this.tracking)
+    this.changes.consumers.push(this.events, this.tracking)
     store.peers.listen({
       onPeerPayload: (payload, from) => this.#onPeerPayload(payload, from),
       onTick: (ms) => this.#onTick(ms),
@@ -188,7 +185,7 @@ export class RedisListenerCore implements RedisConnectionServices {
    * Returns a random first id from 1 to 2^52. If two servers each use a million ids, the chance that their
    * ranges overlap is about 1 in 2 billion.
    */
-  #randomStart(): number {
+  #randomFirstId(): number {
     return 1 + Number(Buffer.from(this.environment.randomBytes(8)).readBigUInt64BE() >> 12n)
   }
 
@@ -209,7 +206,7 @@ export class RedisListenerCore implements RedisConnectionServices {
 
   /**
    * Carries out a task for the listener of another server.
-   * @throws {ReplyError} it has failed.
+   * @throws {ReplyError} the task is unknown, or has failed.
    */
   #runTask(name: string, input: unknown): unknown {
     const task = LISTENER_TASKS.get(name)
@@ -265,20 +262,20 @@ export class RedisListenerCore implements RedisConnectionServices {
   }
 
   /**
-   * Counts a connection against a user's quota, or releases it if `principal` is null.
+   * Counts a connection against a user's quota, or stops counting it if `principal` is null.
    * @returns false if the user has too many connections.
    */
   takeConnectionSlot(connection: RedisClientConnection, principal: Principal | null): boolean {
-    const before = this.#owners.get(connection)
+    const before = this.#quotaOwners.get(connection)
     const owner = principal === null ? undefined : sessionOwnerName(principal)
     if (owner === before) return true
-    if (owner !== undefined && !this.#connectionSlots.take(owner)) {
+    if (owner !== undefined && !this.#connectionQuotas.take(owner)) {
       connectionCountsOf('redis').refused.limit++
       return false
     }
-    if (before !== undefined) this.#connectionSlots.leave(before)
-    if (owner === undefined) this.#owners.delete(connection)
-    else this.#owners.set(connection, owner)
+    if (before !== undefined) this.#connectionQuotas.leave(before)
+    if (owner === undefined) this.#quotaOwners.delete(connection)
+    else this.#quotaOwners.set(connection, owner)
     return true
   }
 
@@ -296,8 +293,8 @@ export class RedisListenerCore implements RedisConnectionServices {
     const { principal } = connection
     const { cutOff } = this.store
     if (cutOff !== null) {
-      // Clients ask the next sentinel if the connection breaks at its login or at SENTINEL, but not after an
-      // error. Perl's client does so only at the login.
+      // Clients ask the next sentinel if the connection breaks during the login or a SENTINEL command, but
+      // not if they get an error reply. Perl's client asks the next one only if the login breaks.
       if (principal === null || command.name === 'sentinel') connection.kill()
       else connection.endAfterReplies()
       throw new ReplyError(`CLUSTERDOWN ${cutOff}; ask another server`)
@@ -326,7 +323,7 @@ export class RedisListenerCore implements RedisConnectionServices {
     return this.proxies && this.programServices.settings().openSentinel === true
   }
 
-  /** Closes the subscriptions without a login if the cluster's settings no longer allow them. */
+  /** Closes subscribed connections that have not logged in, if the settings no longer allow them. */
   onSettingsChanged(): void {
     if (this.hasOpenSentinel) return
     for (const connection of [...this.#connections.values()])
@@ -358,11 +355,11 @@ export class RedisListenerCore implements RedisConnectionServices {
     }
   }
 
-  /** Forgets the cursors of a user who has lost access, unless only one of two passwords has ended. */
+  /** Forgets the cursors of a user who has lost access, unless the user's other password is still valid. */
   #forgetCursors({ name, generation }: Principal): void {
     if (!this.#cursors.has(name)) return
-    const remains = this.access.users().some((user) => user.name === name && user.generation === generation)
-    if (!remains) this.#cursors.delete(name)
+    const exists = this.access.users().some((user) => user.name === name && user.generation === generation)
+    if (!exists) this.#cursors.delete(name)
   }
 
   /**

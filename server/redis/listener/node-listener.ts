@@ -15,13 +15,13 @@ export interface NodeRedisListenerOptions extends RedisListenerCoreOptions {
   /** The port to listen on. 0 picks a free port. */
   readonly port: number
   /**
-   * A second port, at which a proxy appears as a replica, and so does a head for its other
-   * chains. 0 picks a free port. Default: null, which opens no such port.
+   * A second port, at which this server appears as a Redis replica. A head serves there the chains of which
+   * it is not the head. 0 picks a free port. Default: null, which opens no such port.
    */
   readonly replicaPort?: number | null
   /** Default: null, no TLS. */
   readonly tls?: ProcessTlsCertificates | null
-  /** Whether a port with TLS now also takes plain connections. Default: never. */
+  /** Returns whether a port with TLS currently also takes plain connections. Default: never. */
   readonly takesPlain?: () => boolean
   /** Default: 9,000. */
   readonly connectionsPerAddressMax?: number
@@ -36,7 +36,7 @@ export class NodeRedisListener extends RedisListenerCore {
   readonly #addressLimiter: PerAddressConnectionLimiter
   readonly #server: Server
   readonly #replicaServer: Server | null
-  /** The connections without TLS at a port that has it. */
+  /** The plain connections that a port with TLS has accepted. */
   readonly #plainSockets = new Set<Socket>()
   #isClosed = false
   /** The replica port, or 0 if there is none. */
@@ -61,7 +61,7 @@ export class NodeRedisListener extends RedisListenerCore {
       takesPlain,
       plainRefusal: '-ERR this port takes only TLS: use rediss://, or redis-cli --tls\r\n',
       admits: (socket) => this.#admits(socket),
-      farewell: '-ERR max number of clients reached\r\n',
+      limitRefusal: '-ERR max number of clients reached\r\n',
       onSocket: (socket) => {
         socket.allowHalfOpen = true // a client that has finished sending may still wait for replies
         socket.setNoDelay(true)
@@ -140,7 +140,7 @@ export class NodeRedisListener extends RedisListenerCore {
 /**
  * Opens the listener.
  *
- * @throws as `listen` does, `EADDRINUSE` among others.
+ * @throws a port cannot be opened, for example with `EADDRINUSE`.
  */
 export async function openRedisListener(options: NodeRedisListenerOptions): Promise<NodeRedisListener> {
   const listener = new NodeRedisListener(options)

@@ -1,6 +1,6 @@
 import type { EventLoop } from '../../../protocol/timers.ts'
 
-/** Beyond this many connections, a burst would only keep their clients waiting. */
+/** A burst is sent as soon as it has this many connections. A larger one would only keep clients waiting. */
 const CONNECTIONS_MAX = 32
 
 interface ConnectionWithReplies {
@@ -9,8 +9,8 @@ interface ConnectionWithReplies {
 
 /**
  * Sends the replies to short reads of many connections one right after the other, as Redis does. If each
- * reply were sent at once, a client with many connections would fall asleep between two of them. To wake it
- * again costs the server more than the read.
+ * reply were sent at once, a client with many connections would fall asleep between two replies. Waking
+ * that client again costs the server more than the read does.
  */
 export class ReplyBursts {
   readonly #loop: Pick<EventLoop, 'nextIteration'>

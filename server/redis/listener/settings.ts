@@ -6,7 +6,7 @@ import { DATABASE_COUNT } from '../keys/databases.ts'
 
 export type RedisConfigValues = ReadonlyMap<string, string>
 
-/** The version of Redis whose commands, replies and errors this listener has. */
+/** The version of Redis whose commands, replies and errors this listener implements. */
 export const REDIS_VERSION = '7.0.15'
 
 export const REDIS_LISTENER_LIMITS = {

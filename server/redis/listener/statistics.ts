@@ -21,8 +21,8 @@ export class RedisStatistics {
 
   countError(text: string): void {
     this.errors++
-    const blank = text.indexOf(' ')
-    const code = (blank < 0 ? text : text.slice(0, blank)).slice(0, ERROR_CODE_LENGTH_MAX)
+    const space = text.indexOf(' ')
+    const code = (space < 0 ? text : text.slice(0, space)).slice(0, ERROR_CODE_LENGTH_MAX)
     if (this.errorCodes.size < ERROR_CODES_MAX || this.errorCodes.has(code))
       this.errorCodes.set(code, (this.errorCodes.get(code) ?? 0) + 1)
   }
@@ -53,7 +53,7 @@ export class RefusedWork {
     })
   }
 
-  /** The counts since the start of the process. */
+  /** The counts since the start of the process, and whether each user's last refusal is recent. */
   get byUser(): { user: string; count: number; isRecent: boolean }[] {
     return Array.from(this.#byUser, ([user, { count, lastAtMs }]) => ({
       user,

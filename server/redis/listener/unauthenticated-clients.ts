@@ -27,7 +27,7 @@ export class UnauthenticatedClientLimiter {
     this.#limits = limits
   }
 
-  /** Starts the timer of a connection. `close` closes it: at most once, and never during this call. */
+  /** Starts the login timer of a connection. `close` is called at most once, and never during this call. */
   add(connection: object, close: (reason: string) => void): void {
     const { countMax, timeoutMs } = this.#limits
     this.forget(connection)
@@ -45,15 +45,13 @@ export class UnauthenticatedClientLimiter {
     this.#waiting.set(connection, { close, timer })
   }
 
-  /** Lets the timer wait for the check of a password that came in time, however slow this server is. */
+  /** Delays the timeout until a password that came in time is checked, however slow this server is. */
   waitForCheck(connection: object, passwordCheck: Promise<unknown>): void {
     const waiting = this.#waiting.get(connection)
     if (waiting !== undefined) waiting.passwordCheck = passwordCheck
   }
 
-  /**
-   * Lets a connection stay without a login. It still counts, and is closed when it is the oldest of too many.
-   */
+  /** Lets a connection stay without a login. It still counts against `countMax`. */
   stopTimer(connection: object): void {
     this.#waiting.get(connection)?.timer.cancel()
   }

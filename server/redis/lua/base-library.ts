@@ -12,12 +12,12 @@ const COLLECT_OPTIONS = ['collect', 'count', 'stop', 'restart', 'step', 'setpaus
 const LUA_GCCOUNT = 3
 
 /** Functions that Redis does not offer. */
-const REMOVED = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv']
+const REMOVED_FUNCTIONS = ['dofile', 'loadfile', 'print', 'newproxy', 'getfenv', 'setfenv']
 
 export function openStandardLibraries(lua: LuaVm): void {
   const { api, main } = lua
   for (const open of [api.luaopen_base, api.luaopen_table, api.luaopen_string, api.luaopen_math]) open(main)
-  for (const name of REMOVED) {
+  for (const name of REMOVED_FUNCTIONS) {
     lua.pushText(main, name)
     api.lua_pushnil(main)
     api.lua_rawset(main, LUA_GLOBALS_INDEX)
@@ -53,6 +53,7 @@ export function createLuaStandardLibraryOverrides(
       tonumber: wrapLuaTonumber(lua, base('tonumber')),
     },
     table: {
+      // Only with three arguments is the second one a position.
       insert: readOnlyGuard.wrapWriter((thread) =>
         (lua.api.lua_gettop(thread) === 3 ? insertAt : insert)(thread),
       ),
@@ -99,11 +100,11 @@ function ipairs(lua: LuaVm): LuaFunction {
   api.lua_createtable(main, 0, 0)
   api.lua_call(main, 1, 1)
   api.lua_pushcclosure(main, lua.addFunctions([withArgumentsCastToInt(lua, lua.functionAt(main, -1), 2)]), 0)
-  const next = api.luaL_ref(main, LUA_REGISTRY_INDEX)
+  const iterator = api.luaL_ref(main, LUA_REGISTRY_INDEX)
   api.lua_settop(main, -2)
   return (thread) => {
     api.luaL_checktype(thread, 1, LUA_TYPE.table)
-    api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, next)
+    api.lua_rawgeti(thread, LUA_REGISTRY_INDEX, iterator)
     api.lua_pushvalue(thread, 1)
     api.lua_pushnumber(thread, 0)
     return 3
@@ -142,7 +143,7 @@ function getMetatable(lua: LuaVm, readOnlyGuard: LuaReadOnlyTableGuard, original
   }
 }
 
-/** Implements `pcall`. For a Redis error, it returns the error's text. */
+/** Implements `pcall` as Redis does: for an error table `{err = text}`, it returns the text. */
 function pcall(lua: LuaVm, thread: number): number {
   const { api } = lua
   const count = api.lua_gettop(thread)
@@ -164,7 +165,7 @@ function pcall(lua: LuaVm, thread: number): number {
 
 function loadString(lua: LuaVm, thread: number): number {
   const source = lua.argumentText(thread, 1)
-  const name = lua.api.lua_gettop(thread) > 1 ? lua.argumentText(thread, 2) : source
+  const name = lua.api.lua_type(thread, 2) > LUA_TYPE.nil ? lua.argumentText(thread, 2) : source
   return compile(lua, thread, source, name)
 }
 
@@ -201,9 +202,9 @@ function load(lua: LuaVm, thread: number): number {
 /** Implements `collectgarbage`. Collection is automatic, and scripts cannot change its shared settings. */
 function collectGarbage(lua: LuaVm, thread: number): number {
   const { api } = lua
-  const chosen = api.lua_gettop(thread) === 0 ? 'collect' : lua.argumentText(thread, 1)
-  if (!COLLECT_OPTIONS.includes(chosen)) return lua.failArgument(thread, 1, `invalid option '${chosen}'`)
-  const kibibytes = chosen === 'count' ? api.lua_gc(thread, LUA_GCCOUNT, 0) : 0
+  const option = api.lua_type(thread, 1) > LUA_TYPE.nil ? lua.argumentText(thread, 1) : 'collect'
+  if (!COLLECT_OPTIONS.includes(option)) return lua.failArgument(thread, 1, `invalid option '${option}'`)
+  const kibibytes = option === 'count' ? api.lua_gc(thread, LUA_GCCOUNT, 0) : 0
   api.lua_pushnumber(thread, kibibytes)
   return 1
 }

@@ -58,10 +58,10 @@ export function createLuaBitLibrary(lua: LuaVm): LuaLibrary {
  * library.
  */
 const ROUNDING_BIAS = 2 ** 52 + 2 ** 51
-const number = new Float64Array(1)
-const words = new Int32Array(number.buffer)
+const scratchDouble = new Float64Array(1)
+const scratchWords = new Int32Array(scratchDouble.buffer)
 
 function toBits(value: number): number {
-  number[0] = value + ROUNDING_BIAS
-  return words[0] as number
+  scratchDouble[0] = value + ROUNDING_BIAS
+  return scratchWords[0] as number
 }

@@ -1,13 +1,13 @@
 /** The library `cjson`, which converts between Lua values and JSON. */
 
 import { formatDouble } from '../resp/numbers.ts'
-import { castToInt, readLuaIntArgument } from './integers.ts'
+import { castToInt, INT_MAX, readLuaIntArgument } from './integers.ts'
 import { JsonReader } from './json-reader.ts'
 import type { LuaLibrary } from './library.ts'
 import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
-const INT_MAX = 2 ** 31 - 1
+const PRECISION_MAX = 14
 /** The ways to encode NaN and infinity, in the order of the options `off`, `on` and `null`. */
 const INVALID_NUMBERS = { refuse: 0, asIs: 1, asNull: 2 } as const
 const SWITCH = ['off', 'on']
@@ -24,7 +24,7 @@ interface JsonSettings {
    * error.
    */
   sparseAsObject: number
-  /** A table is sparse if its largest index exceeds its size times this ratio. 0 means that none is. */
+  /** A table is sparse if its largest index exceeds its size times this ratio. With 0, no table is sparse. */
   sparseRatio: number
   /** A table whose largest index is at most this is never sparse. */
   sparseSafe: number
@@ -46,7 +46,7 @@ const DEFAULTS: JsonSettings = {
   sparseSafe: 10,
   encodeDepthMax: 1000,
   decodeDepthMax: 1000,
-  precision: 14,
+  precision: PRECISION_MAX,
   keepBuffer: ON,
   encodeInvalid: INVALID_NUMBERS.refuse,
   decodeInvalid: ON,
@@ -55,11 +55,11 @@ const DEFAULTS: JsonSettings = {
 export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
   // The settings return to their defaults when a new script first uses them.
   let current = { ...DEFAULTS }
-  let settingsOwner = 0
+  let settingsScript = 0
   const settings = () => {
-    if (settingsOwner !== lua.scriptCount) {
+    if (settingsScript !== lua.scriptCount) {
       current = { ...DEFAULTS }
-      settingsOwner = lua.scriptCount
+      settingsScript = lua.scriptCount
     }
     return current
   }
@@ -100,7 +100,7 @@ export function createLuaCjsonLibrary(lua: LuaVm): LuaLibrary {
     },
     encode_max_depth: integer('encodeDepthMax', 1, INT_MAX),
     decode_max_depth: integer('decodeDepthMax', 1, INT_MAX),
-    encode_number_precision: integer('precision', 1, 14),
+    encode_number_precision: integer('precision', 1, PRECISION_MAX),
     encode_keep_buffer: option('keepBuffer'),
     encode_invalid_numbers: option('encodeInvalid', [...SWITCH, 'null']),
     decode_invalid_numbers: option('decodeInvalid'),
@@ -132,6 +132,7 @@ function setInteger(
 ): number {
   if (lua.api.lua_type(thread, argument) > LUA_TYPE.nil) {
     const value = readLuaIntArgument(lua, thread, argument)
+    // Like lua-cjson, this error always names the first argument.
     if (value < min || value > max)
       return lua.failArgument(thread, 1, `expected integer between ${min} and ${max}`)
     settings[name] = value
@@ -178,7 +179,7 @@ const COST_OF_BYTE = 1 / 256
 /** The units of work for each byte that escaping adds. */
 const COST_OF_ESCAPE = 0.05
 /** Long texts are escaped in chunks of this size, because a regular expression cannot be interrupted. */
-const ESCAPED_AT_ONCE = 16 * 1024
+const ESCAPE_CHUNK_BYTES = 16 * 1024
 const escapeCharacter = (c: string) => ESCAPES[c] ?? `\\u${c.charCodeAt(0).toString(16).padStart(4, '0')}`
 
 class JsonWriter {
@@ -192,7 +193,7 @@ class JsonWriter {
     this.#settings = settings
   }
 
-  /** Writes the value on top of the stack. */
+  /** Encodes the value on top of the stack. */
   value(depth: number): string {
     const { api } = this.#lua
     const type = api.lua_type(this.#thread, -1)
@@ -201,7 +202,7 @@ class JsonWriter {
     if (type === LUA_TYPE.number) return this.#number(-1)
     if (type === LUA_TYPE.boolean) return api.lua_toboolean(this.#thread, -1) === 1 ? 'true' : 'false'
     if (type === LUA_TYPE.table) return this.#table(depth + 1)
-    const isNull = type === LUA_TYPE.light && api.lua_touserdata(this.#thread, -1) === 0
+    const isNull = type === LUA_TYPE.lightUserdata && api.lua_touserdata(this.#thread, -1) === 0
     return type === LUA_TYPE.nil || isNull ? 'null' : this.#refuse(-1, 'type not supported')
   }
 
@@ -213,8 +214,8 @@ class JsonWriter {
   #string(index: number): string {
     const text = this.#lua.text(this.#thread, index)
     let result = '"'
-    for (let at = 0; at < text.length; at += ESCAPED_AT_ONCE) {
-      const plain = text.slice(at, at + ESCAPED_AT_ONCE)
+    for (let at = 0; at < text.length; at += ESCAPE_CHUNK_BYTES) {
+      const plain = text.slice(at, at + ESCAPE_CHUNK_BYTES)
       const chunk = plain.replace(ESCAPED, escapeCharacter)
       this.#lua.spend(plain.length * COST_OF_BYTE + (chunk.length - plain.length) * COST_OF_ESCAPE)
       result += chunk
@@ -253,7 +254,7 @@ class JsonWriter {
 
   /**
    * Finds the largest index of the table on top of the stack.
-   * @returns null if the table has non-index keys.
+   * @returns null if the table must be encoded as an object: it has keys that are not indexes, or is sparse.
    */
   #arrayLength(): number | null {
     const { api } = this.#lua

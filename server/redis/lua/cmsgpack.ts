@@ -37,8 +37,8 @@ const PACKED_TRUE = String.fromCharCode(TYPE.true)
 /** Tables that are nested more deeply become nil, so that encoding a cyclic table terminates. */
 const NESTING_MAX = 16
 /** The units of work for packing a value, and for unpacking one. */
-const COST_OF_PACKED = 0.8
-const COST_OF_UNPACKED = 0.2
+const COST_OF_PACKING = 0.8
+const COST_OF_UNPACKING = 0.2
 
 export const createLuaCmsgpackLibrary = (lua: LuaVm): LuaLibrary => ({
   _NAME: 'cmsgpack',
@@ -65,8 +65,8 @@ function pack(lua: LuaVm, thread: number): number {
   return 1
 }
 
-/** Writes a type byte, followed by a big-endian integer. */
-function integer(type: number, bytes: number, value: number | bigint): string {
+/** Encodes a type byte, followed by a big-endian integer. */
+function typedInteger(type: number, bytes: number, value: number | bigint): string {
   const hex = BigInt.asUintN(8 * bytes, BigInt(value)).toString(16)
   return Buffer.from(type.toString(16) + hex.padStart(2 * bytes, '0'), 'hex').toString('latin1')
 }
@@ -80,10 +80,10 @@ class Packer {
     this.#thread = thread
   }
 
-  /** Writes the value on top of the stack and removes it. */
+  /** Encodes the value on top of the stack and removes it. */
   value(depth: number): string {
     const { api } = this.#lua
-    this.#lua.spend(COST_OF_PACKED)
+    this.#lua.spend(COST_OF_PACKING)
     const text = this.#encodeValue(api.lua_type(this.#thread, -1), depth)
     api.lua_settop(this.#thread, -2)
     this.#lua.checkSize(text.length)
@@ -103,8 +103,9 @@ class Packer {
     const text = this.#lua.text(this.#thread, -1)
     const { length } = text
     if (length < 32) return String.fromCharCode(TYPE.fixStr | length) + text
-    if (length < 2 ** 8) return integer(TYPE.str8, 1, length) + text
-    return (length < 2 ** 16 ? integer(TYPE.str16, 2, length) : integer(TYPE.str32, 4, length)) + text
+    if (length < 2 ** 8) return typedInteger(TYPE.str8, 1, length) + text
+    if (length < 2 ** 16) return typedInteger(TYPE.str16, 2, length) + text
+    return typedInteger(TYPE.str32, 4, length) + text
   }
 
   #table(depth: number): string {
@@ -149,10 +150,10 @@ class Packer {
   }
 }
 
-/** Encodes the header of an array or a map. The type with a 32-bit count follows that with a 16-bit count. */
+/** Encodes the header of an array or a map. `type16 + 1` is the type byte for a 32-bit count. */
 function header(fixType: number, type16: number, count: number): string {
   if (count < 16) return String.fromCharCode(fixType | count)
-  return count < 2 ** 16 ? integer(type16, 2, count) : integer(type16 + 1, 4, count)
+  return count < 2 ** 16 ? typedInteger(type16, 2, count) : typedInteger(type16 + 1, 4, count)
 }
 
 function packedNumber(number: number): string {
@@ -167,13 +168,13 @@ function packedNumber(number: number): string {
 function packedInteger(number: number): string {
   if (number >= -32 && number < 128) return String.fromCharCode(number & 0xff)
   if (number >= 0) {
-    if (number < 2 ** 8) return integer(TYPE.uint8, 1, number)
-    if (number < 2 ** 16) return integer(TYPE.uint16, 2, number)
-    return number < 2 ** 32 ? integer(TYPE.uint32, 4, number) : integer(TYPE.uint64, 8, number)
+    if (number < 2 ** 8) return typedInteger(TYPE.uint8, 1, number)
+    if (number < 2 ** 16) return typedInteger(TYPE.uint16, 2, number)
+    return number < 2 ** 32 ? typedInteger(TYPE.uint32, 4, number) : typedInteger(TYPE.uint64, 8, number)
   }
-  if (number >= -(2 ** 7)) return integer(TYPE.int8, 1, number)
-  if (number >= -(2 ** 15)) return integer(TYPE.int16, 2, number)
-  return number >= -(2 ** 31) ? integer(TYPE.int32, 4, number) : integer(TYPE.int64, 8, number)
+  if (number >= -(2 ** 7)) return typedInteger(TYPE.int8, 1, number)
+  if (number >= -(2 ** 15)) return typedInteger(TYPE.int16, 2, number)
+  return number >= -(2 ** 31) ? typedInteger(TYPE.int32, 4, number) : typedInteger(TYPE.int64, 8, number)
 }
 
 /**
@@ -242,8 +243,9 @@ class Unpacker {
     const thread = this.#thread
     const advice = 'too many return values at once; use unpack_one or unpack_limit instead.'
     api.luaL_checkstack(thread, 3, this.#lua.constantAddress(advice))
-    this.#lua.spend(COST_OF_UNPACKED)
+    this.#lua.spend(COST_OF_UNPACKING)
     const type = this.#unsigned(1)
+    // A small integer is its own type byte. A short map, array or string has its size in the type byte.
     if (type < TYPE.fixMap) api.lua_pushnumber(thread, type)
     else if (type < TYPE.fixArray) this.#map(type - TYPE.fixMap)
     else if (type < TYPE.fixStr) this.#array(type - TYPE.fixArray)
@@ -297,7 +299,7 @@ class Unpacker {
 }
 
 /**
- * The sizes in bytes of MessagePack's 8-, 16- and 32-bit integers and lengths. Their type codes are
+ * The sizes in bytes of MessagePack's 8-, 16- and 32-bit integers and lengths. Their type bytes are
  * consecutive, in this order.
  */
 const WIDTHS: readonly (1 | 2 | 4)[] = [1, 2, 4]

@@ -7,6 +7,7 @@ import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
 import type { LuaFunction } from './web-assembly.ts'
 
 const INT_MIN = -(2 ** 31)
+export const INT_MAX = 2 ** 31 - 1
 const LONG_MIN = -(2 ** 63)
 const UNSIGNED_LONG_MAX = 2n ** 64n - 1n
 /** Every string is shorter than this, so larger positions can be clamped to it. */
@@ -82,7 +83,7 @@ function withConvertedArguments(
 }
 
 const UNSIGNED = /^[ \t-\r]*([+-]?)([0-9a-z]+)[ \t-\r]*(?:\0|$)/i
-/** The units of work for parsing a number, and the bytes that count as one more. */
+/** The units of work for parsing a number. Its text costs one more unit per `MATCHED_BYTES_PER_UNIT`. */
 const COST_OF_NUMBER = 2
 const MATCHED_BYTES_PER_UNIT = 16
 

@@ -12,10 +12,7 @@ const MIB = 1024 * 1024
 const COST_OF_SANDBOX = 2000
 
 const MEMORY_BYTES_MAX = 64 * MIB
-/**
- * A sandbox's memory never shrinks. So the sandbox is replaced after a script that needed more than
- * this.
- */
+/** A sandbox's memory never shrinks. So the sandbox is replaced after a script that needed more than this. */
 const KEPT_MEMORY_BYTES_MAX = 32 * MIB
 
 /** The total source size of the cached compiled scripts. The least recently used ones are evicted. */
@@ -30,10 +27,10 @@ const SCRIPT_OVERHEAD_BYTES = 1024
 export class LuaScriptInterpreter {
   readonly #memoryBytesMax: number
   #sandbox: LuaSandbox | null = null
-  /** Compiled scripts by their source, the least recently used first. */
+  /** The registry references of compiled scripts by their source, the least recently used first. */
   readonly #scripts = new Map<string, number>()
   #sourceBytes = 0
-  #latestSource = ''
+  #mostRecentSource = ''
 
   constructor({ memoryBytesMax = MEMORY_BYTES_MAX } = {}) {
     this.#memoryBytesMax = memoryBytesMax
@@ -94,34 +91,34 @@ export class LuaScriptInterpreter {
     this.#sandbox = null
     this.#scripts.clear()
     this.#sourceBytes = 0
-    this.#latestSource = ''
+    this.#mostRecentSource = ''
   }
 
   #compileOrReuse(sandbox: LuaSandbox, source: string): number {
     const cached = this.#scripts.get(source)
     if (cached !== undefined) {
-      if (source !== this.#latestSource) this.#touch(source, cached)
+      if (source !== this.#mostRecentSource) this.#markMostRecent(source, cached)
       return cached
     }
     parseScriptFlags(source) // throws if the shebang line is invalid
     const result = sandbox.compile(source)
     if (result.type === 'failed')
       throw new ScriptRefusedError(`ERR Error compiling script (new function): ${result.message}`)
-    this.#touch(source, result.script)
+    this.#markMostRecent(source, result.script)
     this.#sourceBytes += source.length + SCRIPT_OVERHEAD_BYTES
     this.#evictOldest(sandbox)
     return result.script
   }
 
-  #touch(source: string, compiled: number): void {
+  #markMostRecent(source: string, compiled: number): void {
     this.#scripts.delete(source)
     this.#scripts.set(source, compiled)
-    this.#latestSource = source
+    this.#mostRecentSource = source
   }
 
   #evictOldest(sandbox: LuaSandbox): void {
     for (const [source, compiled] of this.#scripts) {
-      if (this.#sourceBytes <= SOURCE_BYTES_MAX || source === this.#latestSource) return
+      if (this.#sourceBytes <= SOURCE_BYTES_MAX || source === this.#mostRecentSource) return
       this.#scripts.delete(source)
       sandbox.forget(compiled)
       this.#sourceBytes -= source.length + SCRIPT_OVERHEAD_BYTES
@@ -135,7 +132,7 @@ export class LuaScriptInterpreter {
  */
 function toScriptError(thrown: unknown): unknown {
   if (thrown instanceof LuaPanic) return new ScriptLimitError('ERR not enough memory')
-  // V8 gives this error no code, so only V8's message tells it from another `RangeError`.
+  // V8 gives this error no code, so only its message distinguishes it from any other `RangeError`.
   const isStackOverflow = thrown instanceof RangeError && thrown.message.includes('call stack')
   const isTrap = thrown instanceof Error && thrown.name === 'RuntimeError'
   return isStackOverflow || isTrap ? new ScriptLimitError('ERR stack overflow') : thrown

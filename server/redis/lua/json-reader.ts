@@ -1,7 +1,7 @@
 /** Parses JSON and pushes the result as a Lua value. The error messages are those of Redis. */
 import type { LuaVm } from './lua-vm.ts'
 
-/** A token by its name in error messages. The name of an invalid token says what is wrong with it. */
+/** The name of a token in error messages. The name of an invalid token says what is wrong with it. */
 type Token =
   | `T_${'OBJ' | 'ARR'}_${'BEGIN' | 'END'}`
   | `T_${'COLON' | 'COMMA' | 'STRING' | 'NUMBER' | 'BOOLEAN' | 'NULL' | 'END'}`
@@ -24,8 +24,9 @@ const PUNCTUATION: Readonly<Record<string, Token>> = {
   ',': 'T_COMMA',
 }
 
-/** The units of work for a token or an escape sequence, and the bytes that are matched for one unit. */
+/** The units of work for a token or an escape sequence, and for decoding a `\u` escape in addition. */
 const COST_OF_TOKEN = 0.25
+const COST_OF_CODE_POINT = 1
 const MATCHED_BYTES_PER_UNIT = 256
 
 const SPACE = 0x20
@@ -35,7 +36,7 @@ const WORD = /true|false|null/y
 const NUMBER = /([+-]?)(0x[0-9a-f]+|(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|inf(?:inity)?|nan)/iy
 /** Matches the beginning of a number that JSON allows. */
 const STRICT_NUMBER = /-?(?:0(?![0-9x])|[1-9])/iy
-const PLAIN = /[^"\\\0]*/y
+const UNESCAPED_TEXT = /[^"\\\0]*/y
 const SURROGATES = /\\u(d[89ab][0-9a-f]{2})\\u(d[c-f][0-9a-f]{2})/iy
 const CODE_UNIT = /\\u(?!d[89a-f])([0-9a-f]{4})/iy
 const ESCAPES: Readonly<Record<string, string>> = {
@@ -148,7 +149,7 @@ export class JsonReader {
     this.#at++
     let string = ''
     for (;;) {
-      string += this.#take(PLAIN)?.[0] ?? ''
+      string += this.#take(UNESCAPED_TEXT)?.[0] ?? ''
       const next = this.#text[this.#at] ?? '\0'
       if (next === '"') {
         this.#at++
@@ -180,7 +181,7 @@ export class JsonReader {
   #readCodePoint(): string | null {
     const [, high, low] = this.#take(SURROGATES) ?? this.#take(CODE_UNIT) ?? []
     if (high === undefined) return null
-    this.#lua.spend(4 * COST_OF_TOKEN)
+    this.#lua.spend(COST_OF_CODE_POINT)
     const units = [high, low].filter((unit) => unit !== undefined).map((unit) => Number.parseInt(unit, 16))
     return Buffer.from(String.fromCharCode(...units), 'utf8').toString('latin1')
   }

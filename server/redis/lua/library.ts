@@ -6,7 +6,7 @@ import type { LuaFunction } from './web-assembly.ts'
 export type LuaLibrary = Readonly<Record<string, LuaFunction | string | number | null>>
 
 /**
- * Adds libraries to the globals; `_G` are the globals themselves. Entries that exist already are replaced.
+ * Adds libraries to the globals; the name `_G` means the globals themselves. Existing entries are replaced.
  */
 export function registerLuaLibraries(lua: LuaVm, libraries: Readonly<Record<string, LuaLibrary>>): void {
   const { api, main } = lua

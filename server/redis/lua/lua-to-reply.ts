@@ -3,6 +3,7 @@ import { formatDouble } from '../resp/numbers.ts'
 import { ReplyWriter } from '../resp/reply-writer.ts'
 import { castToLong } from './integers.ts'
 import { LUA_REGISTRY_INDEX, LUA_TYPE, type LuaVm } from './lua-vm.ts'
+import { VERBATIM_FORMAT_BYTES } from './reply-to-lua.ts'
 
 /** The field names with which a script selects the type of its reply, as in `return {ok = 'text'}`. */
 const FIELDS = [
@@ -91,7 +92,7 @@ export class LuaToReplyConverter {
 
   /**
    * Looks up a field of the table on top of the stack.
-   * @returns whether the field has this type. Only then does it stay on the stack.
+   * @returns whether the field has this type. If so, its value stays on the stack.
    */
   #pushFieldOfType(field: Field, type: number): boolean {
     const { api } = this.#lua
@@ -130,8 +131,8 @@ export class LuaToReplyConverter {
   }
 
   /** Writes a value that is one line in RESP3, and a bulk string in RESP2. */
-  #writeScalar(mark: string, text: string): void {
-    if (this.#reply.protocol === 3) this.#reply.raw(Buffer.from(`${mark}${text}\r\n`, 'latin1'))
+  #writeScalar(typeByte: string, text: string): void {
+    if (this.#reply.protocol === 3) this.#reply.raw(Buffer.from(`${typeByte}${text}\r\n`, 'latin1'))
     else this.#reply.text(text)
   }
 
@@ -150,8 +151,8 @@ export class LuaToReplyConverter {
     this.#pop()
     if (this.#reply.protocol === 2) this.#reply.text(text)
     else {
-      const formatTag = format.slice(0, 3).padEnd(3, ' ')
-      this.#reply.raw(Buffer.from(`=${text.length + 4}\r\n${formatTag}:${text}\r\n`, 'latin1'))
+      const content = `${format.slice(0, VERBATIM_FORMAT_BYTES).padEnd(VERBATIM_FORMAT_BYTES, ' ')}:${text}`
+      this.#reply.raw(Buffer.from(`=${content.length}\r\n${content}\r\n`, 'latin1'))
     }
     return true
   }

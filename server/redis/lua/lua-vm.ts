@@ -17,13 +17,13 @@ import {
 /** Lua's pseudo-indexes, which look like stack positions but refer to other tables. */
 export const LUA_REGISTRY_INDEX = -10_000
 export const LUA_GLOBALS_INDEX = -10_002
-export const upvalueIndex = (index: number) => LUA_GLOBALS_INDEX - index
 
+/** Lua's type codes. `none` is a missing argument, so a code above `nil` means that a value was given. */
 export const LUA_TYPE = {
   none: -1,
   nil: 0,
   boolean: 1,
-  light: 2,
+  lightUserdata: 2,
   number: 3,
   string: 4,
   table: 5,
@@ -37,7 +37,7 @@ export const LUA_ALL_RESULTS = -1
  * cannot be interrupted, so their input must be limited.
  */
 const TEXT_BYTES_MAX = VALUE_BYTES_MAX + 1024 * 1024
-/** Longest error or status; the rest is cut off. */
+/** The maximum length of an error or a status. The rest is cut off. */
 const LINE_BYTES_MAX = 64 * 1024
 
 /** The first byte of compiled code. */
@@ -81,7 +81,7 @@ export class LuaVm {
   constructor(memoryBytesMax: number) {
     this.#instance = instantiateLua({
       memoryBytesMax,
-      hasGrown: () => this.#refreshMemoryViews(),
+      onMemoryGrown: () => this.#refreshMemoryViews(),
       spend: (units) => this.spend(units),
     })
     const { api, memory } = this.#instance
@@ -114,7 +114,7 @@ export class LuaVm {
 
   /**
    * Counts units of work.
-   * @throws {BatchAbortedError} the script has done too much.
+   * @throws {BatchAbortedError} the script has done too much work.
    */
   spend(units: number): void {
     this.meter?.spend(units)
@@ -126,7 +126,7 @@ export class LuaVm {
   }
 
   /**
-   * Must be called before JavaScript works on a string.
+   * Checks the length of a string. Call it before JavaScript works on the string.
    * @throws {ScriptLimitError} the string is too long.
    */
   checkSize(bytes: number): void {
@@ -138,7 +138,7 @@ export class LuaVm {
 
   /**
    * Makes functions callable from Lua.
-   * @returns the address of the first; the others follow.
+   * @returns the address of the first function. The others have consecutive addresses.
    */
   addFunctions(functions: readonly LuaFunction[]): number {
     return addToFunctionTable(this.#instance.table, functions)
@@ -208,7 +208,7 @@ export class LuaVm {
    * does not verify it.
    *
    * @param name - the chunk name. It begins with `@`, or with `=` if error messages should show it unchanged.
-   * @returns whether it has compiled.
+   * @returns whether the source has compiled.
    */
   compile(thread: number, source: string, name: string): boolean {
     // With a leading space, Lua treats bytecode as source text, and reports a syntax error.
@@ -233,7 +233,7 @@ export class LuaVm {
 
   /**
    * The length of the string that `stringAddress` or `argumentAddress` has found last.
-   * Lua's C API returns it through a pointer, and a separate getter saves an object for each string.
+   * Lua's C API returns it through a pointer, and this getter avoids allocating an object for each string.
    */
   get stringLength(): number {
     return this.#words[this.#stringLengthAddress >>> BYTES_TO_WORDS_SHIFT] as number
@@ -250,7 +250,7 @@ export class LuaVm {
     return this.#decodeLatin1(address, this.stringLength)
   }
 
-  /** Reads a string that becomes an error or a status. */
+  /** Reads a string that becomes an error or a status, and cuts it off at `LINE_BYTES_MAX`. */
   line(thread: number, index: number): string {
     const address = this.stringAddress(thread, index)
     return address === NULL_POINTER

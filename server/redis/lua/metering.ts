@@ -23,6 +23,7 @@ const F32_CONST = 0x43
 const F64_CONST = 0x44
 const I32_EQZ = 0x45
 const I32_SUB = 0x6b
+/** Other codes of the binary format. */
 const I32 = 0x7f
 const MUTABLE = 1
 const NO_RESULT = 0x40
@@ -51,11 +52,11 @@ const OPERAND_COUNTS = Array.from(
 /**
  * Returns a copy of a WebAssembly module that counts its loop iterations and function calls.
  *
- * @param host - index of an imported function that has no parameters and returns an integer above zero.
+ * @param hostFunction - index of an imported function that has no parameters and returns a positive integer.
  * @throws the module has an instruction that is not known here, such as one that copies a large block of
  * memory.
  */
-export function addWasmMetering(module: Uint8Array, host: number): Uint8Array {
+export function addWasmMetering(module: Uint8Array, hostFunction: number): Uint8Array {
   const reader = new Reader(module)
   const parts = [reader.bytes(HEADER_BYTES)]
   let counterIndex = 0
@@ -68,14 +69,14 @@ export function addWasmMetering(module: Uint8Array, host: number): Uint8Array {
       counterIndex = section.integer()
       const global = Uint8Array.of(I32, MUTABLE, I32_CONST, 1, END)
       body = Buffer.concat([Uint8Array.from(encodeLeb128(counterIndex + 1)), section.rest(), global])
-    } else if (id === CODE_SECTION) body = meteredFunctions(section, countDown(counterIndex, host))
+    } else if (id === CODE_SECTION) body = meteredFunctions(section, countDown(counterIndex, hostFunction))
     parts.push(Uint8Array.of(id, ...encodeLeb128(body.length)), body)
   }
   return Buffer.concat(parts)
 }
 
-/** Returns the code of `if (--counter === 0) counter = host()`. */
-function countDown(counter: number, host: number): Uint8Array {
+/** Returns the code of `if (--counter === 0) counter = hostFunction()`. */
+function countDown(counter: number, hostFunction: number): Uint8Array {
   const get = [GLOBAL_GET, ...encodeLeb128(counter)]
   const set = [GLOBAL_SET, ...encodeLeb128(counter)]
   const decrement = [...get, I32_CONST, 1, I32_SUB, ...set]
@@ -86,7 +87,7 @@ function countDown(counter: number, host: number): Uint8Array {
     IF,
     NO_RESULT,
     CALL,
-    ...encodeLeb128(host),
+    ...encodeLeb128(hostFunction),
     ...set,
     END,
   ])
@@ -165,7 +166,7 @@ class Reader {
   }
 }
 
-/** Writes a number as WebAssembly does: seven bits in each byte, the lowest first. */
+/** Encodes a number with seven bits per byte, the lowest first. The high bit says that more bytes follow. */
 export function encodeLeb128(number: number): number[] {
   return number < 128 ? [number] : [(number & 127) | 128, ...encodeLeb128(number >>> 7)]
 }

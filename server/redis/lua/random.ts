@@ -8,7 +8,7 @@ const INCREMENT = 0xbn
 const MASK = (1n << 48n) - 1n
 /** State of the generator when Redis starts. */
 const INITIAL_STATE = 0x1234abcd330en
-/** A seed fills the high 32 bits of the state, and this fills the rest. */
+/** A seed fills the high 32 bits of the state, and this constant fills the rest. */
 const SEED_LOW_BITS = 0x330en
 /** The largest number that `lrand48` returns. It consists of the high 31 bits of the state. */
 const RESULT_MAX = 2 ** 31 - 1

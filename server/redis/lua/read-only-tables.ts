@@ -17,18 +17,15 @@ export class LuaReadOnlyTableGuard {
    */
   readonly #proxies = new Set<number>()
   readonly #refuseWriteAddress: number
-  readonly #missingGlobalAddress: number
+  readonly #refuseMissingGlobalAddress: number
 
   constructor(lua: LuaVm) {
     this.#lua = lua
-    this.#refuseWriteAddress = lua.addFunctions([
-      (thread) => lua.fail(thread, READ_ONLY_ERROR),
-      (thread) => {
-        const name = lua.line(thread, 2)
-        return lua.fail(thread, `Script attempted to access nonexistent global variable '${name}'`)
-      },
-    ])
-    this.#missingGlobalAddress = this.#refuseWriteAddress + 1
+    const refuseWrite: LuaFunction = (thread) => lua.fail(thread, READ_ONLY_ERROR)
+    const refuseMissingGlobal: LuaFunction = (thread) =>
+      lua.fail(thread, `Script attempted to access nonexistent global variable '${lua.line(thread, 2)}'`)
+    this.#refuseWriteAddress = lua.addFunctions([refuseWrite, refuseMissingGlobal])
+    this.#refuseMissingGlobalAddress = this.#refuseWriteAddress + 1
   }
 
   /** True if the first argument of the called Lua function is one of the read-only tables. */
@@ -83,7 +80,7 @@ export class LuaReadOnlyTableGuard {
     // In Lua: setmetatable(globals, {__index = refuseMissingGlobal})
     api.lua_createtable(main, 0, 1)
     this.#lua.pushText(main, '__index')
-    api.lua_pushcclosure(main, this.#missingGlobalAddress, 0)
+    api.lua_pushcclosure(main, this.#refuseMissingGlobalAddress, 0)
     api.lua_rawset(main, -3)
     api.lua_setmetatable(main, -2)
   }

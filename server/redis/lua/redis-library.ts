@@ -11,7 +11,7 @@ import { LuaRandom } from './random.ts'
 import { pushLuaErrorTable, pushSingleFieldTable, ReplyToLuaConverter } from './reply-to-lua.ts'
 
 export interface LuaScriptInvocation {
-  /** The text of the script. Here and below, each character stands for one byte. */
+  /** The text of the script. In all these strings, each character stands for one byte. */
   readonly source: string
   readonly keys: readonly string[]
   readonly args: readonly string[]
@@ -26,19 +26,21 @@ export interface LuaScriptInvocation {
  * Executes one Redis command for the script. The arguments are valid only until it returns. An exception from
  * it ends the script and propagates to the script's caller.
  *
- * @returns the reply or error, in the requested RESP version. It is valid until the next call, and may be
- * followed by unrelated bytes.
+ * @returns the reply or error, in the requested RESP version. The bytes are valid until the next call, and
+ * may be followed by unrelated bytes.
  */
 export type RedisCallHandler = (args: RespRequestArguments, protocol: 2 | 3) => Uint8Array
 
 /** Arguments up to this total size use a shared buffer, and need no allocation. */
-const ARGUMENTS_BYTES = 16 * 1024
+const SHARED_BUFFER_BYTES = 16 * 1024
 /** Up to this length, a loop copies faster than a native call. */
 const LOOP_COPY_BYTES_MAX = 64
 /** The units of work for calling a command, for an argument that is a number, and for a hash. */
 const COST_OF_COMMAND = 1
 const COST_OF_NUMBER = 0.3
 const COST_OF_HASH = 3
+/** Hashing a byte counts as this many times the work of copying it. */
+const HASH_COST_FACTOR = 2
 /** An error reply begins with `-`. */
 const RESP_ERROR_BYTE = 0x2d
 const LOG_LEVEL_MAX = 3
@@ -50,7 +52,7 @@ export class LuaRedisLibrary {
   protocol: 2 | 3 = 2
   readonly #lua: LuaVm
   readonly #args = new RespRequestArguments()
-  readonly #argumentBytes = Buffer.alloc(ARGUMENTS_BYTES)
+  readonly #sharedBuffer = Buffer.alloc(SHARED_BUFFER_BYTES)
   readonly #replyConverter: ReplyToLuaConverter
   #call: RedisCallHandler | null = null
   #isAllowed: LuaScriptInvocation['isAllowed']
@@ -74,7 +76,7 @@ export class LuaRedisLibrary {
 
   end(): void {
     this.#call = null
-    this.#args.buffer = this.#argumentBytes
+    this.#args.buffer = this.#sharedBuffer
   }
 
   libraries(): { readonly redis: LuaLibrary; readonly math: LuaLibrary } {
@@ -84,7 +86,7 @@ export class LuaRedisLibrary {
         LOG_DEBUG: 0,
         LOG_VERBOSE: 1,
         LOG_NOTICE: 2,
-        LOG_WARNING: 3,
+        LOG_WARNING: LOG_LEVEL_MAX,
         REPL_NONE: 0,
         REPL_AOF: 1,
         REPL_SLAVE: 2,
@@ -184,7 +186,7 @@ export class LuaRedisLibrary {
   #copyArguments(bytes: number): void {
     const { starts, ends, count } = this.#args
     const from = this.#lua.buffer
-    const to = bytes > ARGUMENTS_BYTES ? Buffer.allocUnsafeSlow(bytes) : this.#argumentBytes
+    const to = bytes > SHARED_BUFFER_BYTES ? Buffer.allocUnsafeSlow(bytes) : this.#sharedBuffer
     for (let i = 0, at = 0; i < count; i++) {
       const start = starts[i] as number
       const end = ends[i] as number
@@ -221,7 +223,7 @@ export class LuaRedisLibrary {
     const at = lua.stringAddress(thread, 1)
     lua.checkSize(lua.stringLength)
     lua.spend(COST_OF_HASH)
-    lua.spendBytes(2 * lua.stringLength)
+    lua.spendBytes(HASH_COST_FACTOR * lua.stringLength)
     lua.pushText(thread, sha1(lua.buffer.subarray(at, at + lua.stringLength)))
     return 1
   }
@@ -254,6 +256,7 @@ export class LuaRedisLibrary {
    */
   #setReplication(thread: number): number {
     const { api } = this.#lua
+    // The message is that of Redis, although the function takes one argument.
     if (api.lua_gettop(thread) !== 1) return this.#fail(thread, 'redis.set_repl() requires two arguments.')
     if ((castToInt(api.lua_tonumber(thread, 1)) & ~REPLICATE_ALL) === 0) return 0
     const names = 'REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE'
@@ -273,6 +276,7 @@ export class LuaRedisLibrary {
     const min = count === 1 ? 1 : readLuaIntArgument(lua, thread, 1)
     const max = readLuaIntArgument(lua, thread, count)
     if (min > max) return lua.failArgument(thread, count, 'interval is empty')
+    // In Redis, the size of the interval is a C `int`, which may overflow.
     api.lua_pushnumber(thread, Math.floor(fraction * ((max - min + 1) | 0)) + min)
     return 1
   }

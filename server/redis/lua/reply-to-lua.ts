@@ -6,7 +6,7 @@ const MINUS = 45
 const ZERO = 48
 const CRLF_BYTES = 2
 /** A verbatim string begins with its format, such as `txt`. */
-const VERBATIM_FORMAT_BYTES = 3
+export const VERBATIM_FORMAT_BYTES = 3
 /** A double represents an integer with this many digits exactly. */
 const EXACT_DIGITS = 15
 

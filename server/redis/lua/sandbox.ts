@@ -20,8 +20,8 @@ import { createLuaStructLibrary } from './struct.ts'
 /** The stack indexes of the values that stay on the main thread's stack between scripts. */
 const ON_ERROR = 1
 const REAL_GLOBALS = 2
-const KEYS = 3
-const ARGV = 4
+const KEYS_NAME = 3
+const ARGV_NAME = 4
 const READ_ONLY_GLOBALS = 5
 const IDLE_STACK_TOP = READ_ONLY_GLOBALS
 
@@ -91,7 +91,7 @@ export class LuaSandbox {
 
   /**
    * Runs a compiled script and writes its reply.
-   * @returns the error that has ended it, or null.
+   * @returns the error that has ended the script, or null.
    */
   run(
     script: number,
@@ -102,8 +102,8 @@ export class LuaSandbox {
     const { api, main } = this.lua
     this.#errorLocation = null
     this.#redis.begin(call, isAllowed)
-    this.#setList(KEYS, keys)
-    this.#setList(ARGV, args)
+    this.#setList(KEYS_NAME, keys)
+    this.#setList(ARGV_NAME, args)
     api.lua_rawgeti(main, LUA_REGISTRY_INDEX, script)
     const status = api.lua_pcall(main, 0, 1, ON_ERROR)
     if (status === LUA_ERRMEM) throw new ScriptLimitError('ERR not enough memory')
@@ -114,13 +114,10 @@ export class LuaSandbox {
     return error
   }
 
-  /**
-   * Sets the Lua global `KEYS` or `ARGV` to a list of strings. `name` is the stack index of the global's
-   * name.
-   */
-  #setList(name: number, texts: readonly string[]): void {
+  /** Sets the Lua global `KEYS` or `ARGV` to a list of strings. */
+  #setList(nameStackIndex: number, texts: readonly string[]): void {
     const { api, main } = this.lua
-    api.lua_pushvalue(main, name)
+    api.lua_pushvalue(main, nameStackIndex)
     api.lua_createtable(main, texts.length, 0)
     for (let i = 0; i < texts.length; i++) {
       this.lua.pushText(main, texts[i] as string)
@@ -150,10 +147,10 @@ export class LuaSandbox {
   /** Finds the line of the error. For an error in a C function, that is the line of the call. */
   #findLocation(thread: number): string | null {
     const { api } = this.lua
-    const what = this.lua.constantAddress('Sl') // asks `lua_getinfo` for the source and the line
+    const request = this.lua.constantAddress('Sl') // asks `lua_getinfo` for the source and the line
     const field = (offset: number) => this.lua.integerAt(this.#debugAddress + offset)
     for (let level = 1; api.lua_getstack(thread, level, this.#debugAddress) === 1; level++) {
-      api.lua_getinfo(thread, what, this.#debugAddress)
+      api.lua_getinfo(thread, request, this.#debugAddress)
       if (this.lua.textAt(field(WHAT_OFFSET)) !== 'C')
         return `${this.lua.textAt(field(SOURCE_OFFSET))}:${field(LINE_OFFSET)}`
     }
@@ -172,7 +169,7 @@ export class LuaSandbox {
     }
     if (this.#errorLocation === null) return text
     lua.spendBytes(source.length)
-    const name = sha1(Buffer.from(source, 'latin1'))
-    return `${text} script: ${name}, on ${this.#errorLocation}.`
+    const hash = sha1(Buffer.from(source, 'latin1'))
+    return `${text} script: ${hash}, on ${this.#errorLocation}.`
   }
 }

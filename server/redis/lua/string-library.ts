@@ -1,4 +1,4 @@
-/** The functions for strings that take integers (see integers.ts). */
+/** Replaces the string functions that take integers, so that they behave as on 64 bits (see integers.ts). */
 import {
   castToLong,
   castToUnsignedLong,
@@ -47,14 +47,14 @@ const COST_OF_DIRECTIVE = 0.5
 interface Directive {
   readonly flags: string
   readonly width: number
-  /** The least number of digits; null if the directive names none. */
+  /** The minimum number of digits, or null if the directive has no precision. */
   readonly precision: number | null
   readonly conversion: string
 }
 
 /**
- * Implements `string.format`. It formats integers that exceed 32 bits itself, passes them to Lua as strings,
- * and leaves the rest to Lua.
+ * Implements `string.format`. Integers that are negative or exceed 31 bits are formatted here, and passed to
+ * Lua as strings. Lua formats everything else.
  */
 function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
   const { api } = lua
@@ -63,9 +63,9 @@ function format(lua: LuaVm, thread: number, nativeFormat: LuaFunction): number {
     const number = api.lua_tonumber(thread, index)
     return !(number >= 0 && number < 2 ** 31)
   }
-  let first = 2
-  while (first <= count && !needs64Bits(first)) first++
-  if (first > count) return nativeFormat(thread)
+  let firstLong = 2
+  while (firstLong <= count && !needs64Bits(firstLong)) firstLong++
+  if (firstLong > count) return nativeFormat(thread)
   const text = lua.argumentText(thread, 1)
   let newFormat = ''
   let copied = 0

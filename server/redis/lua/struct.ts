@@ -6,13 +6,14 @@
  * - `c<size>`: a string of that length; `s`: a string that ends with a zero byte;
  * - `<` and `>`: the byte order of what follows; `!<size>`: its alignment.
  */
-import { castToLong, castToUnsignedLong, readLuaLongArgument } from './integers.ts'
+import { castToLong, castToUnsignedLong, INT_MAX, readLuaLongArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
 import type { LuaVm } from './lua-vm.ts'
 
 const INTEGER_BYTES_MAX = 32
 const ALIGNMENT_DEFAULT = 8
-const INT_MAX = 2 ** 31 - 1
+/** The size of an `i` or `I` that has no size in the format. */
+const INT_BYTES = 4
 
 /**
  * The size in bytes for each format letter, as on the 64-bit computers where Redis runs. A letter that is not
@@ -35,6 +36,8 @@ const INTEGER_LETTERS = 'bBhHlLTiI'
 
 /** The units of work for each letter of a format. */
 const COST_OF_LETTER = 2
+/** Parsing a digit counts as this many times the work of copying a byte. */
+const DIGIT_COST_FACTOR = 4
 
 /** One item of a format, such as `i4`. */
 interface Item {
@@ -84,7 +87,7 @@ class Format {
   #size(letter: string): number | null {
     if (letter === 'c') return this.#number(1)
     if (letter !== 'i' && letter !== 'I') return SIZES[letter] ?? null
-    const size = this.#number(4)
+    const size = this.#number(INT_BYTES)
     if (size > INTEGER_BYTES_MAX)
       this.#fail(`integral size ${size} is larger than limit of ${INTEGER_BYTES_MAX}`)
     return size
@@ -95,7 +98,7 @@ class Format {
     digits.lastIndex = this.#at
     const [text = ''] = digits.exec(this.#text) ?? []
     this.#at += text.length
-    this.#lua.spendBytes(4 * text.length)
+    this.#lua.spendBytes(DIGIT_COST_FACTOR * text.length)
     if (text === '') return defaultValue
     if (Number(text) > INT_MAX) this.#fail('integral size overflow')
     return Number(text)
@@ -120,7 +123,7 @@ class Format {
 export const createLuaStructLibrary = (lua: LuaVm): LuaLibrary => ({
   pack: (thread) => pack(lua, thread),
   unpack: (thread) => unpack(lua, thread),
-  size: (thread) => size(lua, thread),
+  size: (thread) => packedSize(lua, thread),
 })
 
 function pack(lua: LuaVm, thread: number): number {
@@ -167,15 +170,14 @@ function unpack(lua: LuaVm, thread: number): number {
   const format = new Format(lua, thread)
   const start = lua.argumentAddress(thread, 2)
   const length = lua.stringLength
-  const given = readLuaLongArgument(lua, thread, 3, 1)
-  if (given === 0) return lua.failArgument(thread, 3, 'offset must be 1 or greater')
-  // Redis's C code stores the position as an unsigned 64-bit integer, so a negative position becomes a huge
-  // one.
-  const first = given < 0 ? given + 2 ** 64 : given
+  const offset = readLuaLongArgument(lua, thread, 3, 1)
+  if (offset === 0) return lua.failArgument(thread, 3, 'offset must be 1 or greater')
+  // Redis stores the offset as an unsigned 64-bit integer, so a negative offset becomes a huge one.
+  const unsignedOffset = offset < 0 ? offset + 2 ** 64 : offset
   const checkBounds = (from: number, size: number) => {
     if (!(size >= 0 && from + size <= length)) lua.failArgument(thread, 2, 'data string too short')
   }
-  let at = first - 1
+  let at = unsignedOffset - 1
   let results = 0
   for (let item = format.next(at); item !== null; item = format.next(at)) {
     const { letter, isLittleEndian, padding } = item
@@ -220,7 +222,7 @@ function decodeNumber(bytes: Buffer, letter: string): number {
   return Number(isSigned ? BigInt.asIntN(Math.min(64, 8 * bytes.length), unsigned) : unsigned)
 }
 
-function size(lua: LuaVm, thread: number): number {
+function packedSize(lua: LuaVm, thread: number): number {
   const format = new Format(lua, thread)
   let bytes = 0
   for (let item = format.next(0); item !== null; item = format.next(bytes)) {

@@ -4,7 +4,7 @@ import { createRequire } from 'node:module'
 import { addWasmMetering, encodeLeb128 } from './metering.ts'
 
 type Func = (...args: number[]) => number
-/** A function that Lua calls. It gets the Lua thread that calls it. */
+/** A function that Lua calls. It gets the calling thread, and returns how many results it has pushed. */
 export type LuaFunction = (thread: number) => number
 
 interface Table {
@@ -18,6 +18,7 @@ export interface WasmMemory {
   grow(pages: number): number
 }
 
+/** A compiled module, which is opaque. The field exists only to make the type distinct. */
 interface Module {
   readonly isModule: true
 }
@@ -140,14 +141,14 @@ const COST_OF_ERROR = 10
 function compile(): Module {
   const bytes = readFileSync(createRequire(import.meta.url).resolve('wasmoon-lua5.1/dist/liblua5.1.wasm'))
   const imports = WebAssembly.Module.imports(new WebAssembly.Module(bytes))
-  const host = imports.findIndex(({ name }) => name === COUNTER_IMPORT)
-  return new WebAssembly.Module(addWasmMetering(bytes, host))
+  const counterImport = imports.findIndex(({ name }) => name === COUNTER_IMPORT)
+  return new WebAssembly.Module(addWasmMetering(bytes, counterImport))
 }
 
 interface Host {
   readonly memoryBytesMax: number
   /** Called after the memory has moved to another buffer. */
-  hasGrown(): void
+  onMemoryGrown(): void
   /** Counts units of work while Lua runs. An exception from it destroys this Lua instance. */
   spend(units: number): void
 }
@@ -195,7 +196,7 @@ export function instantiateLua(host: Host): LuaWasmInstance {
       // The size is an unsigned 32-bit integer.
       if (bytes >>> 0 > host.memoryBytesMax) return 0
       memory.grow(Math.ceil((bytes - memory.buffer.byteLength) / WASM_PAGE_BYTES))
-      host.hasGrown()
+      host.onMemoryGrown()
       return 1
     },
   }

@@ -16,17 +16,17 @@ import { PeersSilentError } from './peer-requests.ts'
 export interface ListenerTask<Input, Output> {
   readonly name: string
   /**
-   * Set if it changes something. Its output must then be short, because only a short answer is cached, and
-   * that cache keeps a repeated request from running twice.
+   * True if the task changes state. Its output must then be short, because only a short answer is cached,
+   * and that cache keeps a repeated request from running twice.
    */
-  readonly changes?: true
-  /** @param asker - the client's connection, or null if that is at another server. */
+  readonly changesState?: true
+  /** @param asker - the client's connection, or null if the client is connected to another server. */
   run(listener: RedisListenerServices, input: Input, meter: WorkMeter, asker: RedisSession | null): Output
 }
 
 /**
  * Runs a task at this listener.
- * @throws {ReplyError} the task has refused, or was too much work.
+ * @throws {ReplyError} the task has failed, or has done too much work.
  */
 export function runTaskHere<Input, Output>(
   listener: RedisListenerServices,
@@ -43,8 +43,8 @@ export function runTaskHere<Input, Output>(
 }
 
 /**
- * Runs a task at this listener and, if this is a proxy, at all others. It fails if one of them cannot be
- * asked.
+ * Runs a task at this listener and, if this is a proxy, at all others. The command fails if one of them
+ * does not answer.
  *
  * @param writeReply - writes the reply from the outputs of all listeners.
  */
@@ -64,13 +64,13 @@ export function serveEverywhere<Input, Output>(
     writeReply([runTaskHere(listener, task, input, session), ...(others as Output[])], later)
   return listener.peerRequests.ask(task.name, input, 'all').then(finish, (error: unknown) => {
     if (!(error instanceof PeersSilentError)) throw error
-    throw new ReplyError(`${task.changes ? 'UNCERTAIN' : 'TRYAGAIN'} ${error.message}`)
+    throw new ReplyError(`${task.changesState ? 'UNCERTAIN' : 'TRYAGAIN'} ${error.message}`)
   })
 }
 
 /**
- * Asks the other ready listeners, for a command that can do without them. It returns no outputs if that
- * fails.
+ * Asks the other ready listeners, for a command that does not depend on their answers. Returns an empty
+ * list if the request fails.
  */
 export function askOthersIfPossible<Input, Output>(
   listener: RedisListenerServices,

@@ -9,7 +9,7 @@ export interface SentinelReport {
   readonly type: 'sentinel'
   /** The time for which the sender has been ready, or null if it is not. */
   readonly readyMs: number | null
-  /** The addresses that have data connections at the sender, and for how long they have had some. */
+  /** The client addresses that have data connections to the sender, and for how long each has had any. */
   readonly addresses: readonly (readonly [host: string, ageMs: number])[]
   /** Whether the sender lacks the reports of others. */
   readonly wantsReport: boolean
@@ -17,11 +17,11 @@ export interface SentinelReport {
 
 export type ListenerMessage =
   | SentinelReport
-  /** `id` is repeated in the answer. 0 asks for none. */
+  /** The answer repeats `id`. The id 0 means that the sender wants no answer. */
   | { readonly type: 'request'; readonly id: number; readonly name: string; readonly input: unknown }
   /** `error` is the reply for the client if the request has failed. */
   | { readonly type: 'answer'; readonly id: number; readonly output?: unknown; readonly error?: string }
-  /** The sender's present counts for some names (`subscriber-counts.ts`). */
+  /** The sender's current subscriber counts for some channels or patterns (`subscriber-counts.ts`). */
   | {
       readonly type: 'counts'
       readonly counts: readonly SubscriberCount[]
@@ -29,15 +29,15 @@ export type ListenerMessage =
       readonly endsSweep: boolean
     }
 
-/** The first byte of such a message. A published one begins with a smaller byte. */
-const MARK = 0x80
+/** The first byte of a `ListenerMessage`. A published message begins with a smaller byte. */
+const LISTENER_MESSAGE_TAG = 0x80
 
 export const encodeListenerMessage = (message: ListenerMessage): Uint8Array =>
-  Buffer.concat([Uint8Array.of(MARK), encodePlainData(message)])
+  Buffer.concat([Uint8Array.of(LISTENER_MESSAGE_TAG), encodePlainData(message)])
 
 /**
  * Decodes a message of another server.
  * @returns null for a published message.
  */
 export const decodeListenerMessage = (payload: Uint8Array): ListenerMessage | null =>
-  payload[0] === MARK ? (decodePlainData(payload.subarray(1)) as ListenerMessage) : null
+  payload[0] === LISTENER_MESSAGE_TAG ? (decodePlainData(payload.subarray(1)) as ListenerMessage) : null

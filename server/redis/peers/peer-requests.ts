@@ -1,6 +1,6 @@
 /**
  * Lets a proxy ask the Redis listeners of all other servers, for commands such as PUBSUB. A request ends when
- * each of them has answered or has left the cluster. So a silent server makes it wait, and in the end fail.
+ * each of them has answered or has left the cluster. If one stays silent, the request fails at a deadline.
  */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
@@ -13,7 +13,7 @@ import { encodeListenerMessage, type ListenerMessage } from './messages.ts'
 const NO_ANSWER_WANTED = 0
 const RESEND_MS = 1000
 const DEADLINE_MS = 10_000
-/** Requests and answers share the links with the chains, so they must not fill them. */
+/** These limits keep requests and answers from filling the connections that the chains also use. */
 const REQUEST_BYTES_MAX = 1024 * 1024
 const ANSWER_BYTES_MAX = 12 * 1024 * 1024
 const PENDING_BYTES_MAX = 8 * 1024 * 1024
@@ -39,7 +39,7 @@ interface PendingRequest {
 export class PeerRequests {
   readonly #store: RedisStore
   readonly #runTask: (name: string, input: unknown) => unknown
-  /** The answers to other servers share the event loop with this server's clients. */
+  /** Runs the requests of other servers, so that they share the event loop with this server's clients. */
   readonly #queue: WorkQueue
   readonly #pending = new Map<number, PendingRequest>()
   #pendingBytes = 0
@@ -53,12 +53,12 @@ export class PeerRequests {
   #lastId: number
 
   /**
-   * @param firstId - a random number, so that a late answer to an earlier process fits no request.
+   * @param initialId - a random number, so that a late answer to an earlier process matches no request.
    * @param runTask - carries out the request of another server. It throws `ReplyError` to refuse it.
    */
-  constructor(store: RedisStore, firstId: number, runTask: (name: string, input: unknown) => unknown) {
+  constructor(store: RedisStore, initialId: number, runTask: (name: string, input: unknown) => unknown) {
     this.#store = store
-    this.#lastId = firstId
+    this.#lastId = initialId
     this.#runTask = runTask
     this.#queue = store.scheduler.queue()
   }
@@ -66,7 +66,7 @@ export class PeerRequests {
   /**
    * Sends a request to all other listeners, and repeats it until they answer.
    *
-   * @throws {PeersSilentError | ReplyError} some have not answered, or one has refused.
+   * @throws {PeersSilentError | ReplyError} a listener has not answered in time, or has refused.
    */
   ask(name: string, input: unknown, awaited: AwaitedPeers): Promise<unknown[]> {
     const id = ++this.#lastId

@@ -36,7 +36,7 @@ const CHANNELS: ReadonlySet<string> = new Set([
 /** Whether only the server may publish on this channel. */
 export const isSentinelChannel = (channel: string): boolean => CHANNELS.has(channel)
 
-/** Whether a pattern matches only such channels. node-redis subscribes to patterns such as `[-+]sdown`. */
+/** Whether a pattern matches only Sentinel's channels. node-redis uses patterns such as `[-+]sdown`. */
 export function isSentinelPattern(pattern: string): boolean {
   const [, name] = /^\[-\+\]([a-z-]+)$/.exec(pattern) ?? []
   return name === undefined ? CHANNELS.has(pattern) : CHANNELS.has(`+${name}`) && CHANNELS.has(`-${name}`)

@@ -5,7 +5,7 @@
  *
  * 1. An address keeps the ready proxy at which it has had data connections for the longest time.
  * 2. Any other address gets a proxy that has been ready for a while, by a rendezvous hash.
- * 3. Subscribers hear of a new master only when theirs has failed.
+ * 3. Subscribers are told of a new master only when theirs has failed.
  */
 
 import { toServerIds } from '../../../protocol/chain-config.ts'
@@ -25,7 +25,7 @@ export const MASTER_NAME = 'mymaster'
 /** A proxy gets new addresses once it has been ready for this long. */
 const SETTLED_MS = 10_000
 const REPORT_EVERY_MS = 1000
-/** A changed report waits this long for each of its addresses, so that long ones are sent less often. */
+/** A changed report is delayed by this time per address, so that long reports are sent less often. */
 const REPORT_MS_PER_ADDRESS = 0.1
 /**
  * If this process stalls for this long, its clients may have moved to another proxy. After a start or such a
@@ -35,7 +35,7 @@ const PAUSE_MS = 2000
 
 type Client = Pick<RedisClientState, 'remote'>
 
-export type SentinelNode = Pick<RedisPeer, 'server' | 'address'>
+export type ProxyEndpoint = Pick<RedisPeer, 'server' | 'address'>
 
 /** The times since which a proxy has been ready, and each address has had data connections there. */
 interface ProxyState {
@@ -43,7 +43,7 @@ interface ProxyState {
   readonly addresses: ReadonlyMap<string, { readonly sinceMs: number }>
 }
 
-type ReadyNode = SentinelNode & ProxyState
+type ReadyProxy = ProxyEndpoint & ProxyState
 
 export class Sentinel {
   readonly #store: RedisStore
@@ -52,15 +52,13 @@ export class Sentinel {
   readonly #addresses = new Map<string, { sinceMs: number; connections: number }>()
   /** The last report of each other proxy. Null if it has said that it is not ready; absent if none is known. */
   readonly #reports = new Map<ServerId, ProxyState | null>()
-  /**
-   * When the last known failure of each proxy ended, this one included. It counts as ready only since then.
-   */
+  /** When the last known failure of each proxy (this one too) ended. A proxy is ready only since then. */
   readonly #failureEndedAtMs = new Map<ServerId, number>()
   /** The ready proxies at the last tick. */
-  #readyAtLastTick: readonly ReadyNode[] = []
+  #readyAtLastTick: readonly ReadyProxy[] = []
   /** When this process was last seen running: at a tick, a report or a client's request. */
-  #lastActiveMs = Number.NEGATIVE_INFINITY
-  #reportedAtMs = Number.NEGATIVE_INFINITY
+  #lastActiveMs = -Infinity
+  #reportedAtMs = -Infinity
   #isReportOutdated = false
   readonly #waiting: (() => void)[] = []
 
@@ -76,25 +74,25 @@ export class Sentinel {
   }
 
   /** The replica ports of the ready proxies, at which they appear as replicas. */
-  get replicas(): SentinelNode[] {
-    return this.#readyNodes.flatMap(({ server }) => {
+  get replicas(): ProxyEndpoint[] {
+    return this.#readyProxies.flatMap(({ server }) => {
       const address = this.#store.view.redisReplicaAddress(server)
       return address === null ? [] : [{ server, address }]
     })
   }
 
   /** Returns the master of a client, or null if this server knows none. */
-  masterOf(client: Client): SentinelNode | null {
-    return chooseMaster(this.#readyNodes, hostOf(client), this.#timers.nowMs())
+  masterOf(client: Client): ProxyEndpoint | null {
+    return chooseMaster(this.#readyProxies, hostOf(client), this.#timers.nowMs())
   }
 
-  /** Resolves when this sentinel knows where the clients are. Returns null if it does already. */
+  /** Resolves when this proxy knows which proxies the clients use. Returns null if it knows already. */
   untilInformed(): Promise<void> | null {
     this.#noticePause()
     return this.#isInformed ? null : new Promise((resolve) => this.#waiting.push(resolve))
   }
 
-  /** Counts a connection to the master's port when it first uses data (1), and when it then closes (-1). */
+  /** Counts a connection to the master's port: 1 when it first accesses keys, and -1 when it closes. */
   countDataConnection(client: Client, change: 1 | -1): void {
     const host = hostOf(client)
     const known = this.#addresses.get(host) ?? { sinceMs: this.#timers.nowMs(), connections: 0 }
@@ -123,14 +121,14 @@ export class Sentinel {
   onTick(): void {
     this.#noticePause()
     const before = this.#readyAtLastTick
-    const ready = this.#readyNodes
+    const ready = this.#readyProxies
     const nowMs = this.#timers.nowMs()
-    const isAmong = (nodes: readonly ReadyNode[], node: SentinelNode) =>
-      nodes.some(
-        (other) => other.server === node.server && formatHostAndPort(other) === formatHostAndPort(node),
+    const isAmong = (proxies: readonly ReadyProxy[], proxy: ProxyEndpoint) =>
+      proxies.some(
+        (other) => other.server === proxy.server && formatHostAndPort(other) === formatHostAndPort(proxy),
       )
-    const failed = before.filter((node) => !isAmong(ready, node))
-    const returned = ready.filter((node) => !isAmong(before, node))
+    const failed = before.filter((proxy) => !isAmong(ready, proxy))
+    const returned = ready.filter((proxy) => !isAmong(before, proxy))
     this.#readyAtLastTick = ready
     for (const { server } of failed) this.#reports.delete(server)
     // A proxy that appears for the first time has not failed, so the time in its own report counts.
@@ -163,16 +161,16 @@ export class Sentinel {
     if (this.#waiting.length > 0 && this.#isInformed) for (const resolve of this.#waiting.splice(0)) resolve()
   }
 
-  get #readyNodes(): ReadyNode[] {
+  get #readyProxies(): ReadyProxy[] {
     const { id, view, cutOff } = this.#store
     const address = cutOff === null ? view.redisAddress(id) : null
     // A proxy counts as ready unless its last report says otherwise.
     const others = this.others.filter(({ server, isReady }) => isReady && this.#reports.get(server) !== null)
-    const nodes = address === null ? others : [{ server: id, address }, ...others]
-    return nodes.map((node) => this.#withState(node))
+    const proxies = address === null ? others : [{ server: id, address }, ...others]
+    return proxies.map((proxy) => this.#withState(proxy))
   }
 
-  #withState({ server, address }: SentinelNode): ReadyNode {
+  #withState({ server, address }: ProxyEndpoint): ReadyProxy {
     const report = this.#reports.get(server)
     const addresses = server === this.#store.id ? this.#addresses : (report?.addresses ?? new Map())
     const failureEndedAtMs = this.#failureEndedAtMs.get(server) ?? -Infinity
@@ -180,7 +178,7 @@ export class Sentinel {
     return { server, address, addresses, readySinceMs }
   }
 
-  #report(self: ReadyNode | undefined): void {
+  #report(self: ReadyProxy | undefined): void {
     const nowMs = this.#timers.nowMs()
     const waitMs = this.#isReportOutdated ? this.#addresses.size * REPORT_MS_PER_ADDRESS : REPORT_EVERY_MS
     const { others } = this
@@ -198,9 +196,9 @@ export class Sentinel {
 
   /** Tells each subscriber of the failed and returned proxies, and of its new master if it needs one. */
   #announce(
-    before: readonly ReadyNode[],
-    failed: readonly ReadyNode[],
-    returned: readonly ReadyNode[],
+    before: readonly ReadyProxy[],
+    failed: readonly ReadyProxy[],
+    returned: readonly ReadyProxy[],
   ): void {
     const nowMs = this.#timers.nowMs()
     this.#isReportOutdated = true
@@ -211,15 +209,15 @@ export class Sentinel {
       const master = chooseMaster(this.#readyAtLastTick, hostOf(client), nowMs)
       if (master === null) continue
       if (old !== null && failed.includes(old)) {
-        // node-redis does not hear `+switch-master`, and asks again after any of the other events.
+        // node-redis ignores `+switch-master`. It asks for the master again after any of the other events.
         tell('+sdown', `master ${MASTER_NAME} ${formatHostAndPort(old)}`)
         tell('+switch-master', `${MASTER_NAME} ${formatHostAndPort(old)} ${formatHostAndPort(master)}`)
       }
-      for (const node of [...failed, ...returned]) {
-        const address = this.#store.view.redisReplicaAddress(node.server)
+      for (const proxy of [...failed, ...returned]) {
+        const address = this.#store.view.redisReplicaAddress(proxy.server)
         if (address === null) continue
         const text = `slave ${nameOfReplica(address)} ${formatHostAndPort({ address })} @ ${MASTER_NAME} ${formatHostAndPort(master)}`
-        tell(failed.includes(node) ? '+sdown' : '+slave', text)
+        tell(failed.includes(proxy) ? '+sdown' : '+slave', text)
       }
     }
   }
@@ -227,26 +225,26 @@ export class Sentinel {
 
 export const nameOfReplica = ({ host, port }: Address): string => `${host}:${port}`
 
-const formatHostAndPort = ({ address }: Pick<SentinelNode, 'address'>): string =>
+const formatHostAndPort = ({ address }: Pick<ProxyEndpoint, 'address'>): string =>
   `${address.host} ${address.port}`
 
-/** A listener on an IPv6 socket sees an IPv4 client as `[::ffff:10.0.0.1]:port`. */
+/** Returns a client's IP address. An IPv6 socket shows an IPv4 client as `[::ffff:10.0.0.1]:port`. */
 const hostOf = ({ remote }: Client): string => remote.replace(/^\[?(?:::ffff:)?(.*?)\]?:\d+$/, '$1')
 
 /** Applies rules 1 and 2 from the top of this file. */
-function chooseMaster(nodes: readonly ReadyNode[], host: string, nowMs: number): ReadyNode | null {
-  const sinceMsAt = ({ addresses, readySinceMs }: ReadyNode) =>
+function chooseMaster(proxies: readonly ReadyProxy[], host: string, nowMs: number): ReadyProxy | null {
+  const sinceMsAt = ({ addresses, readySinceMs }: ReadyProxy) =>
     Math.max(addresses.get(host)?.sinceMs ?? Infinity, readySinceMs)
-  const [longestUsed] = nodes
+  const [longestUsed] = proxies
     .filter(({ addresses }) => addresses.has(host))
     .sort((a, b) => sinceMsAt(a) - sinceMsAt(b))
   if (longestUsed !== undefined) return longestUsed
-  const settled = nodes.filter(({ readySinceMs }) => nowMs - readySinceMs >= SETTLED_MS)
-  let best: ReadyNode | null = null
+  const settled = proxies.filter(({ readySinceMs }) => nowMs - readySinceMs >= SETTLED_MS)
+  let best: ReadyProxy | null = null
   let bestScore = ''
-  for (const node of settled.length > 0 ? settled : nodes) {
-    const score = sha1(`${host} ${node.server}`)
-    if (score > bestScore) [best, bestScore] = [node, score]
+  for (const proxy of settled.length > 0 ? settled : proxies) {
+    const score = sha1(`${host} ${proxy.server}`)
+    if (score > bestScore) [best, bestScore] = [proxy, score]
   }
   return best
 }

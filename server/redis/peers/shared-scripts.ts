@@ -3,9 +3,8 @@
  * it outlives its server. A proxy that still lacks a script, as after a restart, asks the others for it.
  */
 import { isProxyWithPeers, type RedisListenerServices } from '../connection/session.ts'
+import { SHA1_HEX_LENGTH } from '../programs/sha1.ts'
 import { askOthersIfPossible, type ListenerTask } from './listener-tasks.ts'
-
-export const SCRIPT_HASH_LENGTH = 40
 
 export const KEEP_SCRIPT: ListenerTask<{ source: string; owner: string }, string> = {
   name: 'keep-script',
@@ -14,7 +13,7 @@ export const KEEP_SCRIPT: ListenerTask<{ source: string; owner: string }, string
 
 export const FLUSH_SCRIPTS: ListenerTask<null, void> = {
   name: 'flush-scripts',
-  changes: true,
+  changesState: true,
   run: ({ programServices }) => programServices.scripts.flush(),
 }
 
@@ -33,7 +32,7 @@ export const SCRIPT_TASKS = [KEEP_SCRIPT, FLUSH_SCRIPTS, HAS_SCRIPTS, FIND_SCRIP
 
 /** Whether this is a proxy that lacks a script which another server may have. */
 export const mayFindScriptElsewhere = (listener: RedisListenerServices, hash: string): boolean =>
-  hash.length === SCRIPT_HASH_LENGTH &&
+  hash.length === SHA1_HEX_LENGTH &&
   listener.programServices.scripts.sourceOf(hash) === undefined &&
   isProxyWithPeers(listener)
 

@@ -1,14 +1,14 @@
 /**
  * Tells the proxies how many subscribers this listener has, so that their PUBLISH can count them without
- * asking. A changed count is sent at once. Messages may be lost, so each second a *sweep* repeats some more
- * of the counts. At the end of a sweep, the receiver forgets the names that it has not been told again.
+ * asking. A changed count is sent at once. Messages may be lost, so a *sweep* repeats all counts, in one
+ * message per second. At the end of a sweep, the receiver forgets the names that the sweep did not contain.
  */
 import { toServerIds } from '../../../protocol/chain-config.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { EventLoop } from '../../../protocol/timers.ts'
 import { SUBSCRIPTION_KINDS, type SubscriptionKind } from '../connection/client-state.ts'
 import { matchesGlob } from '../keys/glob.ts'
-import { sha1 } from '../programs/sha1.ts'
+import { SHA1_HEX_LENGTH, sha1 } from '../programs/sha1.ts'
 import type { RedisPeerLinks } from '../routing/redis-store.ts'
 import { encodeListenerMessage, type ListenerMessage, type SubscriberCount } from './messages.ts'
 
@@ -18,11 +18,10 @@ const COUNTS_PER_MESSAGE = 2000
 const FORGET_MS = 5000
 /** Most names of one kind that are kept for one server. */
 const NAMES_MAX = 200_000
-/** The patterns of one server are compared with a channel only up to this many characters. */
+/** Most character comparisons for matching one server's patterns. Further patterns are not counted. */
 const COMPARISONS_MAX = 200_000
-const SHA1_HEX_LENGTH = 40
 
-/** Long names of channels travel as their hashes. */
+/** Returns the name as it is sent: a long channel name is replaced by its hash. */
 const shortName = (kind: SubscriptionKind, name: string): string =>
   kind === 'patterns' || name.length < SHA1_HEX_LENGTH ? name : sha1(name)
 
@@ -41,7 +40,7 @@ export class SubscriberCountSender {
   #remainingNames: Iterator<SubscribedName> | null = null
   #sinceSweepMs = 0
 
-  /** @param firstSweep - a random number, which tells this process's sweeps from those of an earlier one. */
+  /** @param firstSweep - a random number, so that a restarted process does not repeat sweep numbers. */
   constructor(subscribers: Subscribers, peers: RedisPeerLinks, loop: EventLoop, firstSweep: number) {
     this.#subscribers = subscribers
     this.#peers = peers
@@ -129,13 +128,13 @@ export class RemoteSubscriberCounts {
   }
 
   /** Counts the clients of other servers that get a message on this channel. */
-  receiversOf(kind: 'channels' | 'shardChannels', channel: string): number {
+  countReceivers(kind: 'channels' | 'shardChannels', channel: string): number {
     if (this.#servers.size === 0) return 0
     const name = shortName(kind, channel)
     let receivers = 0
     for (const known of this.#servers.values()) {
       receivers += known[kind].get(name)?.count ?? 0
-      if (kind === 'shardChannels') continue // patterns never match these
+      if (kind === 'shardChannels') continue // patterns never match shard channels
       let comparisons = 0
       for (const [pattern, { count }] of known.patterns) {
         comparisons += (pattern.length + 1) * (channel.length + 1)

@@ -7,7 +7,7 @@ import type { ChangedKey } from './key-changes.ts'
 /**
  * Returns the events of a command that has succeeded, in their order.
  *
- * @param changed - the keys that it has changed, in that order. There is at least one.
+ * @param changed - the keys that the command has changed, in the order of the changes. There is at least one.
  */
 export type EventRule = (
   changed: readonly ChangedKey[],
@@ -27,7 +27,7 @@ export function changeEvent(name: string): EventRule {
   return eventsPerKey(({ exists }) => (exists ? kept : emptied))
 }
 
-/** Creates the rule of a command that either does what its event says, or deletes the key. */
+/** Creates a rule that gives the event `name` if the key exists afterwards, and `del` if it was deleted. */
 export const eventOrDel = (name: string): EventRule =>
   eventsPerKey(({ existed, exists }) => {
     if (exists) return [name]
@@ -37,6 +37,6 @@ export const eventOrDel = (name: string): EventRule =>
 /** The rule of a command that changes no key by itself. The commands of a script have their own events. */
 export const NO_KEY_EVENTS: EventRule = () => []
 
-/** Returns `del` if a command has taken the last member of this key. */
+/** Returns `del` if a command has deleted this key by removing its last member. */
 export const deletionOf = (key: Key, changed: readonly ChangedKey[]): string[] =>
   changed.some((each) => each.key === key && !each.exists) ? ['del'] : []

@@ -21,7 +21,7 @@ interface Change {
   readonly item: VersionedValue | null | undefined
   /** The value that watchers are shown, null for a deletion, or undefined if they are shown nothing. */
   readonly shown: Uint8Array | null | undefined
-  /** Whether watchers knew the member before the batch. If undefined, they did if the store has the key. */
+  /** Whether watchers knew the member before the batch. Undefined means: yes, if the key is stored. */
   readonly existed: boolean | undefined
 }
 
@@ -54,7 +54,7 @@ export class PendingKeyChanges {
   /** Stores or deletes an item, and shows that to watchers. */
   write(key: Key, item: VersionedValue | null): void {
     const before = this.#byKey.get(key)
-    // A part that was written without being shown holds a member that was stored elsewhere until then.
+    // A silently written part holds a member that was stored elsewhere before, so watchers know that member.
     const wasWrittenSilently = before?.shown === undefined && before?.item != null
     const existed = wasWrittenSilently ? true : before?.existed
     this.#change(key, before, { item, shown: item?.value ?? null, existed })
@@ -97,7 +97,7 @@ export class PendingKeyChanges {
 
   #change(key: Key, before: Change | undefined, change: Change | undefined): void {
     this.#undoLog.push({ key, change: before })
-    // A key takes its place in the order when it is first shown.
+    // A key that was not shown yet moves to the end of the map, so that keys are in the order of showing.
     if (before !== undefined && before.shown === undefined) this.#byKey.delete(key)
     this.#set(key, change)
   }

@@ -35,8 +35,8 @@ export const absoluteExpiryTime = (expiry: Exclude<Expiry, { type: 'keep' }>, wa
 /** The units of work for accessing a key (`work-meter.ts`). */
 const COST_OF_KEY = 2
 /**
- * The units of work for accessing one item of a collection, such as a hash field. It costs more than a plain
- * key, because the item's longer key has to be built.
+ * The units of work for accessing one part of a collection, such as a hash field. It costs more than a plain
+ * key, because the part's longer key has to be built.
  */
 const COST_OF_PART = 3
 /** The units of work for changing one item. They include logging, sending and applying the change. */
@@ -93,7 +93,7 @@ export class ProgramKeyspace {
   undeclaredKeyPolicy: UndeclaredKeyPolicy | null = null
   /** The keyspace events of the commands that have ended. */
   readonly events: KeyEvent[] = []
-  /** The keys that the running command has changed, in that order. */
+  /** The keys that the running command has changed, in the order of the changes. */
   changedByCommand: ChangedKey[] = []
   #messageBytes = 0
   readonly #changes = new PendingKeyChanges()
@@ -139,7 +139,7 @@ export class ProgramKeyspace {
     return this.#luaMeter
   }
 
-  /** Null if the replica remembers no deletions. */
+  /** The replica's record of deleted keys, or null if it keeps none. */
   get absentKeys(): AbsentKeyHistory | null {
     return this.#view.absentKeys?.() ?? null
   }
@@ -168,7 +168,7 @@ export class ProgramKeyspace {
     return this.#meter.units + (this.#luaMeter?.units ?? 0)
   }
 
-  /** Reports the last work to the server. Call it when the batch ends or pauses. */
+  /** Reports the work that the server has not been told of. Call it when the batch ends or pauses. */
   reportWork(): void {
     this.#meter.reportWork()
     this.#luaMeter?.reportWork()
@@ -249,7 +249,7 @@ export class ProgramKeyspace {
   }
 
   /**
-   * Reads a plain value.
+   * Reads a string value.
    * @throws {ReplyError} the key holds a collection.
    */
   get(key: Key): VersionedValue | null {
@@ -298,10 +298,10 @@ export class ProgramKeyspace {
   }
 
   #replace(key: Key, before: VersionedValue | null, newItem: Omit<VersionedValue, 'version'> | null): void {
-    const isPast =
+    const isAlreadyExpired =
       newItem !== null && newItem.expiresAtWallMs !== NO_EXPIRY && newItem.expiresAtWallMs <= this.wallMs
     const next =
-      newItem === null || isPast
+      newItem === null || isAlreadyExpired
         ? null
         : { value: newItem.value, version: this.#view.seq, expiresAtWallMs: newItem.expiresAtWallMs }
     const root = before === null ? null : decodeCollectionRoot(before.value)
@@ -349,25 +349,25 @@ export class ProgramKeyspace {
   }
 
   /** Stores a part of a collection. If the part is a member, watchers are shown the change. */
-  putItem(key: Key, value: Uint8Array): void {
+  putPart(key: Key, value: Uint8Array): void {
     this.#change(key, { value, version: this.#view.seq, expiresAtWallMs: NO_EXPIRY })
   }
 
-  deleteItem(key: Key): void {
+  deletePart(key: Key): void {
     this.#change(key, null)
   }
 
   /**
    * Stores a part, and shows watchers nothing. Use it when only the place where a member is stored changes.
    */
-  putItemSilently(key: Key, value: Uint8Array): void {
+  putPartSilently(key: Key, value: Uint8Array): void {
     this.#spendOnChange(key, value)
     const item = { value, version: this.#view.seq, expiresAtWallMs: NO_EXPIRY }
     this.#changes.writeSilently(key, item)
   }
 
   /** Deletes a part, and shows watchers nothing. */
-  deleteItemSilently(key: Key): void {
+  deletePartSilently(key: Key): void {
     this.#spendOnChange(key, null)
     this.#changes.writeSilently(key, null)
   }
@@ -385,7 +385,7 @@ export class ProgramKeyspace {
     this.#changes.note(key, value, existed)
   }
 
-  /** Corrects the note of a new member: watchers still know a trimmed member under the same key. */
+  /** Records that watchers already know the key of a new member, because a trimmed member had that key. */
   markKnown(key: Key): void {
     this.#changes.markKnown(key)
   }
@@ -435,7 +435,7 @@ export class ProgramKeyspace {
       const { key, value } = item
       this.spendOnItem(key.length + value.length, COST_PER_SCANNED_ITEM)
       if (this.#changes.item(key) !== undefined) continue
-      // A lookup lets the replica decide about a key that is past its time.
+      // A lookup lets the replica decide whether a key whose expiry time has passed is deleted.
       if (!isExpired(item, this.wallMs) || this.item(key) !== null) keys.push(key)
     }
     const last = stored.items.at(-1)?.key ?? null

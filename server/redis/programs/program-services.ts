@@ -12,7 +12,7 @@ import { ScriptCache } from './script-cache.ts'
 export class SharedProgramServices {
   readonly environment: RedisListenerEnvironment
   readonly scripts = new ScriptCache()
-  /** Maps the last cursors that SCAN has given to scripts to the key after which each continues. */
+  /** The recent cursors that SCAN has returned to scripts, each with the key after which it continues. */
   readonly scanCursors = new Map<string, Key | null>()
   /** Called as the work of a request advances, so that the server can send signs of life. */
   onWork: (units: number) => void = () => {}

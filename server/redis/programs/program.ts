@@ -186,7 +186,7 @@ export function runProgram(
 }
 
 /**
- * The units of work for a watched key. They do not count toward the limit, because WATCH has one of its own.
+ * The units of work for a watched key. They do not count toward the work limit: WATCH has its own limit.
  */
 const COST_OF_WATCHED = 2
 
@@ -249,10 +249,10 @@ function decodeProgram({ keys, payload }: ProgramCall, view: ProgramStoreView): 
   const requests = Array.from({ length: count }, () => readRequest(reader))
   if (view.isRepeated) refuseScripts(requests)
   const grants = readProgramAccessGrants(reader)
-  const given = new Set(keys)
+  const declared = new Set(keys)
   // The sender's permissions were checked only for the keys that it declared in `keys`, so refuse any other
   // key. That includes watched keys, because watching reveals whether a key has changed.
-  const isUndeclared = (key: Key) => !given.has(key)
+  const isUndeclared = (key: Key) => !declared.has(key)
   const usesUndeclaredKey = ({ command, args }: RedisRequest) =>
     extractCommandKeys(command, args).some(isUndeclared)
   if ([...watched.keys()].some(isUndeclared) || requests.some(usesUndeclaredKey))
@@ -304,7 +304,7 @@ function runRequests(
   sharedReplies.reset(false)
   sharedReplies.protocol = flags.protocol
   const ends: number[] = []
-  // Only the first of a batch of independent reads may pause. The batch then ends with it.
+  // Only the first of a batch of independent reads may pause. If it does, the batch ends with that read.
   let pausesAtCost = view.mayPause && flags.mayEndEarly ? programServices.readSliceUnits : undefined
   try {
     for (const request of requests) {
@@ -336,7 +336,7 @@ function outcomeOf(keyspace: ProgramKeyspace, answer: Uint8Array): ProgramOutcom
   }
 }
 
-/** A read of one large collection between two of its pieces (`chain/extensions/programs/long-reads.ts`). */
+/** A paused read of one large collection (`chain/extensions/programs/long-reads.ts`). */
 class PausedRead implements PausedProgram {
   readonly prefix: Key
   bytes = 0

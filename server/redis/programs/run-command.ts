@@ -7,6 +7,11 @@ import type { RespRequestArguments } from '../resp/request-reader.ts'
 import type { ProgramKeyspace } from './program-keyspace.ts'
 import { ARGUMENTS_PER_UNIT } from './work-meter.ts'
 
+/** The units of work for a failed command. */
+const COST_OF_ERROR = 3
+/** Parsing this many bytes of an invalid number counts as one unit of work. */
+const PARSED_BYTES_PER_UNIT = 256
+
 /**
  * Runs one command of a program and writes its reply. If the reply is an error, the command has
  * changed nothing, and the following commands still run.
@@ -36,7 +41,7 @@ export function runCommandInProgram(
   } catch (error) {
     if (!(error instanceof ReplyError) || error instanceof BatchAbortedError) throw error
     keyspace.undo()
-    // A failed command has thrown an exception, and it may have parsed a long argument as a number.
+    // Count the cost of the exception, and of a long argument that could not be parsed as a number.
     keyspace.spend(
       COST_OF_ERROR + (error instanceof NotFloatError ? args.byteLength / PARSED_BYTES_PER_UNIT : 0),
     )
@@ -47,7 +52,7 @@ export function runCommandInProgram(
 }
 
 /**
- * Runs a long read until the program has done this much work.
+ * Runs a long read until the program has done `untilCost` units of work.
  * @returns whether the read has ended.
  */
 export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, untilCost: number): boolean {
@@ -56,10 +61,6 @@ export function runSteps(keyspace: ProgramKeyspace, steps: Iterator<void>, until
   } while (keyspace.cost < untilCost)
   return false
 }
-
-/** The units of work for a failed command, and the bytes of a bad number that count as one more. */
-const COST_OF_ERROR = 3
-const PARSED_BYTES_PER_UNIT = 256
 
 function beginCommand(keyspace: ProgramKeyspace, command: RedisCommand, args: RespRequestArguments): void {
   keyspace.spend(args.count / ARGUMENTS_PER_UNIT)

@@ -21,7 +21,7 @@ interface ScriptLimits {
 export class ScriptCache {
   readonly interpreter = new LuaScriptInterpreter()
   readonly #limits: ScriptLimits
-  /** The sources of scripts by the SHA-1 of each, the oldest first. No script is in both maps. */
+  /** The sources from EVAL and from SCRIPT LOAD, by SHA-1, the oldest first. No script is in both maps. */
   readonly #evaluated = new Map<string, string>()
   readonly #loaded = new Map<string, string>()
   /** The hashes of all these scripts, by their sources. */
@@ -57,7 +57,7 @@ export class ScriptCache {
    * Keeps a script until `flush`.
    *
    * @returns its hash.
-   * @throws {ReplyError} this owner has loaded too much.
+   * @throws {ReplyError} the user `owner` has loaded too much.
    */
   load(source: string, owner: string): string {
     const hash = this.#hashes.get(source) ?? sha1(Buffer.from(source, 'latin1'))

@@ -1,4 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** Returns the SHA-1 of some bytes, or of a text in UTF-8, as 40 hexadecimal digits. */
+export const SHA1_HEX_LENGTH = 40
+
+/** Returns the SHA-1 of some bytes, or of a text in UTF-8, as hexadecimal digits. */
 export const sha1 = (content: Uint8Array | string): string => createHash('sha1').update(content).digest('hex')

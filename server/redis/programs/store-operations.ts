@@ -54,7 +54,7 @@ export type BatchOutcome =
   | Failure
 
 const NONE = [] as const
-/** Stands for the arguments of a GET that `copyReadRequest` has not copied. Its key says everything. */
+/** Stands for the arguments of a GET that `copyReadRequest` has not copied. Only its key is needed. */
 const UNCOPIED_GET_ARGUMENTS = new RespRequestArguments()
 
 /**
@@ -94,7 +94,8 @@ export function batchToStoreWriteCommand(batch: AtomicRequestBatch, session: Red
   if (batch.watched !== null) return programOf(batch, batch.requests, session)
   const { command, args, keys } = batch.requests[0] as RedisRequestWithKeys
   const options = command.name === 'set' ? parseSetCommandOptions(args, 3, session.listener.wallMs()) : null
-  // The events of a `put` follow from what it stores. With KEEPTTL, or a time in the past, Redis has others.
+  // The keyspace events of a `put` are inferred from what it stores. They would differ from Redis's with
+  // KEEPTTL or with an absolute time, which may be in the past. So such a SET runs as a program.
   if (options?.get === false && (options.expiry.type === 'span' || options.expiry === EXPIRY_NEVER)) {
     const { expiry, condition } = options
     return { type: 'put', key: keys[0] as Key, value: args.bytes(2), expiry, condition }
@@ -127,7 +128,7 @@ export function runKeylessBatch(
     wanted.push(key)
     throw new BatchAbortedError('ERR the script needs a key')
   }
-  // A script that lists keys without a tag runs only where there is one chain, so any key routes it.
+  // A script may list keys without a hash tag only if there is one chain, so any key leads to that chain.
   const undeclared = { isOnlyChain: listener.topology.isOneChain, use, useAll: () => use(asKey('*')) }
   const view = {
     newest: () => null,

@@ -1,6 +1,6 @@
 /**
  * Bounds the work of one request by counting it, so that the same request gets the same answer on a fast and
- * on a slow machine. One unit is about a microsecond of CPU time at a warm server.
+ * on a slow machine. One unit is about a microsecond of CPU time at a warmed-up server.
  */
 import type { Timers } from '../../../protocol/timers.ts'
 import { BatchAbortedError, ERR_SCRIPT_STOPPED, UNITS_OF_WORK } from '../resp/reply-error.ts'
@@ -25,8 +25,8 @@ export const tooMuchLua: Refusal = (unitsMax) =>
 /** The server is told of the progress after this many units. */
 const UNITS_PER_REPORT = 500
 /**
- * A request is given up after this long. Nothing counts the wait for a disk, and a request that reads
- * thousands of pages from a failing one would otherwise hold its chain for hours.
+ * A request is aborted after this long. Waiting for the disk does not count as work, so a request that reads
+ * thousands of pages from a failing disk would otherwise block its chain for hours.
  */
 const TIME_LIMIT_MS = 30_000
 const ERR_TIME_LIMIT = `TRYAGAIN the disk or the CPU of this server delayed the request for ${TIME_LIMIT_MS / 1000} s; no key was changed`

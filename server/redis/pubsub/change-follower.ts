@@ -6,8 +6,8 @@
  * A silent feed does not prove that nothing has changed, because its replica may be cut off or far behind. So
  * this module also sends a strong read (a *probe*) to each chain twice a second. When the feed reaches the
  * commit point of that read, it has delivered every change that was acknowledged before the read began. The
- * chain is then *confirmed* up to that time. Each `KeyChangeListener` reacts when the last confirmation is too
- * old.
+ * chain is then *confirmed* up to that time. Each `KeyChangeConsumer` reacts when the last confirmation is
+ * too old.
  */
 
 import type { ChangeFeedItem } from '../../../client/chain-feed.ts'
@@ -40,12 +40,12 @@ import {
 import type { RedisStore } from '../routing/redis-store.ts'
 import type { RedisClusterTopology } from '../routing/topology.ts'
 
-export interface KeyChangeListener {
+export interface KeyChangeConsumer {
   /** Whether any client needs the changes now. */
   readonly isListening: boolean
   /** An estimate of the steps needed to deliver one change to all clients. If absent, that work is small. */
   readonly fanOut?: number
-  /** Set if `onChanges` also wants the events of each entry, which come before its changes. */
+  /** Set if `onChanges` also wants the keyspace events of each entry, which come before its changes. */
   readonly wantsEvents?: true
   /** Receives committed changes. The changes of one key arrive in order. */
   onChanges(items: readonly ChangeFeedItem[]): void
@@ -60,7 +60,7 @@ export interface KeyChangeListener {
    */
   onBegun(added: ChainId | null): void
   /**
-   * Called ten times a second, so that the listener can check how long the change feed has been unconfirmed
+   * Called ten times a second, so that the consumer can check how long the change feed has been unconfirmed
    * (`unconfirmedMs`).
    */
   onTick(): void
@@ -93,10 +93,10 @@ const PROBE_INTERVAL_MS = 500
  */
 const WAIT_MS = asMillis(500)
 const RETRY_MS = 20
-/** Longest time that a new listener waits for the feed to begin. */
+/** Longest time that a new consumer waits for the feed to begin. */
 const BEGIN_TIMEOUT_MS = 2_000
 /**
- * The feed keeps running for this long without listeners, so that a client that reconnects finds it running.
+ * The feed keeps running for this long without consumers, so that a client that reconnects finds it running.
  */
 const LINGER_MS = 5_000
 /** The maximum number of changes that are delivered in one batch. */
@@ -109,7 +109,7 @@ const BATCH_STEPS = 20_000
 const EMPTY_PREFIX = asKey('')
 
 export class ChangeFollower {
-  readonly listeners: KeyChangeListener[] = []
+  readonly consumers: KeyChangeConsumer[] = []
   /** False in a cluster whose replication protocol has no change feed. */
   readonly isSupported: boolean
   readonly #services: FollowerServices
@@ -136,6 +136,7 @@ export class ChangeFollower {
    * scheduler.
    */
   #hasUndeliveredChange = false
+  /** The time after which `untilBegun` no longer waits. */
   #beginByMs = 0
   #waiting: (() => void)[] = []
   #closed = false
@@ -209,12 +210,12 @@ export class ChangeFollower {
   }
 
   #onTick(): void {
-    if (this.listeners.some(({ isListening }) => isListening)) this.#neededAtMs = this.#nowMs
+    if (this.consumers.some(({ isListening }) => isListening)) this.#neededAtMs = this.#nowMs
     if (this.#nowMs - this.#neededAtMs > LINGER_MS) return this.#stop()
     this.#dropChains()
     this.#confirm()
     this.#probeChains()
-    for (const listener of this.listeners) listener.onTick()
+    for (const consumer of this.consumers) consumer.onTick()
     this.#releaseWaiting()
   }
 
@@ -240,13 +241,13 @@ export class ChangeFollower {
   }
 
   /**
-   * Tells the listeners that some changes will never be delivered. It also forgets which slots the feed
+   * Tells the consumers that some changes will never be delivered. It also forgets which slots the feed
    * covers; the next probes find that out again.
    */
   #reportLostChanges(chain: ChainId | null): void {
     this.#forgetSlots()
     this.#beginByMs = this.#nowMs + BEGIN_TIMEOUT_MS
-    for (const listener of this.listeners) listener.onLost(chain)
+    for (const consumer of this.consumers) consumer.onLost(chain)
   }
 
   /** Stops following the chains that this server has left. The feed of a removed chain ends by itself. */
@@ -313,14 +314,14 @@ export class ChangeFollower {
     this.#feed ??= this.#openFeed()
     const added = this.#feed.has(chain) ? null : chain
     const seen = page.type === 'page' && page.stamp ? [{ epoch: page.stamp, seq: page.at }] : []
-    if (this.#isNew(chain)) this.#feed.addNew(chain)
+    if (this.#isNewChain(chain)) this.#feed.addNew(chain)
     else this.#feed.add({ chain, fromSeq: page.at + 1, seen, snapshot: false })
     if (!this.#followSlots(config.slots, page.at)) return
-    for (const listener of this.listeners) listener.onBegun(added)
+    for (const consumer of this.consumers) consumer.onBegun(added)
     this.#releaseWaiting()
   }
 
-  #isNew(chain: ChainId): boolean {
+  #isNewChain(chain: ChainId): boolean {
     return this.#followsAll && !this.#oldChains.has(chain)
   }
 
@@ -367,7 +368,7 @@ export class ChangeFollower {
       pause: () => sleep(environment.timers, RETRY_MS),
       onUnknownChain: (from, to) => {
         if (feed !== this.#feed) return
-        if (this.#isNew(to)) feed.addNew(to)
+        if (this.#isNewChain(to)) feed.addNew(to)
         else this.#reportLostChanges(from)
       },
     })
@@ -407,7 +408,7 @@ export class ChangeFollower {
     const items = [first]
     const countMax = Math.min(
       CHANGES_PER_BATCH_MAX,
-      ...this.listeners.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut),
+      ...this.consumers.map(({ fanOut = 0 }) => BATCH_STEPS / fanOut),
     )
     while (items.length < countMax) {
       const item = feed.take()
@@ -416,6 +417,6 @@ export class ChangeFollower {
     }
     const changes = items.filter(({ change }) => change.key !== KEY_EVENTS_CHANGE_KEY)
     for (const { change } of changes) this.#advanceSlotVersion(slotOfKey(change.key), change.seq)
-    for (const listener of this.listeners) listener.onChanges(listener.wantsEvents ? items : changes)
+    for (const consumer of this.consumers) consumer.onChanges(consumer.wantsEvents ? items : changes)
   }
 }

@@ -1,7 +1,7 @@
 /**
- * The pub/sub subscriptions at this server. A subscriber gets every acknowledged message in the order of the
- * first chain (`server/data/network/broadcast.ts`), or is disconnected. Keyspace events are not forwarded
- * between servers: each server reads them from the change feed.
+ * The pub/sub subscriptions at this server. A subscriber gets every acknowledged message in order, or is
+ * disconnected. The first chain decides that order (`server/data/network/broadcast.ts`). Keyspace events are
+ * not forwarded between servers: each server reads them from the change feed.
  */
 
 import { sessionOwnerName, UNRESTRICTED_PRINCIPAL } from '../../../protocol/access.ts'
@@ -31,14 +31,14 @@ const PUBLISHABLE_KINDS = ['channels', 'shardChannels'] as const
 const EVENT_CHANNEL_PREFIX = '__key'
 
 /** Longest name of a channel: the longest key, with room for `__keyspace@0__:` before it. */
-const CHANNEL_BYTES_MAX = KEY_BYTES_MAX + 64
+const CHANNEL_NAME_BYTES_MAX = KEY_BYTES_MAX + 64
 /** The estimated memory overhead of a subscription, in addition to its name. */
 const SUBSCRIPTION_OVERHEAD_BYTES = 100
 /**
  * Limits for all connections together. Patterns have a lower limit, because every message is matched against
  * every pattern.
  */
-const NAMES_BYTES_MAX = 512 * 1024 * 1024
+const CHANNELS_BYTES_MAX = 512 * 1024 * 1024
 const PATTERNS_BYTES_MAX = 4 * 1024 * 1024
 
 /** A pub/sub message is delivered without queueing if the estimated time for that is at most this long. */
@@ -87,11 +87,11 @@ export class PubSubChannels implements BroadcastSubscribers {
    * client's first subscription.
    */
   readonly #owners = new Map<RedisClientState, string>()
-  readonly #nameQuotas = new UserQuotas(NAMES_BYTES_MAX)
+  readonly #channelQuotas = new UserQuotas(CHANNELS_BYTES_MAX)
   readonly #patternQuotas = new UserQuotas(PATTERNS_BYTES_MAX)
-  /** Number of names and patterns that may receive keyspace events. */
+  /** Number of channels and patterns that may receive keyspace events. */
   #eventNames = 0
-  /** Number of names and patterns that may receive published messages. */
+  /** Number of channels and patterns that may receive published messages. */
   #publishedNames = 0
   /** Called when the first subscription that may receive keyspace events is added. */
   onEventsWanted: () => void = () => {}
@@ -161,7 +161,7 @@ export class PubSubChannels implements BroadcastSubscribers {
   }
 
   #quotasFor(kind: SubscriptionKind): UserQuotas {
-    return kind === 'patterns' ? this.#patternQuotas : this.#nameQuotas
+    return kind === 'patterns' ? this.#patternQuotas : this.#channelQuotas
   }
 
   /** Whether any client at this server may receive keyspace events. */
@@ -186,7 +186,7 @@ export class PubSubChannels implements BroadcastSubscribers {
   }
 
   /**
-   * Resolves when this server has caught up with the published messages, or has failed to. A new subscriber
+   * Resolves when this server has caught up with the published messages, or has given up. A new subscriber
    * would otherwise get old messages, or be disconnected for messages that were lost before it subscribed.
    * Returns null if there is no need to wait.
    */
@@ -197,18 +197,18 @@ export class PubSubChannels implements BroadcastSubscribers {
 
   /**
    * Publishes messages that `encodePubSubMessageForServers` has encoded. `done` is called after their
-   * delivery at this server, which slows a fast publisher down. It gets the number of receivers of each:
-   * those at this server, and those that other servers have reported.
+   * delivery at this server, which slows a fast publisher down. It gets the number of receivers of each
+   * message: those at this server, and those that other servers have reported.
    */
-  publish(payloads: readonly Uint8Array[], done: (receivers: number[] | Failure) => void): void {
-    this.#peers.broadcast.publish(payloads, (failure) => {
+  publish(encoded: readonly Uint8Array[], done: (receivers: number[] | Failure) => void): void {
+    this.#peers.broadcast.publish(encoded, (failure) => {
       if (failure !== null) return done(failure)
       const receivers: number[] = []
-      let left = payloads.length
-      for (const [i, message] of payloads.map(decodeMessage).entries()) {
+      let left = encoded.length
+      for (const [i, message] of encoded.map(decodeMessage).entries()) {
         const onDelivered = (count: number) => {
           receivers[i] =
-            count + (message === null ? 0 : this.remote.receiversOf(message.kind, message.channel))
+            count + (message === null ? 0 : this.remote.countReceivers(message.kind, message.channel))
           left--
           if (left === 0) done(receivers)
         }
@@ -218,8 +218,8 @@ export class PubSubChannels implements BroadcastSubscribers {
     })
   }
 
-  onMessage(payload: Uint8Array): void {
-    const message = this.isListening ? decodeMessage(payload) : null
+  onMessage(encoded: Uint8Array): void {
+    const message = this.isListening ? decodeMessage(encoded) : null
     if (message !== null) this.tell(message)
   }
 
@@ -301,7 +301,7 @@ export class PubSubChannels implements BroadcastSubscribers {
     this.#disconnect(new Set(clients), 'messages come faster than they can be delivered')
   }
 
-  /** Redis's protocol has no other way to report lost messages. The clients get no later message either. */
+  /** Disconnects subscribers, because Redis's protocol has no other way to report lost messages. */
   #disconnect(clients: ReadonlySet<RedisClientState>, reason: string): void {
     for (const client of clients) {
       this.forget(client)
@@ -322,28 +322,28 @@ export class PubSubChannels implements BroadcastSubscribers {
 export function encodePubSubMessageForServers(
   kind: 'channels' | 'shardChannels',
   channel: string,
-  message: Uint8Array,
+  payload: Uint8Array,
 ): Uint8Array {
   checkName(kind, channel)
   if (kind === 'channels' && isSentinelChannel(channel))
     throw new ReplyError(`ERR only the server publishes on '${channel}', which is a channel of Sentinel`)
-  const payload = Buffer.allocUnsafe(HEADER_BYTES + channel.length + message.length)
-  payload[0] = PUBLISHABLE_KINDS.indexOf(kind)
-  payload.writeUInt32BE(channel.length, 1)
-  payload.write(channel, HEADER_BYTES, 'latin1')
-  payload.set(message, HEADER_BYTES + channel.length)
-  return payload
+  const encoded = Buffer.allocUnsafe(HEADER_BYTES + channel.length + payload.length)
+  encoded[0] = PUBLISHABLE_KINDS.indexOf(kind)
+  encoded.writeUInt32BE(channel.length, 1)
+  encoded.write(channel, HEADER_BYTES, 'latin1')
+  encoded.set(payload, HEADER_BYTES + channel.length)
+  return encoded
 }
 
 /** Decodes the result of `encodePubSubMessageForServers`. Returns null if the bytes are malformed. */
-function decodeMessage(payload: Uint8Array): PublishedMessage | null {
-  const kind = PUBLISHABLE_KINDS[payload[0] ?? -1]
-  if (kind === undefined || payload.length < HEADER_BYTES) return null
-  const bytes = Buffer.isBuffer(payload)
-    ? payload
-    : Buffer.from(payload.buffer, payload.byteOffset, payload.length)
+function decodeMessage(encoded: Uint8Array): PublishedMessage | null {
+  const kind = PUBLISHABLE_KINDS[encoded[0] ?? -1]
+  if (kind === undefined || encoded.length < HEADER_BYTES) return null
+  const bytes = Buffer.isBuffer(encoded)
+    ? encoded
+    : Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length)
   const end = HEADER_BYTES + bytes.readUInt32BE(1)
-  return { kind, channel: bytes.toString('latin1', HEADER_BYTES, end), payload: payload.subarray(end) }
+  return { kind, channel: bytes.toString('latin1', HEADER_BYTES, end), payload: encoded.subarray(end) }
 }
 
 function runToEnd(delivery: PubSubDelivery): number {
@@ -355,12 +355,12 @@ function runToEnd(delivery: PubSubDelivery): number {
 
 function checkName(kind: SubscriptionKind, name: string): void {
   const what = kind === 'patterns' ? 'pattern' : 'channel'
-  const bytesMax = kind === 'patterns' ? GLOB_PATTERN_BYTES_MAX : CHANNEL_BYTES_MAX
+  const bytesMax = kind === 'patterns' ? GLOB_PATTERN_BYTES_MAX : CHANNEL_NAME_BYTES_MAX
   if (name.length > bytesMax) throw new ReplyError(`ERR the ${what} has more than ${bytesMax} bytes`)
 }
 
-function writeMessage(reply: ReplyWriter, words: readonly string[], message: Uint8Array): void {
+function writeMessage(reply: ReplyWriter, words: readonly string[], payload: Uint8Array): void {
   reply.push(words.length + 1)
   for (const word of words) reply.text(word)
-  reply.bulk(message)
+  reply.bulk(payload)
 }

@@ -1,8 +1,8 @@
 /**
  * Keyspace events. The log entry of a Redis command holds its events (`protocol/key-events.ts`). Those of any
  * other write follow from its changes: `set`, `expire` (a value with a time to live was set), `del` or
- * `expired`. A server that is the head of some chains sends only the events of these chains, so that a client
- * that subscribes at all masters gets each event once.
+ * `expired`. A server that is the head of some chains reports only the events of these chains, so that a
+ * client that subscribes at all masters gets each event once.
  *
  * Redis has no message that reports a gap in the events. So a subscriber that may have missed an event is
  * disconnected.
@@ -18,21 +18,21 @@ import type { RedisListenerServices } from '../connection/session.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
 import { encodeLatin1 } from '../resp/latin1.ts'
 import { ownedSlotRanges } from '../routing/client-adapter.ts'
-import type { KeyChangeListener } from './change-follower.ts'
+import type { KeyChangeConsumer } from './change-follower.ts'
 
 /**
  * Subscribers of keyspace events are disconnected if the change feed of a chain has not been confirmed as
  * complete for this long. An ordinary failover takes less time, so it does not disconnect them.
  */
 const UNCONFIRMED_MS_MAX = 6_000
-/** The units of work for publishing an event. One entry may have tens of thousands. */
+/** The units of work for publishing an event. One entry may have tens of thousands of events. */
 const COST_OF_EVENT = 4
 
 /** Classes of `notify-keyspace-events`, in the order in which Redis shows them. */
 const CLASSES = 'g$lshzxetdn'
 /** The classes that the letter `A` stands for. */
 const ALL_CLASSES = 'g$lshzxetd'
-/** The class of each event that does not begin with the letter of its class. */
+/** The class of each event whose name does not begin with the letter of its class. */
 const CLASS_BY_EVENT: Readonly<Record<string, string>> = {
   ...eventsInClass('$', 'set setrange setbit append incrby incrbyfloat'),
   ...eventsInClass('g', 'del expire persist rename_from rename_to copy_to restore'),
@@ -77,34 +77,34 @@ export function normalizeKeyspaceEventClasses(text: string): string | null {
   return `${isAll ? 'A' : givenAmong(CLASSES)}${givenAmong('KEm')}`
 }
 
-type EventsListener = Pick<
+type EventServices = Pick<
   RedisListenerServices,
   'changes' | 'channels' | 'programServices' | 'environment' | 'proxies' | 'store' | 'topology'
 >
 
-export class KeyspaceEventPublisher implements KeyChangeListener {
+export class KeyspaceEventPublisher implements KeyChangeConsumer {
   /**
    * The value of `notify-keyspace-events`. `K` and `E` enable the keyspace and the keyevent channels. Each
    * other letter enables a class of events.
    */
   classes: string
-  readonly #listener: EventsListener
-  /** The chains whose events this server was sending at the last `#updateReportedChains`. */
+  readonly #listener: EventServices
+  /** The chains whose events this server reported at the last `#updateReportedChains`. */
   #previousChains: readonly ChainConfig[] = []
-  /** The time when the subscribers were last disconnected, or when the first one subscribed. */
-  #sinceMs = 0
+  /** When the first subscriber came, or all were last disconnected. `onTick` then waits before it checks. */
+  #graceBeganAtMs = 0
   readonly wantsEvents = true
   /** The events of each chain's last entry that had any. */
   readonly #recorded = new Map<ChainId, RecordedEvents>()
   /** The last change of each chain. */
   readonly #lastChanges = new Map<ChainId, DecodedChange>()
 
-  constructor(listener: EventsListener) {
+  constructor(listener: EventServices) {
     this.#listener = listener
     this.classes = listener.changes.isSupported ? 'AKE' : ''
     listener.channels.onEventsWanted = () => {
       this.#previousChains = this.#reportedChains
-      this.#sinceMs = listener.environment.timers.nowMs()
+      this.#graceBeganAtMs = listener.environment.timers.nowMs()
       listener.changes.begin()
     }
   }
@@ -113,7 +113,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
     return this.#listener.channels.eventsWanted
   }
 
-  /** The chains whose events this server sends. A proxy sends those of all chains, and of all databases. */
+  /** The chains whose events this server reports. A proxy reports all chains and all databases. */
   get #reportedChains(): readonly ChainConfig[] {
     const { proxies, store, topology } = this.#listener
     if (proxies) return store.chains.filter(({ removed }) => !removed)
@@ -175,7 +175,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   /**
    * Called when the change feed begins to cover more slots. Existing subscribers have missed the earlier
    * keyspace events of these slots, so they are disconnected. A server that is not a proxy disconnects them
-   * only if it sends the events of the chain `added`.
+   * only if it reports the events of the chain `added`.
    */
   onBegun(added: ChainId | null): void {
     if (this.#listener.proxies || this.#reportedChains.some(({ chain }) => chain === added))
@@ -185,14 +185,14 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
   onTick(): void {
     const { changes, environment } = this.#listener
     const reported = this.#updateReportedChains()
-    if (environment.timers.nowMs() - this.#sinceMs < UNCONFIRMED_MS_MAX) return
+    if (environment.timers.nowMs() - this.#graceBeganAtMs < UNCONFIRMED_MS_MAX) return
     if (reported.length === 0) this.#disconnect('this server is in no chain')
     else if (changes.unconfirmedMs(reported) >= UNCONFIRMED_MS_MAX)
       this.#disconnect('some chain does not confirm them')
   }
 
   /**
-   * Records and returns the chains whose keyspace events this server sends now. If it no longer sends the
+   * Records and returns the chains whose keyspace events this server reports now. If it no longer reports the
    * events of some slots, it disconnects the subscribers, because they would miss these events.
    */
   #updateReportedChains(): readonly ChainConfig[] {
@@ -208,7 +208,7 @@ export class KeyspaceEventPublisher implements KeyChangeListener {
 
   #disconnect(reason: string): void {
     const { changes, channels, environment } = this.#listener
-    this.#sinceMs = environment.timers.nowMs()
+    this.#graceBeganAtMs = environment.timers.nowMs()
     // Disconnect nobody if keyspace events are off. A subscriber of the pattern `*` then expects only
     // published messages, so it misses nothing.
     if (!changes.isSupported || !/[KE]/.test(this.classes)) return

@@ -1,9 +1,9 @@
 /**
  * Redis's client-side caching: a client caches what it has read, and receives an invalidation when a key
- * changes. This server remembers which connection read which key at which commit, and follows the change
+ * changes. This server remembers which client read which key at which commit, and follows the change
  * feed. If it may have missed a change, it tells the clients to flush their caches.
  *
- * The keys that a connection itself writes or watches do not wait for the feed
+ * The keys that a client itself writes or watches do not wait for the feed
  * (`connection/invalidation-order.ts`).
  */
 
@@ -16,7 +16,7 @@ import { CACHE_INVALIDATION_CHANNEL, mayListKey } from '../access/permissions.ts
 import type { ClientTrackingOptions, RedisClientState } from '../connection/client-state.ts'
 import { splitDatabaseKey } from '../keys/databases.ts'
 import { ReplyError } from '../resp/reply-error.ts'
-import type { ChangeFollower, KeyChangeListener } from './change-follower.ts'
+import type { ChangeFollower, KeyChangeConsumer } from './change-follower.ts'
 import { UnansweredWrites } from './unanswered-writes.ts'
 
 /** True if the client caches what its next command reads. */
@@ -27,7 +27,7 @@ export function isNextReadCachedByClient({ tracking, caching }: RedisClientState
 
 /** The estimated memory overhead of one reader of a key, in addition to the key. */
 const READER_OVERHEAD_BYTES = 250
-/** The limit for the prefixes of all connections together. Every change is compared with every prefix. */
+/** The limit for the prefixes of all clients together. Every change is compared with every prefix. */
 const PREFIX_BYTES_MAX = 4 * 1024 * 1024
 const PREFIX_OVERHEAD_BYTES = 100
 const REMEMBERED_WRITERS_MAX = 10_000
@@ -38,21 +38,21 @@ const REMEMBERED_WRITERS_MAX = 10_000
 const UNCONFIRMED_MS_MAX = 3_000
 
 /**
- * Represents a connection among the readers of a key. After the connection closes, only this small object
- * stays in memory, until the keys that it read are changed or evicted.
+ * The tracking state of one client, as a reader or writer of keys. After the client disconnects, only this
+ * small object stays in memory, until the keys that it read are changed or evicted.
  */
-interface Reader {
-  /** Null once the connection has closed, or has turned tracking off. */
+interface Tracker {
+  /** Null once the client has disconnected, or has turned tracking off. */
   client: RedisClientState | null
   /**
-   * The user whose quota is charged for the key prefixes that this connection tracks (CLIENT TRACKING with
+   * The user whose quota is charged for the key prefixes that this client tracks (CLIENT TRACKING with
    * PREFIX).
    */
   readonly owner: string
   prefixBytes: number
-  /** Null before the connection's first write, and once it has closed. */
+  /** Null before the client's first write, and once `client` is null. */
   writes: UnansweredWrites | null
-  /** True if the connection has a REDIRECT, and the reply to one of its reads may not have been sent yet. */
+  /** True if the client has a REDIRECT, and the reply to one of its reads may not have been sent yet. */
   hasUnsentRead: boolean
 }
 
@@ -70,31 +70,31 @@ interface TrackingOptions {
     readonly environment: EventLoop
     readonly proxies: boolean
   }
-  /** Returns the connection with the given client id. */
+  /** Returns the client with the given id. */
   find(id: number): RedisClientState | null
   /** The memory limit for tracked keys. Above it, the oldest key is invalidated and evicted. */
   readonly bytesMax: number
 }
 
-export class ClientCacheTracking implements KeyChangeListener {
+export class ClientCacheTracking implements KeyChangeConsumer {
   /**
-   * For each key, the connections that may have cached it, each with the commit point of its oldest read of
+   * For each key, the clients that may have cached it, each with the commit point of its oldest read of
    * the key.
    */
-  readonly #readers = new Map<Key, Map<Reader, number>>()
+  readonly #readers = new Map<Key, Map<Tracker, number>>()
   #trackedBytes = 0
   readonly #trackedBytesMax: number
-  readonly #clients = new Map<RedisClientState, Reader>()
+  readonly #clients = new Map<RedisClientState, Tracker>()
   readonly #prefixQuotas = new UserQuotas(PREFIX_BYTES_MAX)
   /** The clients in broadcast mode, which get invalidations for all keys with given prefixes. */
-  readonly #broadcastClients = new Map<RedisClientState, Reader>()
+  readonly #broadcastClients = new Map<RedisClientState, Tracker>()
   /**
-   * The writers of recent changes, by `changeId`. The feed does not report a change to its writer, which has
-   * got the invalidation with its reply, or wants none (NOLOOP). A full map replaces the older one. A change
-   * that is forgotten too early only costs its writer one more read.
+   * The writers of recent changes, by `changeId`. A change from the feed is not sent to its writer, which got
+   * the invalidation with its reply, or wants none (NOLOOP). When `#writers` is full, it replaces
+   * `#olderWriters`. A change that is forgotten too early only costs its writer one more read.
    */
-  #writers = new Map<string, Reader>()
-  #olderWriters = new Map<string, Reader>()
+  #writers = new Map<string, Tracker>()
+  #olderWriters = new Map<string, Tracker>()
   #flushedAtMs = Number.NEGATIVE_INFINITY
   readonly #listener: TrackingOptions['listener']
   readonly #find: (id: number) => RedisClientState | null
@@ -116,12 +116,12 @@ export class ClientCacheTracking implements KeyChangeListener {
   }
 
   /**
-   * Turns tracking on for a connection, or updates its options.
+   * Turns tracking on for a client, or updates its options.
    *
    * @throws {ReplyError} the user has too many prefixes. Nothing is changed then.
    */
   begin(client: RedisClientState, options: ClientTrackingOptions): void {
-    const reader = this.#clients.get(client) ?? {
+    const tracker = this.#clients.get(client) ?? {
       client,
       owner: sessionOwnerName(client.principal ?? UNRESTRICTED_PRINCIPAL),
       prefixBytes: 0,
@@ -129,29 +129,29 @@ export class ClientCacheTracking implements KeyChangeListener {
       hasUnsentRead: false,
     }
     const bytes = options.prefixes.reduce((sum, prefix) => sum + prefix.length + PREFIX_OVERHEAD_BYTES, 0)
-    if (!this.#prefixQuotas.take(reader.owner, bytes - reader.prefixBytes))
+    if (!this.#prefixQuotas.take(tracker.owner, bytes - tracker.prefixBytes))
       throw new ReplyError('ERR too many prefixes of this user at this server')
-    reader.prefixBytes = bytes
+    tracker.prefixBytes = bytes
     client.tracking = options
     client.isRedirectBroken = false
-    this.#clients.set(client, reader)
-    if (options.broadcast) this.#broadcastClients.set(client, reader)
+    this.#clients.set(client, tracker)
+    if (options.broadcast) this.#broadcastClients.set(client, tracker)
     this.#listener.changes.begin()
   }
 
   end(client: RedisClientState): void {
-    const reader = this.#clients.get(client)
-    if (reader === undefined) return
-    reader.client = null
-    reader.writes = null
+    const tracker = this.#clients.get(client)
+    if (tracker === undefined) return
+    tracker.client = null
+    tracker.writes = null
     client.tracking = null
-    this.#prefixQuotas.leave(reader.owner, reader.prefixBytes)
+    this.#prefixQuotas.leave(tracker.owner, tracker.prefixBytes)
     this.#clients.delete(client)
     this.#broadcastClients.delete(client)
   }
 
   /**
-   * Records the keys that were just returned to a connection, so that it gets an invalidation when they
+   * Records the keys that were just returned to a client, so that it gets an invalidation when they
    * change.
    *
    * A key is invalidated immediately if the change feed has already moved past the read, or does not cover
@@ -170,12 +170,12 @@ export class ClientCacheTracking implements KeyChangeListener {
       else if (!isBroadcast) keys.push(key)
     }
     if (possiblyStale.length > 0) this.#sendInvalidation(client, possiblyStale)
-    const reader = this.#clients.get(client)
-    if (reader === undefined) return
-    if (client.tracking?.redirect != null && readKeys.length > 0 && !reader.hasUnsentRead) {
-      reader.hasUnsentRead = true
+    const tracker = this.#clients.get(client)
+    if (tracker === undefined) return
+    if (client.tracking?.redirect != null && readKeys.length > 0 && !tracker.hasUnsentRead) {
+      tracker.hasUnsentRead = true
       this.#listener.environment.nextIteration(() => {
-        reader.hasUnsentRead = false
+        tracker.hasUnsentRead = false
       })
     }
     for (const key of keys) {
@@ -184,11 +184,11 @@ export class ClientCacheTracking implements KeyChangeListener {
         readers = new Map()
         this.#readers.set(key, readers)
       }
-      const earlier = readers.get(reader)
+      const earlier = readers.get(tracker)
       if (earlier === undefined) this.#trackedBytes += key.length + READER_OVERHEAD_BYTES
       // Keep the oldest read, because the client may still cache the reply of an earlier command on this key.
       // Mutant: second-read-hides-change
-      if (earlier === undefined || at < earlier) readers.set(reader, at)
+      if (earlier === undefined || at < earlier) readers.set(tracker, at)
     }
     while (this.#trackedBytes > this.#trackedBytesMax) {
       const [oldest] = this.#readers
@@ -202,7 +202,7 @@ export class ClientCacheTracking implements KeyChangeListener {
   }
 
   /**
-   * Sends a connection an invalidation for those of these keys that it may have cached.
+   * Sends a client an invalidation for those of these keys that it may have cached.
    *
    * @param versions - the current version of each key, where it is known. A copy of that version stays valid.
    */
@@ -211,63 +211,64 @@ export class ClientCacheTracking implements KeyChangeListener {
     keys: readonly Key[],
     versions: readonly (number | null)[] = [],
   ): void {
-    const reader = this.#clients.get(client)
-    if (reader === undefined) return
+    const tracker = this.#clients.get(client)
+    if (tracker === undefined) return
     const isBroadcast = this.#broadcastClients.has(client)
     const cached = isBroadcast ? keys.filter((key) => this.#matchesBroadcast(client, key)) : []
     for (const [i, key] of keys.entries()) {
       const readers = this.#readers.get(key)
-      const at = readers?.get(reader)
+      const at = readers?.get(tracker)
       if (readers === undefined || at === undefined || at >= (versions[i] ?? Infinity)) continue
-      this.#forget(key, readers, reader)
+      this.#forget(key, readers, tracker)
       cached.push(key)
     }
     if (cached.length > 0) this.#sendInvalidationWithReply(client, cached)
   }
 
-  /** Tells a connection to flush its cache, if it has one. */
+  /** Tells a client to flush its cache, if it has one. */
   invalidateAll(client: RedisClientState): void {
     this.#sendInvalidationWithReply(client, null)
   }
 
-  #forget(key: Key, readers: Map<Reader, number>, reader: Reader): void {
-    readers.delete(reader)
+  #forget(key: Key, readers: Map<Tracker, number>, tracker: Tracker): void {
+    readers.delete(tracker)
     this.#trackedBytes -= key.length + READER_OVERHEAD_BYTES
     if (readers.size === 0) this.#readers.delete(key)
   }
 
-  /** Records that a connection has sent a write that names these keys. */
+  /** Records that a client has sent a write that names these keys. */
   beginWrite(client: RedisClientState, named: readonly Key[]): void {
-    const reader = this.#clients.get(client)
-    if (reader === undefined) return
-    reader.writes ??= new UnansweredWrites()
-    for (const key of named) reader.writes.begin(key)
+    const tracker = this.#clients.get(client)
+    if (tracker === undefined) return
+    tracker.writes ??= new UnansweredWrites()
+    for (const key of named) tracker.writes.begin(key)
   }
 
   /**
-   * Ends a connection's oldest write, and invalidates those of its keys that others have changed meanwhile.
+   * Ends a client's oldest write, and invalidates those of its keys that others have changed meanwhile.
    *
    * @param own - null if the write has failed, or if its outcome is unknown.
    */
   endWrite(client: RedisClientState, named: readonly Key[], own: OwnChange | null): void {
-    const reader = this.#clients.get(client)
-    if (reader === undefined) return
+    const tracker = this.#clients.get(client)
+    if (tracker === undefined) return
     const changedByOthers: Key[] = []
     for (const key of named) {
       const ownSeq = own?.keys.has(key) ? own.seq : null
-      if (reader.writes?.end(key, ownSeq)) changedByOthers.push(key)
+      if (tracker.writes?.end(key, ownSeq)) changedByOthers.push(key)
     }
     this.invalidate(client, changedByOthers)
-    // In the other modes, the invalidation that follows the reply removes the client from the key's readers.
+    // Only NOLOOP and BCAST need the writer. Otherwise the invalidation that follows the reply removes the
+    // client from the key's readers.
     if (own === null || !(client.tracking?.noLoop || client.tracking?.broadcast)) return
     if (this.#writers.size >= REMEMBERED_WRITERS_MAX) {
       this.#olderWriters = this.#writers
       this.#writers = new Map()
     }
-    for (const key of own.keys) this.#writers.set(changeId(key, own.seq), reader)
+    for (const key of own.keys) this.#writers.set(changeId(key, own.seq), tracker)
   }
 
-  #writerOf(key: Key, seq: number): Reader | undefined {
+  #writerOf(key: Key, seq: number): Tracker | undefined {
     if (this.#clients.size === 0 || this.#writers.size + this.#olderWriters.size === 0) return undefined
     const id = changeId(key, seq)
     return this.#writers.get(id) ?? this.#olderWriters.get(id)
@@ -284,21 +285,21 @@ export class ClientCacheTracking implements KeyChangeListener {
     for (const { change } of items) {
       const { key, seq } = change
       const writer = this.#writerOf(key, seq)
-      for (const [client, reader] of this.#broadcastClients) {
-        if (!this.#matchesBroadcast(client, key) || reader === writer) continue
-        const isHeld = reader.writes?.hold(key, seq, timers)
+      for (const [client, tracker] of this.#broadcastClients) {
+        if (!this.#matchesBroadcast(client, key) || tracker === writer) continue
+        const isHeld = tracker.writes?.hold(key, seq, timers)
         if (!isHeld) add(client, key)
       }
       const readers = this.#readers.get(key)
       if (readers === undefined) continue
-      for (const [reader, at] of readers) {
+      for (const [tracker, at] of readers) {
         if (seq <= at) continue // the client has already read this change
-        const { client } = reader
-        if (reader === writer) continue
+        const { client } = tracker
+        if (tracker === writer) continue
         // A change that may be the client's own is held until `endWrite` or `onTick` releases it.
-        const isHeld = reader.writes?.hold(key, seq, timers)
+        const isHeld = tracker.writes?.hold(key, seq, timers)
         if (isHeld) continue
-        this.#forget(key, readers, reader)
+        this.#forget(key, readers, tracker)
         if (client !== null) add(client, key)
       }
     }
@@ -306,7 +307,7 @@ export class ClientCacheTracking implements KeyChangeListener {
   }
 
   /**
-   * True if a connection gets an invalidation for every change of this key. As in Redis, its selected
+   * True if a client gets an invalidation for every change of this key. As in Redis, its selected
    * database does not matter.
    */
   #matchesBroadcast({ tracking, principal }: RedisClientState, key: Key): boolean {

@@ -1,5 +1,5 @@
 /**
- * The keys that one tracking connection is writing, with the changes of them that have arrived meanwhile.
+ * The keys that one tracking client is writing, and the changes of these keys that have arrived meanwhile.
  * The change feed does not say who has made a change, and it may be faster than the write's result:
  *
  * 1. A client at the tail sends a write, which is forwarded to the head.
@@ -11,7 +11,7 @@
 
 import type { Key } from '../../../protocol/ids.ts'
 
-/** The longest time that a change is held. It may be another client's, and the write may be stalled. */
+/** The longest time that a change is held. It may be another client's change, and the write may stall. */
 const HOLD_MS_MAX = 1_000
 
 interface WrittenKey {
@@ -45,7 +45,7 @@ export class UnansweredWrites {
   /**
    * Ends the oldest write of a key.
    *
-   * @param ownSeq - the seq at which that write has changed the key, or null if it is not known to have.
+   * @param ownSeq - the seq at which that write has changed the key, or null if no such change is known.
    * @returns whether a change of another write is released, so that the key must be invalidated.
    */
   end(key: Key, ownSeq: number | null): boolean {

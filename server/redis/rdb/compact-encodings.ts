@@ -52,9 +52,9 @@ const LISTPACK_INTEGERS: Readonly<Record<number, number>> = { 241: 2, 242: 3, 24
  * @returns the entry, and how many bytes it takes.
  */
 function listpackEntry(reader: RdbPrimitiveReader, first: number): [entry: Buffer, length: number] {
-  const string = (headBytes: number, length: number): [Buffer, number] => [
+  const string = (headerBytes: number, length: number): [Buffer, number] => [
     reader.take(length),
-    headBytes + length,
+    headerBytes + length,
   ]
   if (first < 0x80) return [toLatin1Buffer(first), 1]
   if (first < 0xc0) return string(1, first & 0x3f)

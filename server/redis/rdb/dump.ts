@@ -103,8 +103,8 @@ function lengthBytes(length: number): Uint8Array {
  */
 function integerBytes(number: number): Uint8Array | null {
   for (const [form, byteCount] of [1, 2, 4].entries()) {
-    const isWide = number < -(2 ** (8 * byteCount - 1)) || number >= 2 ** (8 * byteCount - 1)
-    if (isWide) continue
+    const isTooWide = number < -(2 ** (8 * byteCount - 1)) || number >= 2 ** (8 * byteCount - 1)
+    if (isTooWide) continue
     const bytes = Buffer.allocUnsafe(1 + byteCount)
     bytes[0] = INTEGER_STRING | form
     bytes.writeIntLE(number, 1, byteCount)

@@ -93,8 +93,8 @@ export function* readRdbItems(source: RdbSource): Generator<RdbItem, void> {
       expiresAt = null
     }
   }
-  if (version >= CHECKSUM_VERSION) readChecksum(reader, source.checksum())
-  readEnd(source)
+  if (version >= CHECKSUM_VERSION) verifyChecksum(reader, source.checksum())
+  verifyEnd(source)
 }
 
 function readHeader(reader: RdbPrimitiveReader): { readonly version: number; readonly dialect: RdbDialect } {
@@ -140,8 +140,8 @@ function skipAuxiliaryRecord(reader: RdbPrimitiveReader, opcode: number): boolea
   return true
 }
 
-/** A server with `rdbchecksum no` writes zeros. Then only the structure shows that the file is whole. */
-function readChecksum(reader: RdbPrimitiveReader, computed: Buffer): void {
+/** Checks the file's checksum. Zeros are accepted, because a server with `rdbchecksum no` writes them. */
+function verifyChecksum(reader: RdbPrimitiveReader, computed: Buffer): void {
   const stated = reader.take(CHECKSUM_BYTES)
   if (stated.some((byte) => byte !== 0) && !stated.equals(computed))
     throw new RdbError('its checksum is wrong')
@@ -151,7 +151,7 @@ function readChecksum(reader: RdbPrimitiveReader, computed: Buffer): void {
  * Checks that no data follows the end of the RDB content. Redis's append-only file can begin with RDB content
  * and continue with later writes. It is refused, because those writes would be lost silently.
  */
-function readEnd(source: ByteSource): void {
+function verifyEnd(source: ByteSource): void {
   const { left } = source
   if (left === 0) return
   if (left === TRANSFER_MARK_BYTES && /^[0-9a-f]+$/.test(source.take(left).toString('latin1'))) return

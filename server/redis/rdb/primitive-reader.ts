@@ -31,6 +31,7 @@ export class BufferByteSource implements ByteSource {
 const SIX_BITS = 0
 const FOURTEEN_BITS = 1
 const ENCODED_STRING = 3
+/** These values of the whole first byte announce a longer length. */
 const THIRTY_TWO_BITS = 0x80
 const SIXTY_FOUR_BITS = 0x81
 /**

@@ -18,18 +18,18 @@ const TIME_BYTES = 8
 /** Skips a stream. Its five versions are those of Redis 5, 7, 7.2, 8.6 and 8.8. Each has added fields. */
 export function skipRdbStreamValue(reader: RdbPrimitiveReader, version: 1 | 2 | 3 | 4 | 5): void {
   skipEach(reader, () => {
-    reader.string()
-    reader.string()
+    reader.string() // the first id of a node
+    reader.string() // the entries of that node
   })
   // Skip the stream's length and its last id (an id is two numbers). Versions after 1 also have the first id,
   // the greatest deleted id, and a count.
   skipLengths(reader, version === 1 ? 3 : 8)
   skipEach(reader, () => {
     reader.string() // a group of consumers
-    skipLengths(reader, version === 1 ? 2 : 3)
+    skipLengths(reader, version === 1 ? 2 : 3) // its last id, and after version 1 a count of read entries
     skipEach(reader, () => {
-      reader.take(ID_BYTES + TIME_BYTES)
-      reader.length()
+      reader.take(ID_BYTES + TIME_BYTES) // a pending entry, and the time of its delivery
+      reader.length() // the number of deliveries
     })
     skipEach(reader, () => {
       reader.string() // a consumer

@@ -29,7 +29,7 @@ const collection =
   (type: CollectionType, members: (reader: RdbPrimitiveReader) => Iterable<RdbMember>): ReadValue =>
   (reader) => ({ type, members: members(reader) })
 
-// These four create the reader of a collection from a function that yields its strings in stored order.
+// The next four functions create a collection's reader from a function that yields its stored strings.
 
 const list = (items: (reader: RdbPrimitiveReader) => Iterable<Buffer>) =>
   collection('list', function* (reader) {

@@ -16,13 +16,13 @@ export function splitInlineCommand(line: string): string[] | null {
     if (at >= line.length) return words
     let word = ''
     while (at < line.length && !isBlank(line[at])) {
-      const quote = line[at]
-      if (quote !== '"' && quote !== "'") {
-        word += quote
+      const c = line[at]
+      if (c !== '"' && c !== "'") {
+        word += c
         at++
         continue
       }
-      const quoted = quote === '"' ? doubleQuoted(line, at + 1) : singleQuoted(line, at + 1)
+      const quoted = c === '"' ? doubleQuoted(line, at + 1) : singleQuoted(line, at + 1)
       if (quoted === null || (quoted.end < line.length && !isBlank(line[quoted.end]))) return null
       word += quoted.text
       at = quoted.end

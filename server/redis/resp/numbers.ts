@@ -147,7 +147,10 @@ export function formatDouble(number: number, precision = 17): string {
   return formatFixed(number, precision) ?? formatGeneral(number, precision)
 }
 
-/** Whether a number has at most 15 digits when it is written out exactly, as 1500 and 0.25 have. */
+/**
+ * Whether a number surely has at most 15 digits when it is written out exactly, as 1500 and 0.25 have. A
+ * multiple of 1/256 has at most 8 decimals, which leaves 7 digits before the point.
+ */
 const isShort = (number: number): boolean =>
   Number.isInteger(number)
     ? Math.abs(number) < 1e15
@@ -160,7 +163,7 @@ function formatFixed(number: number, precision: number): string | null {
   if (text.includes('e')) return null
   const point = text.indexOf('.')
   const decimals = point < 0 ? 0 : text.length - point - 1
-  // An odd multiple of 2^-n has exactly n decimals, and the last one is 5.
+  // Detect a tie: an odd multiple of 2^-n has exactly n decimals, and the last one is 5.
   if ((Math.abs(number) * 2 ** (decimals + 1)) % 2 === 1) return null
   if (point < 0) return text
   let end = text.length

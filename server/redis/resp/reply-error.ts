@@ -20,7 +20,7 @@ export class ScriptLimitError extends BatchAbortedError {}
 /** The client broke the protocol. It gets this error, and its connection is closed. */
 export class RespProtocolError extends Error {}
 
-const SYNTAX = 'ERR syntax error'
+const ERR_SYNTAX = 'ERR syntax error'
 export const ERR_NOT_INTEGER = 'ERR value is not an integer or out of range'
 export const ERR_NOT_FLOAT = 'ERR value is not a valid float'
 export const ERR_VALUE_TOO_LONG = 'ERR string exceeds maximum allowed size (proto-max-bulk-len)'
@@ -29,8 +29,8 @@ export const ERR_SLOT_NOT_SERVED = 'CLUSTERDOWN Hash slot not served'
 export const ERR_WRONG_TYPE = 'WRONGTYPE Operation against a key holding the wrong kind of value'
 export const ERR_NO_SUCH_KEY = 'ERR no such key'
 
-// The refusal of a program reaches the listener only as text, perhaps from a replica of 0.4.0. The listener
-// recognises it by these parts (`refusal-advice.ts`), so they must not change.
+// The refusal of a program reaches the listener only as text, perhaps from a replica of version 0.4.0. The
+// listener recognises a refusal by these parts (`refusal-advice.ts`), so they must not change.
 export const ERR_REPLIES_EXCEED = 'ERR the replies have more than'
 export const ERR_SCRIPT_STOPPED = 'ERR the script was stopped'
 export const UNITS_OF_WORK = 'units of work'
@@ -48,5 +48,5 @@ export const wrongArityMessage = (name: string) => `ERR wrong number of argument
  * @throws {ReplyError} always.
  */
 export function throwSyntaxError(): never {
-  throw new ReplyError(SYNTAX)
+  throw new ReplyError(ERR_SYNTAX)
 }

@@ -9,7 +9,10 @@ const INITIAL_BUFFER_BYTES = 64 * 1024
 const KEPT_BYTES_MAX = 1024 * 1024
 /** The maximum length of an error message, which may quote the client's input. */
 const ERROR_BYTES_MAX = 128 * 1024
-/** Up to these lengths, a loop copies faster than a native call. A part of an array also needs a view. */
+/**
+ * Up to these lengths, a loop copies faster than a native call. The limit for a part of an array is higher,
+ * because the native call first needs a view of that part.
+ */
 const SHORT_BYTES = 16
 const SHORT_PART_BYTES = 64
 const SHORT_TEXT_BYTES = 32
@@ -95,7 +98,7 @@ export class ReplyWriter {
     this.rawOf(bytes, 0, bytes.length)
   }
 
-  /** Does the same as `raw` for a range of the bytes. */
+  /** Copies a part of `bytes` that is RESP already. */
   rawOf(bytes: Uint8Array, start: number, end: number): void {
     this.#reserve(end - start)
     this.#length = copy(this.#buffer, this.#length, bytes, start, end)

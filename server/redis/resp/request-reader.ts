@@ -196,7 +196,7 @@ export class RespRequestReader {
     this.#limits = limits
   }
 
-  /** Memory for bytes that are not read yet, and for the incomplete request. */
+  /** The memory that the unread bytes and the incomplete request take. */
   get pendingBytes(): number {
     return this.#end - this.#start + (this.#complete ? 0 : ARGUMENT_OVERHEAD_BYTES * this.args.count)
   }
@@ -248,7 +248,7 @@ export class RespRequestReader {
    *   connection.
    */
   next(): boolean {
-    while (this.#at < this.#end || this.#bulkLength === 0) {
+    while (this.#at < this.#end) {
       if (this.#argumentsLeft > 0) return this.#readArguments() && this.#finish()
       if (this.#complete) {
         this.#complete = false
@@ -270,7 +270,7 @@ export class RespRequestReader {
 
   /**
    * Returns the key of the next request, if that is a whole `GET` in the form that client libraries send. It
-   * reads nothing: the caller goes on with `skipGet` or with `next`.
+   * consumes nothing: the caller goes on with `skipGet` or with `next`.
    */
   peekGet(): string | null {
     const buffer = this.#buffer
@@ -364,9 +364,9 @@ export class RespRequestReader {
   #lineEnd(tooLong: string): number {
     const buffer = this.#buffer
     // Most lines are short, and then a loop is faster than `indexOf`.
-    const near = Math.min(this.#end - 1, this.#at + SHORT_LINE_BYTES)
+    const loopEnd = Math.min(this.#end - 1, this.#at + SHORT_LINE_BYTES)
     let at = this.#at
-    while (at < near && buffer[at] !== CR) at++
+    while (at < loopEnd && buffer[at] !== CR) at++
     if (buffer[at] !== CR) {
       at = buffer.indexOf(CR, at)
       if (at < 0 || at >= this.#end) {

@@ -106,8 +106,8 @@ const peerLinksOf = (server: DataServer): RedisPeerLinks => ({
     }),
   sendToRedisListeners: (payload, to) => server.peers.sendToRedisListeners(payload, to),
   broadcast: attachBroadcast(server),
-  onBusy: (listener) => {
-    server.peers.onBusy = listener
+  onBusy: (callback) => {
+    server.peers.onBusy = callback
   },
   listen: ({ onPeerPayload, onTick }) => {
     server.peers.onPeerPayload = onPeerPayload

@@ -65,19 +65,16 @@ export class ProxyRedisStore implements RedisStore {
   readonly activity: ClientActivity
   readonly #local: RedisStore
   readonly #options: ProxyStoreOptions
-  /**
-   * The native client that forwards requests to other servers. It is opened when it is
-   * first needed.
-   */
+  /** The native client that forwards requests to other servers. It is opened when it is first needed. */
   #client: Promise<ClientEngine> | null = null
   /** The number and total size of the forwarded writes that are still in flight. */
   readonly #forwarded = { count: 0, bytes: 0 }
   #closed = false
   /** The native client, once it has started and knows the cluster. */
   #startedClient: ClientEngine | null = null
-  /** The last cluster map that this server has passed to that client. */
+  /** The last cluster map that this server has passed to the native client. */
   #sharedMap: ClusterMap | null = null
-  /** The number of the next connection's lane. The client uses the lower numbers for the hash slots. */
+  /** The number of the next connection's lane. The native client uses lower numbers for hash slots. */
   #nextLane = SLOT_COUNT
 
   constructor(options: ProxyStoreOptions) {
@@ -124,8 +121,8 @@ export class ProxyRedisStore implements RedisStore {
     this.#local.changes(chain, command, (result) => {
       // If the local replica no longer has the requested changes in its log, ask another replica, which may
       // still have them.
-      const isLost = result.type === 'failure' && result.code === 'POSITION_LOST'
-      if (isLost || needsRedirect(result)) this.#forwardRead(chain, command, done)
+      const isPositionLost = result.type === 'failure' && result.code === 'POSITION_LOST'
+      if (isPositionLost || needsRedirect(result)) this.#forwardRead(chain, command, done)
       else done(result)
     })
   }
@@ -183,8 +180,8 @@ export class ProxyRedisStore implements RedisStore {
   }
 
   /**
-   * Opens a lane for one Redis connection. Each connection has its own, so that
-   * it never waits for the writes of another connection.
+   * Opens a lane for one Redis connection. Each connection has its own, so that it never waits for the writes
+   * of another connection.
    */
   openLane(): WriteLane {
     // Mutant: proxy-reorders
@@ -252,7 +249,7 @@ export class ProxyRedisStore implements RedisStore {
   ): void {
     if (this.#closed) return done({ type: 'failure', code: 'CLOSED', message: 'this server is stopping' })
     if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
-    const use = (client: ClientEngine) => {
+    const submitTo = (client: ClientEngine) => {
       if (this.cutOff !== null) return done(tryAgainFailure(this.cutOff))
       const operation = request(client.newId())
       client.submit(operation, {
@@ -260,14 +257,14 @@ export class ProxyRedisStore implements RedisStore {
         failed: (error) => done(failureOf(error, operation, this.cutOff)),
       })
     }
-    this.#client ??= this.#open()
-    this.#client.then(use, (error: unknown) => {
+    this.#client ??= this.#openClient()
+    this.#client.then(submitTo, (error: unknown) => {
       this.#client = null
       done(tryAgainFailure(`no other server can be reached: ${asError(error).message}`))
     })
   }
 
-  async #open(): Promise<ClientEngine> {
+  async #openClient(): Promise<ClientEngine> {
     const { address, site, environment, dial } = this.#options
     const randomHex = Buffer.from(environment.randomBytes(8)).toString('hex')
     const self = formatClientId({ randomHex, name: FORWARDER_NAME })

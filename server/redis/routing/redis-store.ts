@@ -50,8 +50,11 @@ export interface RedisPeerLinks {
   /** Carries the messages that clients publish to all servers. */
   readonly broadcast: Pick<ServerBroadcast, 'publish' | 'subscribers' | 'isCurrent' | 'isBusy'>
   /** Registers a function that is called when another server is in the middle of long work. */
-  onBusy(listener: (server: ServerId) => void): void
-  /** Registers the receiver of other listeners' messages, and of ticks. A pause counts as one tick. */
+  onBusy(callback: (server: ServerId) => void): void
+  /**
+   * Registers the receiver of other listeners' messages, and of ticks. A pause of this process counts as one
+   * tick.
+   */
   listen(events: {
     onPeerPayload(payload: Uint8Array, from: ServerId): void
     onTick(stepMs: number): void
@@ -90,11 +93,11 @@ export interface RedisStore {
    * the head is on another server.
    */
   sizeAtHead(chain: ChainId, key: Key): number | null
-  /** Reads committed changes from this server's replica. It waits a while if there are none. */
+  /** Reads committed changes from this server's replica. If there are none, it waits for a while. */
   changes(chain: ChainId, command: ChangefeedCommand, done: (result: ChangefeedPage | Failure) => void): void
   /** The links to the listeners of other servers. */
   readonly peers: RedisPeerLinks
-  /** Says why this server is cut off, or is null. While it is, every request fails at once. */
+  /** The reason why this server is cut off, or null. While there is one, every request fails at once. */
   readonly cutOff: string | null
   /** Called when the server has become cut off, after all waiting requests have failed. */
   onCutOff: () => void
@@ -102,7 +105,7 @@ export interface RedisStore {
    * Returns the number of committed keys in this server's replica of the chain, or null if it is not known.
    */
   keyCount(chain: ChainId): number | null
-  /** The newest entry that this server's replica of the chain has committed. */
+  /** Returns the seq of the newest entry that this server's replica of the chain has committed, or 0. */
   committed(chain: ChainId): number
   /** Closes connections that the store has opened. */
   close?(): Promise<void>

@@ -28,10 +28,10 @@ export interface RedisChainRoute {
   readonly isReader: boolean
 }
 
-/** An address at which clients of Redis find a member of a chain. */
+/** An address at which Redis clients find a member of a chain. */
 export interface ChainMemberRedisEndpoint {
   readonly server: ServerId
-  /** 40 hexadecimal digits, the same at every server and after a restart. */
+  /** The Redis Cluster node id: 40 hexadecimal digits, the same at every server and after a restart. */
   readonly id: string
   readonly address: Address
 }
@@ -49,7 +49,7 @@ export interface RedisClusterNode extends ChainMemberRedisEndpoint {
   readonly master: ServerId | null
 }
 
-const serves = (member: Member) => member.serving && !member.leaving
+const servesAndStays = (member: Member) => member.serving && !member.leaving
 
 export class RedisClusterTopology {
   readonly #store: RedisStore
@@ -65,7 +65,7 @@ export class RedisClusterTopology {
     this.#store = store
   }
 
-  /** Computes everything again if the cluster's map has changed. */
+  /** Computes the routes and the heads again if the cluster's map has changed. */
   #refresh(): void {
     const { map } = this.#store.view
     if (map === this.#map) return
@@ -79,7 +79,7 @@ export class RedisClusterTopology {
         config,
         isHead: config.members[0]?.server === self,
         isWriter: acceptsChainWrites(this.#store, config),
-        isReader: config.members.some((member) => member.server === self && serves(member)),
+        isReader: config.members.some((member) => member.server === self && servesAndStays(member)),
       }))
     this.#heads = new Set(
       map.chains.flatMap(({ members }) => members.slice(0, 1).map(({ server }) => server)),
@@ -90,10 +90,10 @@ export class RedisClusterTopology {
   #indexRoutesBySlot(): void {
     const [route] = this.#routes
     const [range] = route?.config.slots ?? []
-    const isWhole = this.#routes.length === 1 && range?.[0] === 0 && range[1] === SLOT_COUNT - 1
-    this.#onlyRoute = isWhole ? (route ?? null) : null
+    const hasAllSlots = this.#routes.length === 1 && range?.[0] === 0 && range[1] === SLOT_COUNT - 1
+    this.#onlyRoute = hasAllSlots ? (route ?? null) : null
     this.#routeBySlot = []
-    if (isWhole) return
+    if (hasAllSlots) return
     this.#routeBySlot = new Array<RedisChainRoute | null>(SLOT_COUNT).fill(null)
     for (const each of this.#routes)
       for (const [first, last] of each.config.slots) this.#routeBySlot.fill(each, first, last + 1)
@@ -139,7 +139,7 @@ export class RedisClusterTopology {
     return move !== undefined && rangesContainSlot(move.slots, slotOfKey(key)) ? move : route
   }
 
-  /** Whether these keys need several requests. */
+  /** Whether these keys belong to more than one request group (see `requestGroupOf`). */
   needSeveralRequests(keys: readonly Key[]): boolean {
     this.#refresh()
     if (keys.length < 2 || (this.#onlyRoute !== null && this.#onlyRoute.config.moving === undefined))
@@ -181,7 +181,7 @@ export class RedisClusterTopology {
     return this.#routes.find(({ chain, isHead }) => chain === move.to && isHead) ?? null
   }
 
-  /** The error that sends a client to the head. Like Redis, it writes IPv6 addresses without brackets. */
+  /** Returns the error that sends a client to the head. As in Redis, an IPv6 address has no brackets. */
   redirection(key: Key): string {
     const slot = slotOfKey(key)
     const config = this.routeOfSlot(slot)?.config
@@ -212,7 +212,7 @@ export class RedisClusterTopology {
   endpointsOf(config: ChainConfig): ChainMemberRedisEndpoint[] {
     this.#refresh()
     return config.members.flatMap((member, i) => {
-      if (i > 0 && !serves(member)) return []
+      if (i > 0 && !servesAndStays(member)) return []
       const isReplicaPort = i > 0 && this.#heads.has(member.server)
       const endpoint = this.#endpointOf(member.server, { isReplicaPort })
       return endpoint === null ? [] : [endpoint]

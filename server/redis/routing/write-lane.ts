@@ -80,9 +80,9 @@ export class ProxyWriteLane implements WriteLane {
    * we wait for the writes in flight, and then decide again.
    */
   #config: ChainConfig | null = null
-  #writes = 0
-  #localCount = 0
-  #forwardedCount = 0
+  #nextIndex = 0
+  #localInFlight = 0
+  #forwardedInFlight = 0
   /** Writes that the local head has refused. They are forwarded once all other local writes have finished. */
   #refused: RefusedWrite[] = []
 
@@ -93,21 +93,21 @@ export class ProxyWriteLane implements WriteLane {
   mayFollow(chain: ChainId): boolean {
     const paths = this.#paths
     if (paths.configOf(chain) !== this.#config) return false
-    if (this.#forwardedCount > 0) return paths.hasRoom()
+    if (this.#forwardedInFlight > 0) return paths.hasRoom()
     return this.#refused.length === 0 && paths.local.mayFollow(chain)
   }
 
   write(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
     const paths = this.#paths
     this.#config = paths.configOf(chain)
-    if (this.#forwardedCount > 0 || !paths.isHead(this.#config)) return this.#forward(chain, command, done)
-    const index = this.#writes++
-    this.#localCount++
+    if (this.#forwardedInFlight > 0 || !paths.isHead(this.#config)) return this.#forward(chain, command, done)
+    const index = this.#nextIndex++
+    this.#localInFlight++
     paths.local.write(chain, command, (result) => {
-      this.#localCount--
+      this.#localInFlight--
       if (needsRedirect(result)) this.#refused.push({ index, chain, command, done })
       else done(result)
-      if (this.#localCount === 0 && this.#refused.length > 0) this.#forwardRefused()
+      if (this.#localInFlight === 0 && this.#refused.length > 0) this.#forwardRefused()
     })
   }
 
@@ -118,9 +118,9 @@ export class ProxyWriteLane implements WriteLane {
   }
 
   #forward(chain: ChainId, command: WriteCommand, done: WriteCallback): void {
-    this.#forwardedCount++
+    this.#forwardedInFlight++
     this.#paths.forward(chain, command, (result) => {
-      this.#forwardedCount--
+      this.#forwardedInFlight--
       done(result)
     })
   }

@@ -134,10 +134,10 @@ test('the gateway is a NATS micro service that tools can list', async () => {
 })
 
 test('changes can be read page by page, and are published as they happen', async () => {
-  const heard: { id: string; change: unknown }[] = []
-  const published = nats.subscribe('catenary.main.feed.>', {
+  const published: { id: string; change: unknown }[] = []
+  const subscription = nats.subscribe('catenary.main.feed.>', {
     callback: (_, message) =>
-      heard.push({ id: message.headers?.get('Nats-Msg-Id') ?? '', change: jsonOf(message) }),
+      published.push({ id: message.headers?.get('Nats-Msg-Id') ?? '', change: jsonOf(message) }),
   })
   await nats.flush()
 
@@ -158,14 +158,14 @@ test('changes can be read page by page, and are published as they happen', async
 
   const [first] = page['changes'] as { seq: number }[]
   // A message id consists of the cluster id, the chain, the epoch, the seq and the index of the change.
-  await expect.poll(() => heard).toContainEqual({ id: `fake.c0.1.${first?.seq}.0`, change: first })
-  await expect.poll(() => heard.length).toBeGreaterThanOrEqual(3) // one message for each write
-  published.unsubscribe()
+  await expect.poll(() => published).toContainEqual({ id: `fake.c0.1.${first?.seq}.0`, change: first })
+  await expect.poll(() => published.length).toBeGreaterThanOrEqual(3) // one message for each write
+  subscription.unsubscribe()
 })
 
 test('a value that is too large for the broker is left out of changes, and get fails for it', async () => {
   const { positions } = await callGateway('changes', { prefix: 'long', waitMs: 20 })
-  await client.put('long', 'x'.repeat(2_000_000))
+  await client.put('long', 'x'.repeat(2_000_000)) // the broker allows 1 MiB
   expect(await callGateway('get', { key: 'long' })).toMatchObject({ error: { code: 'TOO_LARGE' } })
   const { changes } = await callGateway('changes', { prefix: 'long', from: positions, waitMs: 500 })
   expect(changes).toEqual([{ chain: 'c0', seq: expect.any(Number), key: 'long', valueOmitted: true }])
@@ -173,7 +173,7 @@ test('a value that is too large for the broker is left out of changes, and get f
 
 test('the length of a value is counted in bytes, and not in characters', async () => {
   const { positions } = await callGateway('changes', { prefix: 'wide', waitMs: 20 })
-  await client.put('wide', '€'.repeat(400_000))
+  await client.put('wide', '€'.repeat(400_000)) // 1.2 MB in UTF-8, which exceeds the broker's 1 MiB
   const { changes } = await callGateway('changes', { prefix: 'wide', from: positions, waitMs: 500 })
   expect(changes).toEqual([{ chain: 'c0', seq: expect.any(Number), key: 'wide', valueOmitted: true }])
 })
@@ -186,7 +186,7 @@ test('the gateway serves again after a restart of the broker', async () => {
   expect(logLines).toContain('connected to a broker again')
 })
 
-test('a gateway that reaches no server does not answer that nothing has changed', async () => {
+test('changes fails with TIMEOUT, instead of returning an empty page, if no server answers', async () => {
   cluster.intercept = () => 'drop'
   onTestFinished(() => {
     cluster.intercept = () => null

@@ -14,36 +14,36 @@ import { FakeCluster, fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { createMemoryNetwork } from '../../support/memory-network.ts'
 import { type NatsServer, startNatsServer } from '../../support/nats-server.ts'
 
-interface Served {
+interface StartedGateway {
   readonly client: Client
   readonly gateway: NatsGateway
   readonly logLines: readonly string[]
 }
 
 const directory = mkdtempSync(join(tmpdir(), 'catenary-streams-'))
-const served: Served[] = []
+const startedGateways: StartedGateway[] = []
 let broker: NatsServer
-let plain: NatsConnection
+let nats: NatsConnection
 let streams: JetStreamManager
 
 beforeAll(async () => {
   broker = await startNatsServer({ args: ['-js', '-sd', directory] })
-  plain = await connect({ servers: broker.url })
-  streams = await plain.jetstreamManager()
+  nats = await connect({ servers: broker.url })
+  streams = await nats.jetstreamManager()
 })
 
 afterAll(async () => {
-  for (const { client, gateway } of served) {
+  for (const { client, gateway } of startedGateways) {
     await gateway.close()
     await client.close()
   }
-  await plain?.close()
+  await nats?.close()
   await broker?.dispose()
   rmSync(directory, { recursive: true, force: true })
 })
 
 /** Starts a cluster of one fake server, and its gateway. */
-async function serve(cluster: string): Promise<Served> {
+async function startGateway(cluster: string): Promise<StartedGateway> {
   const network = createMemoryNetwork()
   const map = { ...fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })]), clusterId: `id-${cluster}` }
   await new FakeCluster(map).listen('n1', (events) => network.open('n1', events))
@@ -52,7 +52,7 @@ async function serve(cluster: string): Promise<Served> {
   const logLines: string[] = []
   const logger = {
     info: (_: object, text: string) => logLines.push(text),
-    warn: (facts: object, text: string) => logLines.push(`${text} ${JSON.stringify(facts)}`),
+    warn: (fields: object, text: string) => logLines.push(`${text} ${JSON.stringify(fields)}`),
   }
   const gateway = await openNatsGateway({
     client,
@@ -62,27 +62,27 @@ async function serve(cluster: string): Promise<Served> {
     feed: true,
     logger,
   })
-  const one = { client, gateway, logLines }
-  served.push(one)
+  const started = { client, gateway, logLines }
+  startedGateways.push(started)
   await expect.poll(() => logLines.join()).toContain('publishing changes from this position')
-  return one
+  return started
 }
 
 test('clusters that share a stream lose nothing, and the stream answers no requests', async () => {
   await streams.streams.add({ name: 'changes', subjects: ['catenary.*.feed.>'] })
   for (const cluster of ['main', 'other']) {
-    const { client, logLines } = await serve(cluster)
+    const { client, logLines } = await startGateway(cluster)
     await client.put('a', cluster) // the same chain, epoch and seq in both clusters
     expect(logLines.join()).not.toContain('a stream')
   }
-  const kept = async () => (await streams.streams.info('changes')).state.messages
-  await expect.poll(kept).toBe(2)
-  const answer = await plain.request('catenary.main.kv.get', '{"key":"a"}')
+  const messageCount = async () => (await streams.streams.info('changes')).state.messages
+  await expect.poll(messageCount).toBe(2)
+  const answer = await nats.request('catenary.main.kv.get', '{"key":"a"}')
   expect(answer.json()).toMatchObject({ found: true, value: 'main' })
 })
 
-test('streams that answer in place of the gateway are named', async () => {
+test('the log names a stream that answers in place of the gateway', async () => {
   await streams.streams.add({ name: 'greedy', subjects: ['catenary.third.kv.get', 'catenary.third.kv.put'] })
-  const { logLines } = await serve('third')
+  const { logLines } = await startGateway('third')
   await expect.poll(() => logLines.join('\n')).toMatch(/answers requests in place of the gateway.*greedy/)
 })

@@ -1,8 +1,9 @@
 /**
- * Tests the ZooKeeper client against fake coordinators, whose replies each test writes by hand. In
- * `reply(xid, zxid, ...)` and `fail(xid, zxid, ...)`, the xid names the request. A coordinator says that a
+ * Tests the ZooKeeper client against fake members of an ensemble, whose replies each test writes by hand. In
+ * `reply(xid, zxid, ...)` and `fail(xid, zxid, ...)`, the xid names the request. A member says that a
  * session has expired by accepting the connection with a timeout of 0 or less.
  */
+
 import { afterEach, beforeEach, describe, expect, test } from 'vitest'
 import type {
   CoordinatorClient,
@@ -14,7 +15,7 @@ import { CoordinatorError } from '../../../client/coordinator/errors.ts'
 import { createNodePlatform } from '../../../client/coordinator/node-platform.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
-import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { ANY_VERSION, WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
 import { encodeReply } from '../../../protocol/zookeeper/packets.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { bytes, FakeMember, PASSWORD, stat, text } from './fake-member.ts'
@@ -23,7 +24,6 @@ useCountedTime()
 
 /** ZooKeeper reserves this xid for setting watches again. */
 const SET_WATCHES_XID = -8
-const ANY_VERSION = -1
 const SESSION_EXPIRED = { timeoutMs: 0, sessionId: 0n }
 
 let members: FakeMember[]
@@ -50,8 +50,8 @@ function open(options: Partial<CoordinatorOptions> = {}): CoordinatorClient {
 const untilState = (client: CoordinatorClient, state: CoordinatorState) =>
   new Promise<void>((resolve) => {
     if (client.state === state) resolve()
-    const stop = client.onState((now) => {
-      if (now !== state) return
+    const stop = client.onState((newState) => {
+      if (newState !== state) return
       stop()
       resolve()
     })
@@ -202,7 +202,7 @@ describe('requests', () => {
     await expect.poll(() => events).toEqual(['children-changed /'])
   })
 
-  test('and options that are invalid are refused without a connection', async () => {
+  test('are refused without a connection if they or the options of the client are invalid', async () => {
     expect(() => open({ servers: '' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
     expect(() => open({ servers: 'a:b' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
     expect(() => open({ chroot: 'x' })).toThrow(errorWithCode('BAD_ARGUMENTS'))
@@ -331,13 +331,13 @@ describe('a broken connection', () => {
 })
 
 describe('liveness', () => {
-  test('pings a member in an idle connection', async () => {
+  test('pings the member while the connection is idle', async () => {
     open({ sessionTimeoutMs: 300 })
     const connection = await firstMember().accept()
     await expect.poll(() => connection.pings).toBeGreaterThan(3)
   })
 
-  test('leaves a silent member in time to resume its session at another', async () => {
+  test('closes the connection to a silent member, and resumes its session on a new one', async () => {
     const client = open({ sessionTimeoutMs: 300 })
     firstMember().answersPings = false
     const one = await firstMember().accept({ sessionId: 5n })
@@ -352,7 +352,7 @@ describe('liveness', () => {
     await untilState(client, 'connected')
   })
 
-  test('leaves a member that never answers the first packet', async () => {
+  test('connects again if a member never answers the first packet', async () => {
     const client = open({ sessionTimeoutMs: 300 })
     const unanswered = await firstMember().connections.next()
     await unanswered.closed
@@ -494,7 +494,7 @@ describe('close', () => {
     await expect(client.getData('/a')).rejects.toEqual(errorWithCode('CLOSED'))
   })
 
-  test('does not wait for a member that is not there', async () => {
+  test('does not wait for a member that has not answered the first packet', async () => {
     const client = open()
     await firstMember().connections.next()
     await client.close()
@@ -527,24 +527,24 @@ test('the first attempt at each address times out after a second, and the second
   expect(await call).toEqual(errorWithCode('CLOSED'))
 })
 
-test('if an unknown server refuses the login, the client logs in at the next one with a new session', async () => {
+test('if a member of another ensemble refuses the login, the client logs in at the next one with a new session', async () => {
   members.push(await FakeMember.listen())
-  const [unknown, real] = members as [FakeMember, FakeMember]
+  const [foreignMember, ownMember] = members as [FakeMember, FakeMember]
   const client = openCoordinatorClient(
-    { servers: [unknown.address, real.address], auth: [{ scheme: 'digest', auth: 'ann:secret' }] },
+    { servers: [foreignMember.address, ownMember.address], auth: [{ scheme: 'digest', auth: 'ann:secret' }] },
     { ...createNodePlatform(null), random: () => 0 },
   )
   clients.push(client)
-  const foreign = await unknown.accept({ sessionId: 0x666n })
+  const foreign = await foreignMember.accept({ sessionId: 0x666n })
   foreign.fail((await foreign.next('auth')).xid, 0, 'AuthFailed')
   foreign.destroy()
-  const own = await real.accept()
+  const own = await ownMember.accept()
   expect((await own.connectRequest).sessionId).toBe(0n)
   own.write(encodeReply({ xid: (await own.next('auth')).xid, zxid: 0, err: 0 }, null))
   await untilState(client, 'connected')
 })
 
-test('a login fails if both of two coordinators refuse it', async () => {
+test('a login fails if both members refuse it', async () => {
   members.push(await FakeMember.listen())
   const login = open().addAuth('digest', 'ann:wrong')
   const refuseLogin = async (member: FakeMember) => {

@@ -28,7 +28,7 @@ afterEach(async () => {
   await client.close()
 })
 
-/** Adds a persistent watch, which the coordinator confirms at zxid 9. Returns the function that stops it. */
+/** Adds a persistent watch, which the member confirms at zxid 9. Returns the function that stops it. */
 async function addWatch(connection: FakeConnection, path: string, { recursive = false } = {}) {
   const added = client.addWatch(path, recordEvent, { recursive })
   const { xid, request } = await connection.next('addWatch')
@@ -67,7 +67,7 @@ test('a persistent watch calls each callback once for every event', async () => 
     ])
 })
 
-test('a persistent watch is set again at the next member, until it is stopped', async () => {
+test('a persistent watch is set again on each new connection, until it is stopped', async () => {
   const one = await member.accept()
   const stop = await addWatch(one, '/p')
   const stopRecursive = await addWatch(one, '/q', { recursive: true })
@@ -101,16 +101,15 @@ test('a persistent watch is set again at the next member, until it is stopped', 
 
   two.destroy()
   const three = await member.accept()
-  const later = client.sync('/')
+  const synced = client.sync('/')
   // All watches were removed, so the client registers none on the new connection. Its first request is the
   // sync.
-  const { xid: last } = await three.next('sync')
-  three.reply(last, 9, { type: 'sync', path: '/app' })
-  await later
-  expect(events).toHaveLength(1)
+  three.reply((await three.next('sync')).xid, 9, { type: 'sync', path: '/app' })
+  await synced
+  expect(events).toEqual(['created /q/n']) // the event after the stop was not delivered
 })
 
-test('a server without persistent watches causes an error', async () => {
+test('addWatch fails with UNIMPLEMENTED if the member has no persistent watches', async () => {
   const connection = await member.accept()
   const added = client.addWatch('/p', recordEvent)
   connection.fail((await connection.next('addWatch')).xid, 9, 'Unimplemented')
@@ -120,7 +119,7 @@ test('a server without persistent watches causes an error', async () => {
   })
 })
 
-test('a persistent watch is removed at the server if its call is aborted before the reply', async () => {
+test('a persistent watch is removed at the member if its call is aborted before the reply', async () => {
   const connection = await member.accept()
   const controller = new AbortController()
   const added = client.addWatch('/p', recordEvent, { signal: controller.signal })

@@ -17,7 +17,7 @@ const LAST_HIT_MS = TRUSTED_MS - 1
 const cachingClient = (options: ConstructorParameters<typeof Driver>[0] = {}) =>
   Driver.knowing(map, { cache, ...options })
 
-/** Reads a key from a replica, which grants a delegation (the right to cache it). @returns the request. */
+/** Reads a key from a replica, which grants a delegation. Returns the request. */
 function readAndCache(driver: Driver, key = 'k') {
   driver.get({ key })
   const sent = driver.takeOne()
@@ -25,10 +25,10 @@ function readAndCache(driver: Driver, key = 'k') {
   return sent
 }
 
-/** Whether a read of this key is answered at once. */
+/** Reads a key, and returns whether the read was answered at once. A miss sends a request. */
 const isCached = (driver: Driver, key = 'k'): boolean => driver.ending(driver.get({ key })) === 'values'
 
-/** Builds the message by which the client gives a delegation back. */
+/** Builds the message by which the client returns a delegation. */
 const returnedMessage = (call: number, key = 'k') => ({
   type: 'returned',
   call,
@@ -75,7 +75,7 @@ describe('a client that caches', () => {
     expect(isCached(driver)).toBe(false)
   })
 
-  test('keeps no key beyond its expiry, even if the delegation is prolonged', () => {
+  test('keeps no key beyond its expiry, even if the delegation is renewed', () => {
     const driver = cachingClient()
     driver.get()
     driver.answerRead(driver.takeOne(), { delegation: { keyMs: 200, ...delegation } })
@@ -88,7 +88,7 @@ describe('a client that caches', () => {
     expect(isCached(driver, 'other')).toBe(true)
   })
 
-  test('keeps no answer to an earlier attempt, because it does not know when that was sent', () => {
+  test('does not cache the answer to an earlier attempt, whose time of sending it no longer knows', () => {
     const driver = cachingClient({ limits: { tryTimeoutMs: 100 } })
     driver.get()
     const first = driver.takeOne()
@@ -182,7 +182,7 @@ describe('a client that caches', () => {
   test('reads a key again after five seconds: the user may have lost the right to read it', () => {
     const driver = cachingClient()
     readAndCache(driver)
-    readAndCache(driver, 'other') // only this key is read again to prolong the delegations
+    readAndCache(driver, 'other') // only this key is read again to renew the delegations
     const staysCachedFor = (ms: number) => {
       for (const endMs = driver.nowMs + ms; driver.nowMs < endMs; driver.nowMs += 100) {
         if (!isCached(driver, 'other') || !isCached(driver)) return false
@@ -315,7 +315,7 @@ describe('a client that caches', () => {
     expect(readAll(['a', 'b', 'c'])).toBe(3)
   })
 
-  test('returns everything when it is closed', () => {
+  test('returns its delegation when it is closed', () => {
     const driver = cachingClient()
     const { to, message } = readAndCache(driver)
     driver.step({ type: 'close' })

@@ -15,20 +15,22 @@ export const mapWithEarlyAnswers = (servers = ['n1', 'n2', 'n3'], epoch = 1): Cl
   answersEarly: true,
 })
 
-export const WRITTEN: WriteResult = { type: 'written', version: asSeq(200), number: null }
+const WRITE_SEQ = asSeq(200)
+export const WRITTEN: WriteResult = { type: 'written', version: WRITE_SEQ, number: null }
 
 /** Lets the member that got `listen` answer a write. */
 export function answerEarly(driver: Driver, listen: Sent, write: Sent, result = WRITTEN): void {
-  const requestNumber = asSessionRequestNumber(identityOf(write)?.[1] ?? 0)
+  const [, number] = identityOf(write) ?? assert.fail('the write has no session')
+  const requestNumber = asSessionRequestNumber(number)
   const { call } = listen.message
-  driver.reply(listen.to, { type: 'early-answer', call, requestNumber, at: asSeq(200), result })
+  driver.reply(listen.to, { type: 'early-answer', call, requestNumber, at: WRITE_SEQ, result })
 }
 
 /** Returns a client that listens at the tail, with its first write in flight. */
 export function listeningClient(options: Parameters<typeof Driver.knowing>[1] = {}) {
   const driver = Driver.knowing(mapWithEarlyAnswers(), { listens: 'always', ...options })
   const id = driver.put()
-  driver.written(100)
+  driver.written(100) // the session opens
   const [write, listen] = driver.take() as [Sent, Sent]
   return { driver, id, write, listen }
 }
@@ -42,12 +44,12 @@ export const EARLY_ANSWER_STORIES = {
     assert.equal(driver.ending(later), 'open')
   },
 
-  async 'a weak read after an early answer does not go back behind its entry'() {
+  async 'a weak read after an early answer asks for at least the seq of that write'() {
     const { driver, id, write, listen } = listeningClient()
     answerEarly(driver, listen, write, { type: 'unmatched', current: null })
     assert.equal(driver.ending(id), 'unmatched')
     driver.get({ consistency: { type: 'bounded-versions', maxVersions: 0 } })
     const { message } = driver.takeOne()
-    assert.equal(message.type === 'read' && message.options.atLeast, 200)
+    assert.equal(message.type === 'read' && message.options.atLeast, WRITE_SEQ)
   },
 }

@@ -23,8 +23,8 @@ class Writer {
   }
 
   /**
-   * Makes writes, and returns how many have ended early. The head answers `headMs` after a write was sent,
-   * and the member at which the client listens after `earlyMs`, or never if that is null.
+   * Makes writes, and returns how many have ended early. The head answers `headMs` after a write was sent.
+   * The member at which the client listens answers after `earlyMs`, or never if `earlyMs` is null.
    */
   write(count: number, { earlyMs, headMs }: { earlyMs: number | null; headMs: number }): number {
     const { driver } = this
@@ -62,7 +62,7 @@ class Writer {
 const DISTANT_LATENCIES = { earlyMs: 45, headMs: 65 }
 
 describe('a client that wants early answers', () => {
-  test('listens at the tail after a few slow writes, and continues while that is faster', () => {
+  test('listens at the tail after a few slow writes, and continues while early answers are faster', () => {
     const writer = new Writer()
     // The client begins to listen after three slow writes.
     expect(writer.write(100, DISTANT_LATENCIES)).toBe(100 - 3)
@@ -71,10 +71,10 @@ describe('a client that wants early answers', () => {
   })
 
   test.each([
-    { place: 'the middle member', own: 'n2', expected: 'n2' },
-    { place: 'the head', own: 'n1', expected: 'n3' },
-    { place: 'a server outside the chain', own: 'n9', expected: 'n3' },
-  ])('listens at $expected if it runs inside $place', ({ own, expected }) => {
+    { host: 'the middle member', own: 'n2', expected: 'n2' },
+    { host: 'the head', own: 'n1', expected: 'n3' },
+    { host: 'a server outside the chain', own: 'n9', expected: 'n3' },
+  ])('listens at $expected if it runs inside $host', ({ own, expected }) => {
     const writer = new Writer(mapWithEarlyAnswers(), { ownServer: asServerId(own) })
     writer.write(5, DISTANT_LATENCIES)
     expect(writer.listen?.to).toBe(expected)
@@ -125,7 +125,7 @@ describe('a client that wants early answers', () => {
   })
 })
 
-test('a write does not notice that the member at which its client listens has died', () => {
+test('a write is not repeated if the member at which its client listens dies', () => {
   const { driver, id, write } = listeningClient()
   driver.down('n3')
   expect(driver.takeRequests()).toEqual([])

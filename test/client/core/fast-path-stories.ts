@@ -5,6 +5,7 @@
 import assert from 'node:assert/strict'
 import type { ClientStateMachineEvent } from '../../../client/core/events.ts'
 import { FastPath, type FastPathOutbox } from '../../../client/core/fast-path.ts'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import { asKey, asMillis, asRequestId, asSeq, type RequestId } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
@@ -25,7 +26,7 @@ function addFastPath(driver: Driver): FastPath<RequestId> {
 }
 
 /** Begins one read on the fast path. */
-function begin(timeoutMs = 10_000): { readonly driver: Driver; readonly sent: Sent } {
+function beginFastRead(timeoutMs = 10_000): { readonly driver: Driver; readonly sent: Sent } {
   const driver = Driver.knowing(MAP)
   const path = addFastPath(driver)
   assert.ok(path.beginRead(asKey('k'), READ, { policy: 'spread', timeoutMs }))
@@ -33,7 +34,8 @@ function begin(timeoutMs = 10_000): { readonly driver: Driver; readonly sent: Se
   return { driver, sent: driver.takeOne() }
 }
 
-const identityOf = ({ message }: Sent) => (message.type === 'write' ? message.identity : null)
+const requestNumberOf = ({ message }: Sent) =>
+  message.type === 'write' ? message.identity?.requestNumber : undefined
 
 function answerPut(driver: Driver, { to, message: { call } }: Sent): void {
   driver.reply(to, {
@@ -43,55 +45,58 @@ function answerPut(driver: Driver, { to, message: { call } }: Sent): void {
   })
 }
 
-/** Answers the one read that was sent since, and checks that it went to another server and ends the read. */
-function endsElsewhere(driver: Driver, first: Sent): void {
+/** Checks that the read was sent once more, to another server than `first`, and that the answer ends it. */
+function assertEndsElsewhere(driver: Driver, first: Sent): void {
   const [second, ...more] = driver.takeRequests()
   assert.ok(second !== undefined && more.length === 0 && second.to !== first.to, 'no other replica is asked')
   driver.answerRead(second)
-  assert.deepEqual([driver.ending(READ), driver.state.outstandingCount], ['values', 0])
+  assert.equal(driver.ending(READ), 'values')
+  assert.equal(driver.state.outstandingCount, 0)
 }
 
 export const FAST_CLIENT_STORIES = {
   async 'a later eventual read is not older than a read on the fast path'() {
-    const { driver, sent } = begin()
+    const { driver, sent } = beginFastRead()
     driver.answerRead(sent, { at: 7 })
-    assert.deepEqual([driver.state.calls.size, driver.state.outstandingCount], [0, 0])
+    // The state machine has never seen the read.
+    assert.equal(driver.state.calls.size, 0)
+    assert.equal(driver.state.outstandingCount, 0)
     driver.get({ consistency: { type: 'eventual' } })
     const { message } = driver.takeOne()
     assert.equal(message.type === 'read' && message.options.atLeast, 7)
   },
 
   async 'a read on the fast path is hedged if its server is silent'() {
-    const { driver, sent } = begin()
-    driver.after(20)
-    driver.after(20)
-    endsElsewhere(driver, sent)
+    const { driver, sent } = beginFastRead()
+    driver.after(CLIENT_TICK_MS)
+    driver.after(CLIENT_TICK_MS)
+    assertEndsElsewhere(driver, sent)
   },
 
-  async 'a read on the fast path goes elsewhere after a refusal, a broken link or a new map'() {
-    const refused = begin()
+  async 'a read on the fast path goes elsewhere after a refusal, a broken connection or a new map'() {
+    const refused = beginFastRead()
     refused.driver.fails(refused.sent, 'NOT_SERVING')
-    endsElsewhere(refused.driver, refused.sent)
+    assertEndsElsewhere(refused.driver, refused.sent)
 
-    const broken = begin()
+    const broken = beginFastRead()
     broken.driver.down(broken.sent.to)
-    endsElsewhere(broken.driver, broken.sent)
+    assertEndsElsewhere(broken.driver, broken.sent)
 
-    const { driver, sent } = begin()
+    const { driver, sent } = beginFastRead()
     const servers = ['n1', 'n2', 'n3'].filter((name) => name !== sent.to)
     driver.reply('n1', {
       type: 'map-reply',
       call: 0,
       map: fakeMap([fakeChain({ chain: 'c0', servers, epoch: 2 })]),
     })
-    endsElsewhere(driver, sent)
+    assertEndsElsewhere(driver, sent)
   },
 
   async 'a read on the fast path ends at its deadline, and when the client closes'() {
-    const late = begin(5)
+    const late = beginFastRead(5)
     late.driver.after(5)
     assert.match(late.driver.ending(READ), /^TIMEOUT/)
-    const { driver } = begin()
+    const { driver } = beginFastRead()
     driver.step({ type: 'close' })
     assert.match(driver.ending(READ), /^CLOSED/)
   },
@@ -99,6 +104,7 @@ export const FAST_CLIENT_STORIES = {
   async 'each read on the fast path has its own deadline, which runs from when its batch leaves'() {
     const driver = Driver.knowing(MAP)
     const path = addFastPath(driver)
+    // Each read uses its timeout as its id.
     const timeouts = [500, 5, 60, 15]
     for (const timeoutMs of timeouts)
       assert.ok(path.beginRead(asKey('k'), asRequestId(timeoutMs), { policy: 'spread', timeoutMs }))
@@ -113,7 +119,7 @@ export const FAST_CLIENT_STORIES = {
 
   async 'a large write that the head holds leaves room for others'() {
     const driver = Driver.inSession(MAP, 100)
-    driver.writeBytes = 1024 * 1024
+    driver.writeBytes = 1024 * 1024 // one such write fills the initial send window
     driver.put('cached')
     const { to, message } = driver.takeOne()
     driver.put('other')
@@ -130,14 +136,14 @@ export const FAST_CLIENT_STORIES = {
       driver.put(`other${i}`)
       driver.written(200 + i)
     }
-    driver.after(20)
-    driver.after(20)
+    driver.after(CLIENT_TICK_MS)
+    driver.after(CLIENT_TICK_MS)
     const { message } = driver.takeOne()
     assert.equal(message.type === 'write' && message.command.type, 'settle')
   },
 
-  // Seed 670001136 sent the write again, over the connection that still carried it.
-  async 'a write goes on settling if the head refuses that, although numbers have become free'() {
+  // With seed 670001136, the client sent the write itself again, although the head still held the first try.
+  async 'a refused `settle` command is repeated, although request numbers have become free'() {
     const driver = Driver.inSession(MAP, 100, { limits: { sessionWindowMax: 16 }, mayLoseMessages: false })
     const sent = Array.from({ length: 15 }, (_, i) => {
       driver.put(`key${i}`)
@@ -146,17 +152,18 @@ export const FAST_CLIENT_STORIES = {
     const answer = (...indexes: number[]) => {
       for (const index of indexes) answerPut(driver, sent[index] as Sent)
     }
-    const held = identityOf(sent[5] as Sent)?.requestNumber
-    const nextAttempt = () => {
-      for (let i = 0; i < 5; i++) driver.after(20)
-      const attempt = driver.takeRequests().find((one) => identityOf(one)?.requestNumber === held)
+    const heldNumber = requestNumberOf(sent[5] as Sent)
+    const takeSettleAttempt = () => {
+      for (let i = 0; i < 5; i++) driver.after(CLIENT_TICK_MS)
+      const attempt = driver.takeRequests().find((one) => requestNumberOf(one) === heldNumber)
       assert.equal(attempt?.message.type === 'write' && attempt.message.command.type, 'settle')
       return attempt as Sent
     }
+    // A later write is answered, so the client settles write 5, which blocks the session's numbers.
     answer(1, 2, 3, 4, 14)
-    const first = nextAttempt()
-    answer(0)
+    const first = takeSettleAttempt()
+    answer(0) // this frees the numbers below that of write 5
     driver.fails(first, 'OVERLOADED')
-    nextAttempt()
+    takeSettleAttempt()
   },
 }

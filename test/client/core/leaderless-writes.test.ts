@@ -50,7 +50,7 @@ function connected(): Driver {
   return driver
 }
 
-test('writes go to all members, without a session, and do not wait for each other', () => {
+test('writes are spread over all members, without a session, and do not wait for each other', () => {
   const driver = connected()
   for (let i = 0; i < 3; i++) driver.put()
   const sent = driver.take()
@@ -95,7 +95,7 @@ test('a dead member gets no write until it has answered again', () => {
   expect(writeRepeatedly(driver, 15)).toEqual(MEMBERS)
 })
 
-test('a silent member costs only the write that is in flight to it', () => {
+test('a silent member gets no further writes', () => {
   const driver = connected()
   driver.put('k', 1000)
   const { to: silent } = driver.takeOne()
@@ -113,7 +113,7 @@ test('if no member answers, a write fails as definite', () => {
 })
 
 test.each(['head', 'tail'] as const)(
-  'a read for the %s goes to another member if that one is dead',
+  'a read with the policy %s goes to another member if the first one is dead',
   (policy) => {
     const driver = connected()
     driver.get({ policy })
@@ -124,3 +124,15 @@ test.each(['head', 'tail'] as const)(
     expect(retries[0]?.to).not.toBe(to)
   },
 )
+
+test('a write that waits for the send window is not queued again when a member reconnects', () => {
+  const driver = connected()
+  driver.down('n3')
+  driver.writeBytes = 2 * 1024 * 1024 // more than the initial send window
+  driver.put('fills the window')
+  driver.put('waits')
+  const [session] = driver.state.sessions.values()
+  expect(session?.queue).toHaveLength(1)
+  driver.reply('n3', { type: 'map-reply', call: 0, map })
+  expect(session?.queue).toHaveLength(1)
+})

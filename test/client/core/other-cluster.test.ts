@@ -14,11 +14,9 @@ describe('OneCluster: a client stays with the cluster with which it began', () =
   test('a server that has joined another cluster is skipped', () => {
     const driver = Driver.knowing(map)
     const id = driver.get()
-    const [first] = driver.takeRequests()
-    if (first === undefined) throw new Error('nothing was sent')
+    const [first = expect.fail('nothing was sent')] = driver.takeRequests()
     driver.fails(first, 'OTHER_CLUSTER')
-    const [second] = driver.takeRequests()
-    if (second === undefined) throw new Error('it was not tried elsewhere')
+    const [second = expect.fail('the read was not retried')] = driver.takeRequests()
     expect(second.to).not.toBe(first.to)
     driver.answerRead(second)
     expect(driver.results.get(id)).toMatchObject({ type: 'values' })
@@ -34,21 +32,21 @@ describe('OneCluster: a client stays with the cluster with which it began', () =
 
   test('an unanswered write ends as indefinite if all servers then belong to another cluster', () => {
     const driver = Driver.inSession(map)
-    const id = driver.put()
+    const timeoutMs = 10_000
+    const id = driver.put('k', timeoutMs)
     driver.take()
     driver.down('n1')
-    for (let i = 0; i < 200 && !driver.errors.has(id); i++) {
+    for (let ms = 0; ms < timeoutMs && !driver.errors.has(id); ms += 100) {
       for (const sent of driver.take()) driver.fails(sent, 'OTHER_CLUSTER')
       driver.after(100)
     }
     expect(driver.errors.get(id)).toMatchObject({ code: 'OTHER_CLUSTER', outcome: 'indefinite' })
   })
 
-  test('a map of another cluster changes nothing, however new it looks', () => {
+  test('a map of another cluster is ignored, even if its epoch is higher', () => {
     const driver = Driver.knowing(map)
     driver.get()
-    const [sent] = driver.takeRequests()
-    if (sent === undefined) throw new Error('nothing was sent')
+    const [sent = expect.fail('nothing was sent')] = driver.takeRequests()
     driver.fails(sent, 'NOT_SERVING', otherClusterMap)
     expect(driver.state.routing.servers).toEqual(servers)
     expect(driver.state.routing.clusterId).toBe(map.clusterId)

@@ -8,54 +8,54 @@ import { Driver, type Sent } from './driver.ts'
 const mapOf = (epoch: number, ...servers: string[]) => fakeMap([fakeChain({ chain: 'c0', servers, epoch })])
 const map = mapOf(1, 'n1', 'n2', 'n3')
 const SESSION_ID = 100
-/** After this time, the pauses have their full length. */
+/** After an outage of this length, the pauses between attempts have reached their maximum. */
 const LONG_OUTAGE_SECONDS = 30
 
-/** Returns a client over TCP whose pauses have their average length. */
+/** Returns a client over TCP whose random jitter is always the average. */
 const newClient = () => Driver.inSession(map, SESSION_ID, { mayLoseMessages: false, draw: () => 0.5 })
 
 /** How the servers react to a message. */
-type Servers = (driver: Driver, sent: Sent) => void
-const silent: Servers = () => {}
-const refusing: Servers = (driver, sent) => {
+type Reaction = (driver: Driver, sent: Sent) => void
+const silent: Reaction = () => {}
+const refusing: Reaction = (driver, sent) => {
   if (sent.message.type !== 'map-request') driver.fails(sent, 'NOT_SERVING', map)
   else driver.reply(sent.to, { type: 'map-reply', call: sent.message.call, map })
 }
 
 /** Lets time pass, and returns what the client has sent. */
-function passTime(driver: Driver, ms: number, servers: Servers): Sent[] {
+function passTime(driver: Driver, ms: number, react: Reaction): Sent[] {
   const all: Sent[] = []
   for (let passedMs = 0; passedMs < ms; passedMs += CLIENT_TICK_MS) {
     driver.after(CLIENT_TICK_MS)
     for (const sent of driver.take()) {
       all.push(sent)
-      servers(driver, sent)
+      react(driver, sent)
     }
   }
   return all
 }
 
 /** Makes one call in each second of a long outage, and returns what the client has sent. */
-function callDuringOutage(driver: Driver, call: 'get' | 'put', servers: Servers): Sent[] {
+function callDuringOutage(driver: Driver, call: 'get' | 'put', react: Reaction): Sent[] {
   return Array.from({ length: LONG_OUTAGE_SECONDS }).flatMap((_, second) => {
     if (call === 'get') driver.get()
     else driver.put(`key-${second}`)
-    return passTime(driver, 1000, servers)
+    return passTime(driver, 1000, react)
   })
 }
 
 describe('in a long outage', () => {
   test.each([
-    { call: 'get', name: 'refusing', servers: refusing, messagesMax: 4 },
-    { call: 'put', name: 'refusing', servers: refusing, messagesMax: 4 },
-    { call: 'get', name: 'silent', servers: silent, messagesMax: 2 },
-    { call: 'put', name: 'silent', servers: silent, messagesMax: 2 },
+    { call: 'get', name: 'refusing', react: refusing, messagesMax: 4 },
+    { call: 'put', name: 'refusing', react: refusing, messagesMax: 4 },
+    { call: 'get', name: 'silent', react: silent, messagesMax: 2 },
+    { call: 'put', name: 'silent', react: silent, messagesMax: 2 },
   ] as const)(
     'a $call sends fewer than $messagesMax messages on average to $name servers',
-    ({ call, servers, messagesMax }) => {
+    ({ call, react, messagesMax }) => {
       const driver = newClient()
-      callDuringOutage(driver, call, servers) // the pauses grow to their full length
-      const sent = callDuringOutage(driver, call, servers)
+      callDuringOutage(driver, call, react) // the pauses grow to their maximum
+      const sent = callDuringOutage(driver, call, react)
       expect(sent).not.toEqual([])
       expect(sent.length / LONG_OUTAGE_SECONDS).toBeLessThan(messagesMax)
     },
@@ -89,7 +89,7 @@ describe('in a long outage', () => {
   })
 })
 
-test('a scan that is refused for long does not change where other reads go', () => {
+test('a scan that is refused for a long time does not change where other reads go', () => {
   const outageMs = LONG_OUTAGE_SECONDS * 1000
   const driver = newClient()
   driver.get({
@@ -103,7 +103,7 @@ test('a scan that is refused for long does not change where other reads go', () 
   expect(driver.takeRequests().map(({ to }) => to)).toEqual(['n1', 'n1', 'n1'])
 })
 
-test('a write that is as slow as the last one asks nobody for the map', () => {
+test('a write that is as slow as the previous one causes no request for the map', () => {
   const latencyMs = 2000
   const driver = newClient()
   driver.put()
@@ -114,7 +114,7 @@ test('a write that is as slow as the last one asks nobody for the map', () => {
   expect(passTime(driver, latencyMs, silent).map(({ message }) => message.type)).toEqual(['write'])
 })
 
-test('a map that comes late ends the search, so the client does not log in at its seed addresses', () => {
+test('after a late reply with the map, the client asks no further server or seed address', () => {
   const { mapAgeMaxMs, tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
   const driver = newClient()
   driver.nowMs += mapAgeMaxMs

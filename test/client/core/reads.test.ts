@@ -13,15 +13,12 @@ import { Driver, type Sent } from './driver.ts'
 
 const chain = fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })
 const map = fakeMap([chain])
-const weak = { type: 'eventual' } as const
+const eventual = { type: 'eventual' } as const
 
 /** Takes the sent requests, and returns the first. Requests for the cluster map do not count. */
 const takeRequest = (driver: Driver): Sent => driver.takeRequests()[0] ?? expect.fail('no request was sent')
 
-/**
- * Runs reads one after another, each answered after a given delay. Returns the servers that they were sent
- * to.
- */
+/** Runs reads one after another, and returns the server of each. `latencyMs` gives each server's delay. */
 function serversOfReads(
   driver: Driver,
   policy: ReadPolicy,
@@ -48,7 +45,7 @@ const clientWithMember = (server: string, change: MemberChange) =>
   Driver.knowing(fakeMap([chainWithMember(server, change)]))
 
 describe('read policies', () => {
-  test('spread uses all replicas in rotation', () => {
+  test('`spread` uses all replicas in rotation', () => {
     const seen = serversOfReads(Driver.knowing(map), 'spread', 6)
     expect(seen.slice(0, 3).sort()).toEqual(['n1', 'n2', 'n3'])
     expect(seen.slice(3)).toEqual(seen.slice(0, 3))
@@ -73,7 +70,8 @@ describe('read policies', () => {
     'spread: a batch of four reads goes to $replicas of the replicas if they are $speed',
     ({ latencyMs, replicas }) => {
       const driver = Driver.knowing(map)
-      let sent = driver.takeRequests()
+      let sent: Sent[] = []
+      // The client needs many batches to learn the latency. Only the last batch is checked.
       for (let i = 0; i < 200; i++) {
         for (let read = 0; read < 4; read++) driver.get()
         sent = driver.takeRequests()
@@ -86,10 +84,9 @@ describe('read policies', () => {
   )
 
   describe('spread: one read at a time', () => {
-    /** The latency of each replica in ms, at which 160 reads take 20 ms. */
+    /** The latency of each replica in ms. A client stays at a replica for 20 ms, which is 160 such reads. */
     const QUICK = { n1: 0.125, n2: 0.125, n3: 0.125 }
     const READS_PER_STAY = 160
-    /** Counts how often each replica occurs. */
     function countsOf(seen: string[]) {
       const count = (name: string) => seen.filter((to) => to === name).length
       return { n1: count('n1'), n2: count('n2'), n3: count('n3') }
@@ -101,6 +98,7 @@ describe('read policies', () => {
     })
 
     test('clients that start together stay at different replicas', () => {
+      // Each client draws a different random number, which chooses its first replica.
       const clients = Array.from({ length: 30 }, (_, i) =>
         Driver.knowing(map, { draw: () => (i + 0.5) / 1000 }),
       )
@@ -108,7 +106,7 @@ describe('read policies', () => {
       expect(countsOf(seen)).toEqual({ n1: 100, n2: 100, n3: 100 })
     })
 
-    test('the client moves on after a pause', () => {
+    test('the client goes to the next replica after a pause of 2 ms', () => {
       const driver = Driver.knowing(map)
       const seen = [1, 2, 3].flatMap(() => {
         driver.nowMs += 2
@@ -147,7 +145,7 @@ describe('read policies', () => {
     })
   })
 
-  test('spread skips members that do not serve yet or are leaving', () => {
+  test('`spread` skips members that do not serve yet or are leaving', () => {
     expect(new Set(serversOfReads(clientWithMember('n3', { serving: false }), 'spread', 6))).toEqual(
       new Set(['n1', 'n2']),
     )
@@ -156,33 +154,33 @@ describe('read policies', () => {
     )
   })
 
-  test('head reads at the member that takes the writes, and at another one while that is suspect', () => {
+  test('`head` reads at the head, and at another member after the connection to the head breaks', () => {
     const driver = Driver.knowing(map)
     expect(serversOfReads(driver, 'head', 2)).toEqual(['n1', 'n1'])
     driver.down('n1')
     expect(serversOfReads(driver, 'head', 1)).not.toContain('n1')
   })
 
-  test('tail reads at the last member that serves (plain chain replication)', () => {
+  test('`tail` reads at the last member that serves (plain chain replication)', () => {
     expect(serversOfReads(Driver.knowing(map), 'tail', 3)).toEqual(['n3', 'n3', 'n3'])
     expect(serversOfReads(clientWithMember('n3', { serving: false }), 'tail', 2)).toEqual(['n2', 'n2'])
   })
 
-  test('no-tail avoids the tail, unless it is the only member (CRAQ §2.3)', () => {
+  test('`no-tail` avoids the tail, unless it is the only member (CRAQ §2.3)', () => {
     expect(new Set(serversOfReads(Driver.knowing(map), 'no-tail', 6))).toEqual(new Set(['n1', 'n2']))
     expect(
       serversOfReads(Driver.knowing(fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })])), 'no-tail', 2),
     ).toEqual(['n1', 'n1'])
   })
 
-  test('nearest reads at the fastest replica, once each has been asked', () => {
+  test('`nearest` reads at the fastest replica, once each has been asked', () => {
     const driver = Driver.knowing(map, { draw: () => 0.99 })
     const seen = serversOfReads(driver, 'nearest', 10, { n1: 9, n2: 2, n3: 5 })
     expect(seen.slice(0, 3).sort()).toEqual(['n1', 'n2', 'n3'])
     expect(new Set(seen.slice(3))).toEqual(new Set(['n2']))
   })
 
-  test('nearest prefers the client’s zone, however fast other replicas are', () => {
+  test('`nearest` prefers the client’s zone, although a replica elsewhere is faster', () => {
     const zoned = fakeMap([chain], { n1: 'east', n2: 'west', n3: 'west' })
     const driver = Driver.knowing(zoned, { zone: 'east', draw: () => 0.99 })
     expect(new Set(serversOfReads(driver, 'nearest', 5, { n1: 50, n2: 1 }))).toEqual(new Set(['n1']))
@@ -282,9 +280,9 @@ describe('session token', () => {
     return sent.message.options.atLeast
   }
 
-  test('weak reads carry the highest seq seen; strong ones none', () => {
+  test('a weak read demands the highest seq seen, and a strong read demands none', () => {
     const driver = Driver.inSession(map, 100) // its last write was version 101
-    expect(seqDemandedByRead(driver, { consistency: weak })).toBe(101)
+    expect(seqDemandedByRead(driver, { consistency: eventual })).toBe(101)
     expect(seqDemandedByRead(driver, {})).toBe(0)
     driver.get()
     const sent = takeRequest(driver)
@@ -294,10 +292,10 @@ describe('session token', () => {
 
   test('weak reads demand an uncommitted seq, and fall back to the committed one after a timeout', () => {
     const driver = Driver.inSession(map, 100) // its last write was version 101
-    driver.get({ consistency: weak })
+    driver.get({ consistency: eventual })
     const first = takeRequest(driver)
     driver.answerRead(first, { at: 900, committed: false })
-    driver.get({ consistency: weak })
+    driver.get({ consistency: eventual })
     expect(driver.takeRequests()[0]?.message).toMatchObject({ options: { atLeast: 900 } })
     driver.after(1_000)
     expect(driver.takeRequests()[0]?.message).toMatchObject({ options: { atLeast: 101 } })
@@ -346,7 +344,7 @@ describe('the map', () => {
     const driver = new Driver()
     driver.step({ type: 'start' })
     const [read, write] = [driver.get({ timeoutMs: 3_000 }), driver.put('k', 3_000)]
-    for (let i = 0; i < 31; i++) driver.after(100)
+    for (let ms = 0; ms <= 3_000; ms += 100) driver.after(100)
     expect(driver.ending(read)).toBe('TIMEOUT definite')
     expect(driver.ending(write)).toBe('TIMEOUT definite')
     expect(new Set(driver.take().map((sent) => sent.to))).toEqual(new Set(['@a', '@b']))
@@ -389,9 +387,7 @@ describe('the map', () => {
     ).toEqual(['map-request', 'read'])
   })
 
-  /**
-   * Lets a second pass without any operation. @returns the servers that the client asks for the cluster map.
-   */
+  /** Lets a second pass without any operation. Returns the servers that the client asks for the map. */
   function idle(driver: Driver, answering: readonly string[]): string[] {
     driver.nowMs += 1_000
     driver.step({ type: 'slow-tick' })
@@ -401,7 +397,7 @@ describe('the map', () => {
     })
   }
 
-  test('an idle client asks for it every ten seconds, and at once when it loses the server that it asked last', () => {
+  test('is refreshed by an idle client every ten seconds, and when the server that sent it is lost', () => {
     const driver = Driver.knowing(map)
     const all = ['n1', 'n2', 'n3']
     // In twelve seconds it asks twice: at the start, to connect to a server, and when that map is old.

@@ -15,7 +15,7 @@ function refuseLogin(driver: Driver, servers: readonly string[]): void {
   driver.after(CLIENT_TICK_MS)
 }
 
-test('a write that has only waited for a refused login fails definitely', () => {
+test('a write that was never sent because the login was refused fails as definite', () => {
   const driver = Driver.inSession(map)
   driver.down(HEAD)
   const write = driver.put()
@@ -23,7 +23,7 @@ test('a write that has only waited for a refused login fails definitely', () => 
   expect(driver.errors.get(write)).toMatchObject({ code: 'UNAUTHENTICATED', outcome: 'definite' })
 })
 
-test('a write that was sent before the connection closed may have happened', () => {
+test('a write that was sent before the login was refused fails as indefinite', () => {
   const driver = Driver.inSession(map)
   const write = driver.put()
   driver.down(HEAD)
@@ -46,16 +46,16 @@ test('if only the head refuses, reads go on, and a write names the refusal at it
   expect(driver.errors.get(write)).toMatchObject({ code: 'UNAUTHENTICATED', outcome: 'definite' })
 })
 
-test('a client that is locked out sends no request until the servers answer again', () => {
+test('after all servers have refused the login, no request is sent until they answer again', () => {
   const driver = Driver.knowing(map)
   refuseLogin(driver, SERVERS)
-  const probes = driver.take()
+  const mapRequests = driver.take()
   const read = driver.get()
   driver.after(CLIENT_TICK_MS)
   expect(driver.errors.get(read)?.code).toBe('UNAUTHENTICATED')
   expect(driver.takeRequests()).toEqual([])
 
-  for (const { to, message } of probes) driver.reply(to, { type: 'map-reply', call: message.call, map })
+  for (const { to, message } of mapRequests) driver.reply(to, { type: 'map-reply', call: message.call, map })
   driver.get()
   expect(driver.takeRequests()).toHaveLength(1)
 })

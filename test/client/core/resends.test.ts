@@ -37,7 +37,7 @@ function clientWithThreeWrites({ mayLoseMessages }: { mayLoseMessages: boolean }
   return { driver, sent }
 }
 
-test('over TCP, the head is probed, and writes are repeated only when the connection breaks', () => {
+test('over TCP, a silent head is only asked for the map, and writes are repeated only when the connection breaks', () => {
   const { driver } = clientWithThreeWrites({ mayLoseMessages: false })
   for (let seconds = 0; seconds < 5; seconds++) {
     driver.after(1000)
@@ -51,15 +51,15 @@ test('over TCP, the head is probed, and writes are repeated only when the connec
 describe('where messages may be lost', () => {
   test('a write is not repeated while earlier ones are being answered', () => {
     const { driver, sent } = clientWithThreeWrites({ mayLoseMessages: true })
-    for (const one of sent) {
+    for (const write of sent) {
       expect(sentWithin(driver, 900)).toEqual([])
-      answer(driver, one)
+      answer(driver, write)
     }
   })
 
-  test('a write that a later one has overtaken is repeated', () => {
+  test('an unanswered write is repeated if a later write has been answered', () => {
     const { driver, sent } = clientWithThreeWrites({ mayLoseMessages: true })
-    sentWithin(driver, 900)
+    passTime(driver, 900)
     answer(driver, sent[1])
     expect(sentWithin(driver, 200)).toEqual([2])
   })
@@ -86,7 +86,7 @@ test('a read is repeated only when its server has stopped answering earlier ones
 })
 
 test.each([true, false])(
-  'a write that has waited too long gives way to a newer one (sessions: %s)',
+  'a queued write that is near its deadline fails, and a newer one is sent (sessions: %s)',
   (exactlyOnce) => {
     const driver = exactlyOnce
       ? Driver.inSession(map)

@@ -3,6 +3,7 @@
  * replica, sent while the first is still unanswered. `@a` and `@b` are the client's seed addresses.
  */
 import { describe, expect, test } from 'vitest'
+import { CLIENT_TICK_MS } from '../../../client/core/limits.ts'
 import { DEFAULT_CACHE_LIMITS } from '../../../client/core/read-cache.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, identityOf, type Sent } from './driver.ts'
@@ -10,17 +11,17 @@ import { Driver, identityOf, type Sent } from './driver.ts'
 const mapOf = (epoch: number, ...servers: string[]) => fakeMap([fakeChain({ chain: 'c0', servers, epoch })])
 const map = mapOf(1, 'n1', 'n2', 'n3')
 /** A read is hedged after two ticks of silence. */
-const HEDGE_AFTER_MS = 40
+const HEDGE_AFTER_MS = 2 * CLIENT_TICK_MS
 const targetsOf = (sent: readonly Sent[]) => sent.map(({ to }) => to)
 
-/** Lets time pass, with a tick every 20 ms, and returns what the client has sent. */
-function pass(driver: Driver, ms: number): Sent[] {
-  for (let i = 0; i < ms; i += 20) driver.after(20)
+/** Lets time pass, tick by tick, and returns what the client has sent. */
+function passTime(driver: Driver, ms: number): Sent[] {
+  for (let passedMs = 0; passedMs < ms; passedMs += CLIENT_TICK_MS) driver.after(CLIENT_TICK_MS)
   return driver.take()
 }
 
-/** Runs reads one after another that take `ms` each, and returns their servers. */
-function reads(driver: Driver, count: number, ms = 1): string[] {
+/** Runs reads one after another, each of which takes `ms`. Returns the server of each. */
+function serversOfReads(driver: Driver, count: number, ms = 1): string[] {
   return Array.from({ length: count }, () => {
     driver.get()
     const sent = driver.takeOne()
@@ -31,10 +32,10 @@ function reads(driver: Driver, count: number, ms = 1): string[] {
 }
 
 /** Sends a read to n1, which stays silent, and returns the attempt and its hedge. */
-function hedged(driver: Driver): { id: number; first: Sent; second: Sent } {
+function startHedgedRead(driver: Driver): { id: number; first: Sent; second: Sent } {
   const id = driver.get({ policy: 'head' })
   const first = driver.takeOne()
-  const [second = expect.fail('no hedge was sent'), ...more] = pass(driver, HEDGE_AFTER_MS)
+  const [second = expect.fail('no hedge was sent'), ...more] = passTime(driver, HEDGE_AFTER_MS)
   expect(first.to).toBe('n1')
   expect(second.message.type).toBe('read')
   expect(more).toEqual([])
@@ -44,47 +45,47 @@ function hedged(driver: Driver): { id: number; first: Sent; second: Sent } {
 describe('hedged reads', () => {
   test('a read is hedged after two ticks of silence, and the silent replica is avoided for a while', () => {
     const driver = Driver.knowing(map)
-    const { id, first, second } = hedged(driver)
+    const { id, first, second } = startHedgedRead(driver)
     driver.answerRead(second)
     expect(driver.ending(id)).toBe('values')
     driver.answerRead(first)
-    expect(reads(driver, 6)).not.toContain('n1')
+    expect(serversOfReads(driver, 6)).not.toContain('n1')
     // A slow replica is avoided for 125 ms at first.
     driver.nowMs += 125
-    expect(reads(driver, 6)).toContain('n1')
+    expect(serversOfReads(driver, 6)).toContain('n1')
   })
 
   test('a replica that is slow again is avoided twice as long', () => {
     const driver = Driver.knowing(map)
     for (const pauseMs of [125, 250, 500]) {
-      const { first, second } = hedged(driver)
+      const { first, second } = startHedgedRead(driver)
       driver.answerRead(second)
       driver.answerRead(first)
       driver.nowMs += pauseMs - 10
-      expect(reads(driver, 3)).not.toContain('n1')
+      expect(serversOfReads(driver, 3)).not.toContain('n1')
       driver.nowMs += 10
     }
   })
 
-  test('if the first replica wins, as with a dirty key or a large value, the next such read is not hedged', () => {
+  test('if a slow first attempt is answered before its hedge, an equally slow read is not hedged', () => {
     const driver = Driver.knowing(map)
-    reads(driver, 6)
-    const { id, first } = hedged(driver)
+    serversOfReads(driver, 6) // the client learns that all replicas are usually fast
+    const { id, first } = startHedgedRead(driver)
     driver.nowMs += 40
     driver.answerRead(first)
     expect(driver.ending(id)).toBe('values')
     driver.get({ policy: 'head' })
-    expect(targetsOf(pass(driver, 80))).toEqual(['n1'])
+    expect(targetsOf(passTime(driver, 80))).toEqual(['n1'])
   })
 
   test('a read at a distant replica is hedged only after three times its usual latency', () => {
     const driver = Driver.knowing(map)
     const latencyMs = 80
-    reads(driver, 6, latencyMs)
+    serversOfReads(driver, 6, latencyMs)
     driver.get()
     driver.take()
-    expect(pass(driver, 3 * latencyMs)).toHaveLength(0)
-    expect(pass(driver, 20)).toHaveLength(1)
+    expect(passTime(driver, 3 * latencyMs)).toHaveLength(0)
+    expect(passTime(driver, CLIENT_TICK_MS)).toHaveLength(1)
   })
 
   test('a replica that answers other reads is not silent, however long its queue is', () => {
@@ -93,7 +94,7 @@ describe('hedged reads', () => {
     const queue = driver.take()
     expect(queue).toHaveLength(40)
     for (const sent of queue) {
-      expect(pass(driver, 20)).toEqual([])
+      expect(passTime(driver, CLIENT_TICK_MS)).toEqual([])
       driver.answerRead(sent)
     }
   })
@@ -110,28 +111,28 @@ describe('hedged reads', () => {
     const driver = Driver.knowing(map)
     for (let i = 0; i < 100; i++) driver.get({ policy: 'head' })
     driver.take()
-    expect(pass(driver, HEDGE_AFTER_MS)).toHaveLength(100)
+    expect(passTime(driver, HEDGE_AFTER_MS)).toHaveLength(100)
   })
 
-  test('only a few reads are hedged if all replicas are stalled', () => {
+  test('if all replicas are stalled, each gets at most one hedge per tick', () => {
     const stalled = Driver.knowing(map)
     for (const server of ['n2', 'n3']) stalled.state.health.suspect(server)
     for (let i = 0; i < 100; i++) stalled.get({ policy: 'head' })
     stalled.take()
     // In each of ten ticks, each of the two suspect replicas gets at most one hedge.
-    expect(pass(stalled, 200).length).toBeLessThanOrEqual(10 * 2)
+    expect(passTime(stalled, 10 * CLIENT_TICK_MS).length).toBeLessThanOrEqual(10 * 2)
   })
 
   test('the policy `tail` asks no other replica', () => {
     const driver = Driver.knowing(map)
     driver.get({ policy: 'tail' })
     driver.take()
-    expect(pass(driver, 500).map(({ message }) => message.type)).not.toContain('read')
+    expect(passTime(driver, 500).map(({ message }) => message.type)).not.toContain('read')
   })
 
   test('a hedge carries the highest seq seen, and only the delegation of the winner is kept', () => {
     const driver = Driver.knowing({ ...map, delegates: true }, { cache: DEFAULT_CACHE_LIMITS })
-    const { first, second } = hedged(driver)
+    const { first, second } = startHedgedRead(driver)
     const delegation = { ms: 1_000, recalls: 0 }
     driver.answerRead(second, { at: 7, delegation })
     driver.answerRead(first, { at: 6, delegation })
@@ -140,7 +141,7 @@ describe('hedged reads', () => {
 
     // A weak read and its hedge both demand that seq.
     driver.get({ consistency: { type: 'eventual' } })
-    expect(pass(driver, HEDGE_AFTER_MS).map(({ message }) => message)).toMatchObject([
+    expect(passTime(driver, HEDGE_AFTER_MS).map(({ message }) => message)).toMatchObject([
       { options: { atLeast: 7 } },
       { options: { atLeast: 7 } },
     ])
@@ -148,17 +149,17 @@ describe('hedged reads', () => {
 })
 
 describe('writes during a failover', () => {
-  const next = { type: 'map-reply', call: 0, map: mapOf(2, 'n2', 'n3') } as const
+  const newMapReply = { type: 'map-reply', call: 0, map: mapOf(2, 'n2', 'n3') } as const
 
-  test('if the head freezes, the other members are asked once, and their next map moves the writes in order', () => {
+  test('if the head freezes, the client asks the others for the map, and resends in order to the new head', () => {
     const driver = Driver.inSession(map)
     for (let i = 0; i < 3; i++) driver.put()
     const first = driver.take()
-    expect(pass(driver, 800).map(({ to, message }) => `${to} ${message.type}`)).toEqual([
+    expect(passTime(driver, 800).map(({ to, message }) => `${to} ${message.type}`)).toEqual([
       'n2 map-request',
       'n3 map-request',
     ])
-    driver.reply('n3', next)
+    driver.reply('n3', newMapReply)
     const again = driver.take()
     expect(targetsOf(again)).toEqual(['n2', 'n2', 'n2'])
     expect(again.map(identityOf)).toEqual(first.map(identityOf))
@@ -170,20 +171,21 @@ describe('writes during a failover', () => {
     // The attempts at the dead head fail, so the pause between them grows.
     for (let i = 0; i < 15; i++) {
       driver.down('n1')
-      pass(driver, 20)
+      passTime(driver, CLIENT_TICK_MS)
     }
-    driver.reply('n3', next)
+    driver.reply('n3', newMapReply)
     const [sent = expect.fail('the write was not sent again')] = driver.takeRequests()
     expect(sent.to).toBe('n2')
     driver.fails(sent, 'NOT_HEAD')
-    expect(pass(driver, 20).filter(({ message }) => message.type === 'write')).toHaveLength(1)
+    const retries = passTime(driver, CLIENT_TICK_MS).filter(({ message }) => message.type === 'write')
+    expect(retries).toHaveLength(1)
   })
 
   test('a write without a session is not sent to the new head', () => {
     const driver = Driver.knowing(map, { exactlyOnce: false })
     driver.put()
     expect(targetsOf(driver.take())).toEqual(['n1'])
-    driver.reply('n3', next)
+    driver.reply('n3', newMapReply)
     expect(driver.take()).toEqual([])
   })
 
@@ -191,23 +193,22 @@ describe('writes during a failover', () => {
     const driver = Driver.inSession(map)
     driver.put()
     expect(targetsOf(driver.take())).toEqual(['n1'])
-    driver.reply('n3', { ...next, map: mapOf(2, 'n1', 'n2') })
+    driver.reply('n3', { ...newMapReply, map: mapOf(2, 'n1', 'n2') })
     expect(driver.take()).toEqual([])
   })
 })
 
-test('a client whose map lacks addresses also asks at the addresses that it was given', () => {
-  // n1 has restarted without its coordinators, so it knows the members of its chain, but only its own
-  // address.
+test('a client whose map lacks addresses also asks its seed addresses for the map', () => {
+  // n1 has restarted and reaches no coordinator. It knows its chain's members, but only its own address.
   const { n1 } = map.addresses as Record<string, unknown>
-  const lacking = { ...map, addresses: { n1 } } as typeof map
+  const incompleteMap = { ...map, addresses: { n1 } } as typeof map
   /** Refuses a read for three seconds, and returns the peers that the client asks for the map meanwhile. */
-  const asked = (known: typeof map) => {
+  const peersAsked = (known: typeof map) => {
     const driver = Driver.knowing(known)
     const targets = new Set<string>()
     driver.get({ policy: 'head' })
-    for (let ms = 0; ms < 3000; ms += 20)
-      for (const { to, message } of pass(driver, 20)) {
+    for (let ms = 0; ms < 3000; ms += CLIENT_TICK_MS)
+      for (const { to, message } of passTime(driver, CLIENT_TICK_MS)) {
         if (message.type !== 'map-request') {
           driver.fails({ to, message }, 'NOT_SERVING')
           continue
@@ -217,6 +218,6 @@ test('a client whose map lacks addresses also asks at the addresses that it was 
       }
     return [...targets].sort()
   }
-  expect(asked(map)).toEqual(['n1', 'n2', 'n3'])
-  expect(asked(lacking)).toEqual(['@a', '@b', 'n1'])
+  expect(peersAsked(map)).toEqual(['n1', 'n2', 'n3'])
+  expect(peersAsked(incompleteMap)).toEqual(['@a', '@b', 'n1'])
 })

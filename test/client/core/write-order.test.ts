@@ -36,7 +36,7 @@ function textOf({ to, message }: Sent): string {
   return `${to} ${command.type}${number}${identity?.after === undefined ? '' : ` after ${identity.after}`}`
 }
 
-/** Takes the sent messages, and compares them with the expected texts. */
+/** Takes the sent requests, compares them with the expected texts, and returns them. */
 function expectSent(driver: Driver, ...texts: string[]): [Sent, Sent, Sent] {
   const all = driver.takeRequests()
   expect(all.map(textOf)).toEqual(texts)
@@ -48,7 +48,7 @@ function answer(driver: Driver, { to, message }: Sent, result: WriteResult): voi
 }
 
 describe('WriteOrder: the client names the writes that a write follows', () => {
-  test('writes to one slot leave at once, and each names the unfinished one before it', () => {
+  test('writes to one slot are sent at once, and each names the unfinished one before it', () => {
     const driver = Driver.inSession(map)
     for (const key of ['{a}1', 'b', '{a}2']) driver.put(key)
     const writes = ['{a}3', '{a}4', 'b'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
@@ -64,7 +64,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     )
   })
 
-  test('a lane of the caller orders other keys, and does not wait for another lane', () => {
+  test('a lane that the caller names orders writes to different keys, and waits for no other lane', () => {
     const driver = Driver.inSession(map)
     const remove = (key: string) => ({ type: 'delete', key: asKey(key), condition: null }) as const
     // The numbers below `SLOT_COUNT` are the lanes of the slots.
@@ -75,7 +75,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expectSent(driver, 'n1 delete 100/2', 'n1 delete 100/3', 'n1 delete 100/4 after 2')
   })
 
-  test('behind a write that pauses, later ones wait and then leave with it; other slots go on', () => {
+  test('while a write backs off, later writes to its slot wait and are sent with it; others go on', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.put()
@@ -89,7 +89,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expectSent(driver, 'n1 put 100/2', 'n1 put 100/3 after 2', 'n1 put 100/4 after 3')
   })
 
-  test('a write that is refused after the earlier one was sent again follows at once', () => {
+  test('a write that is refused as OUT_OF_ORDER is resent at once if the earlier write was resent', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.put()
@@ -121,7 +121,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expect(driver.errors.get(id)?.message).toContain('an earlier write has not ended in 500 ms')
   })
 
-  test('a new session numbers the writes in their order, whichever hears of the expiry first', () => {
+  test('a new session numbers the writes in their order, even if the later one is refused first', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
@@ -132,7 +132,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expectSent(driver, 'n1 put 200/1', 'n1 delete 200/2 after 1')
   })
 
-  test('a write that stays unanswered for long takes a new number, so that the window stays open for other lanes', () => {
+  test('an unanswered write that blocks the session window is settled, and takes a new number', () => {
     const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
     // Write 2 gets no answer. Writes 3 to 5 fill the window of four numbers, so the delete must wait.
     driver.put()
@@ -148,7 +148,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expectSent(driver, 'n1 delete 100/6', 'n1 put 100/7')
   })
 
-  test('a refused write frees its number if the earlier write waits for a new one', () => {
+  test('if a write gives up its request number, the refused write after it takes a new number, too', () => {
     const driver = Driver.inSession(map, 100, { limits: { sessionWindowMax: 4 } })
     driver.put()
     driver.put()
@@ -166,7 +166,7 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
     expectSent(driver, 'n1 put 100/7', 'n1 put 100/8 after 7')
   })
 
-  test('5,000 writes wait behind one, and leave in one step', () => {
+  test('5,000 writes wait behind one that backs off, and are all sent in one step', () => {
     const driver = Driver.inSession(map)
     driver.put()
     driver.fails(driver.takeOne(), 'OVERLOADED')
@@ -177,10 +177,8 @@ describe('WriteOrder: the client names the writes that a write follows', () => {
 })
 
 describe('WriteOrder: slots that move', () => {
-  /**
-   * The outcome of the first write at c0 is unknown, and c0 refused the second. Then their slot moves to c1.
-   */
-  function settling(): { driver: Driver; settle: Sent } {
+  /** Sends two writes to c0, whose slots move to c1. The first gets no answer; c0 refuses the second. */
+  function startSettling(): { driver: Driver; settle: Sent } {
     const driver = Driver.inSession(mapWith('c0', 1))
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
@@ -191,13 +189,13 @@ describe('WriteOrder: slots that move', () => {
   }
 
   test('nothing goes to the new chain while an earlier write is settled at the old one', () => {
-    const { driver, settle } = settling()
+    const { driver, settle } = startSettling()
     answer(driver, settle, NEVER_APPLIED)
     driver.written(50)
     expectSent(driver, 'n2 put 50/1', 'n2 delete 50/2 after 1')
   })
 
-  test('a slot comes back: a later write in doubt is settled, too, and gets a number behind the earlier one', () => {
+  test('if a slot moves back, an unanswered later write is settled, and renumbered after the earlier', () => {
     const driver = Driver.inSession(mapWith('c0', 1))
     driver.put()
     driver.write({ type: 'delete', key: asKey('k'), condition: null })
@@ -212,7 +210,7 @@ describe('WriteOrder: slots that move', () => {
     expectSent(driver, 'n1 delete 100/5 after 4')
   })
 
-  test('writes that wait for room in the window go on when those that filled it have moved away', () => {
+  test('writes that wait for room in the window go on when the slots move to another chain', () => {
     const driver = Driver.inSession(mapWith('c0', 1), 100, { limits: { sessionWindowMax: 1 } })
     driver.put('a')
     const id = driver.put('b')

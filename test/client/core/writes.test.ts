@@ -1,21 +1,21 @@
 /**
  * `driver.ending(id)` is the type of an operation's result, its error code and outcome, or `open` while it is
- * pending. `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number
- * 2.
+ * pending. A write is "in doubt" if one of its attempts may have been applied.
  *
+ * `Driver.inSession` opens session 100 and uses request number 1, so a test's first write has number 2.
  * `driver.written(n)` answers the only sent write with version n. If that write opens a session, n is the
  * session's id.
  */
 import { describe, expect, test } from 'vitest'
+import { DEFAULT_CLIENT_LIMITS } from '../../../client/core/limits.ts'
 import { asKey, asSeq } from '../../../protocol/ids.ts'
 import { fakeChain, fakeMap } from '../../support/fake-server.ts'
 import { Driver, type Sent } from './driver.ts'
 
 const map = fakeMap([fakeChain({ chain: 'c0', servers: ['n1', 'n2', 'n3'] })])
-const newer = fakeMap([fakeChain({ chain: 'c0', servers: ['n2', 'n3'], epoch: 2 })])
+const newerMap = fakeMap([fakeChain({ chain: 'c0', servers: ['n2', 'n3'], epoch: 2 })])
 
-const ATTEMPT_TIMEOUT_MS = 1_000
-const FIRST_BACKOFF_MS = 20
+const { backoffFirstMs, tryTimeoutMs } = DEFAULT_CLIENT_LIMITS
 const NEVER_APPLIED = { type: 'refused', code: 'WRONG_CHAIN', message: 'never' } as const
 
 /** Takes the sent requests, and returns the first. Requests for the cluster map do not count. */
@@ -34,12 +34,12 @@ function answerWrite(driver: Driver, { to, message }: Sent, { version }: { versi
 }
 
 function waitForRetry(driver: Driver): void {
-  driver.after(ATTEMPT_TIMEOUT_MS)
-  driver.after(FIRST_BACKOFF_MS)
+  driver.after(tryTimeoutMs)
+  driver.after(backoffFirstMs)
 }
 
 describe('exactly-once sessions', () => {
-  test('the first write opens the session of its chain; writes wait for it and leave together, numbered from 1', () => {
+  test('the first writes wait until a session is open, and are then sent together, numbered from 1', () => {
     const driver = Driver.knowing(map)
     const ids = [driver.put('a'), driver.put('b')]
     const opening = driver.takeOne()
@@ -74,14 +74,14 @@ describe('exactly-once sessions', () => {
 
   test('a retry keeps its identity and goes to the new head', () => {
     const driver = Driver.inSession(map)
-    driver.nowMs += 1_000 // the client's cluster map is now old
+    driver.nowMs += 1_000 // the client may now ask for the map again
     const id = driver.put()
     const first = driver.takeOne()
     driver.down('n1')
     const request = driver.takeOne()
     expect(request.message.type).toBe('map-request')
     expect(request.to).not.toBe('n1')
-    driver.reply(request.to, { type: 'map-reply', call: request.message.call, map: newer })
+    driver.reply(request.to, { type: 'map-reply', call: request.message.call, map: newerMap })
     const retry = driver.takeOne()
     expect(retry.to).toBe('n2')
     expect(identityOf(retry)).toEqual(identityOf(first))
@@ -94,11 +94,11 @@ describe('exactly-once sessions', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
     const first = driver.takeOne()
-    driver.after(ATTEMPT_TIMEOUT_MS)
+    driver.after(tryTimeoutMs)
     const [request] = driver.take() as [Sent]
     expect(request.message.type).toBe('map-request')
     driver.reply(request.to, { type: 'map-reply', call: request.message.call, map })
-    driver.after(FIRST_BACKOFF_MS)
+    driver.after(backoffFirstMs)
     const retry = driver.takeOne()
     expect(identityOf(retry)).toEqual(identityOf(first))
     expect(retry.to).toBe('n1')
@@ -128,7 +128,7 @@ describe('exactly-once sessions', () => {
     expect(driver.ending(id)).toBe('SESSION_EXPIRED indefinite')
   })
 
-  test('an expired session that several writes hit is opened again once', () => {
+  test('if several writes find their session expired, only one new session is opened', () => {
     const driver = Driver.inSession(map)
     const ids = [driver.put(), driver.put()]
     for (const sent of driver.take()) driver.fails(sent, 'SESSION_EXPIRED')
@@ -149,7 +149,7 @@ describe('exactly-once sessions', () => {
     expect(identityOf(driver.takeOne())).toEqual({ session: 100, requestNumber: 4, answeredBelow: 3 })
   })
 
-  test('where the session cannot be opened, the writes that wait for it end with the reason, as definite', () => {
+  test('if the session cannot be opened, a write that waits for it ends with that error, as definite', () => {
     const driver = Driver.knowing(map)
     const id = driver.put('k', 2_000)
     driver.fails(driver.takeOne(), 'OVERLOADED')
@@ -173,7 +173,7 @@ describe('without sessions', () => {
   test('a write that the head refuses is tried again: it did not happen', () => {
     const driver = Driver.knowing(map, { exactlyOnce: false })
     const id = driver.put()
-    driver.fails(driver.takeOne(), 'NOT_HEAD', newer)
+    driver.fails(driver.takeOne(), 'NOT_HEAD', newerMap)
     expect(driver.takeOne().to).toBe('n2')
     expect(driver.ending(id)).toBe('open')
   })
@@ -193,7 +193,7 @@ describe('redirects and errors', () => {
   test('NOT_HEAD with a newer map: the new head is asked at once', () => {
     const driver = Driver.inSession(map)
     const id = driver.put()
-    driver.fails(driver.takeOne(), 'NOT_HEAD', newer)
+    driver.fails(driver.takeOne(), 'NOT_HEAD', newerMap)
     const retry = driver.takeOne()
     expect(retry.to).toBe('n2')
     expect(identityOf(retry)).toEqual({ session: 100, requestNumber: 2, answeredBelow: 2 })
@@ -202,19 +202,19 @@ describe('redirects and errors', () => {
 
   test('after NOT_HEAD without a newer map, the client asks for a map and waits', () => {
     const driver = Driver.inSession(map)
-    driver.nowMs += 1_000
+    driver.nowMs += 1_000 // the client may now ask for the map again
     driver.put()
     driver.fails(driver.takeOne(), 'NOT_HEAD', map)
     expect(driver.takeOne().message.type).toBe('map-request')
-    driver.after(FIRST_BACKOFF_MS)
+    driver.after(backoffFirstMs)
     expect(driver.takeRequests().map((sent) => sent.to)).toEqual(['n1'])
   })
 
   test('an older map changes nothing', () => {
-    const driver = Driver.inSession(newer)
+    const driver = Driver.inSession(newerMap)
     driver.put()
     driver.fails(driver.takeOne(), 'NOT_HEAD', map)
-    driver.after(FIRST_BACKOFF_MS)
+    driver.after(backoffFirstMs)
     expect(driver.takeRequests().map((sent) => sent.to)).toEqual(['n2'])
   })
 
@@ -236,14 +236,14 @@ describe('redirects and errors', () => {
 
   test('an error that forbids retries ends the write, as definite unless an earlier attempt is in doubt', () => {
     const driver = Driver.inSession(map)
-    const clean = driver.put()
+    const triedOnce = driver.put()
     driver.fails(driver.takeOne(), 'TOO_LARGE')
-    expect(driver.ending(clean)).toBe('TOO_LARGE definite')
-    const doubtful = driver.put()
+    expect(driver.ending(triedOnce)).toBe('TOO_LARGE definite')
+    const triedTwice = driver.put()
     driver.take()
     waitForRetry(driver)
     driver.fails(takeRequest(driver), 'BAD_ARGUMENT')
-    expect(driver.ending(doubtful)).toBe('BAD_ARGUMENT indefinite')
+    expect(driver.ending(triedTwice)).toBe('BAD_ARGUMENT indefinite')
   })
 
   test('an earlier attempt that turns out to have failed is in doubt no longer', () => {
@@ -280,7 +280,7 @@ describe('redirects and errors', () => {
     expect(driver.state.waiting.size).toBe(0)
   })
 
-  test('a number that was given up counts as answered', () => {
+  test('the request number of a write that has timed out counts as answered', () => {
     const driver = Driver.inSession(map)
     driver.put('k', 500)
     driver.take()
@@ -317,16 +317,16 @@ describe('bounds and closing', () => {
 })
 
 describe('slots that move', () => {
-  const before = fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })])
-  const after = fakeMap([
+  const mapBeforeMove = fakeMap([fakeChain({ chain: 'c0', servers: ['n1'] })])
+  const mapAfterMove = fakeMap([
     { ...fakeChain({ chain: 'c0', servers: ['n1'], epoch: 2 }), slots: [] },
     fakeChain({ chain: 'c1', servers: ['n2'], epoch: 3 }),
   ])
 
   test('WRONG_CHAIN: the write goes on in a session of the other chain', () => {
-    const driver = Driver.inSession(before)
+    const driver = Driver.inSession(mapBeforeMove)
     const id = driver.put()
-    driver.fails(driver.takeOne(), 'WRONG_CHAIN', after)
+    driver.fails(driver.takeOne(), 'WRONG_CHAIN', mapAfterMove)
     expect(driver.written(50)).toMatchObject({
       to: 'n2',
       message: { chain: 'c1', command: { type: 'open-session' } },
@@ -336,17 +336,17 @@ describe('slots that move', () => {
   })
 
   /** Sends a write, leaves it unanswered so that the client retries, and moves its slot meanwhile. */
-  function inDoubt(): { driver: Driver; id: ReturnType<Driver['put']> } {
-    const driver = Driver.inSession(before)
+  function startWriteInDoubt(): { driver: Driver; id: number } {
+    const driver = Driver.inSession(mapBeforeMove)
     const id = driver.put()
     driver.take()
     waitForRetry(driver)
-    driver.fails(takeRequest(driver), 'WRONG_CHAIN', after)
+    driver.fails(takeRequest(driver), 'WRONG_CHAIN', mapAfterMove)
     return { driver, id }
   }
 
   test('after WRONG_CHAIN, the client asks the first chain for the outcome of an earlier attempt', () => {
-    const { driver, id } = inDoubt()
+    const { driver, id } = startWriteInDoubt()
     expect(driver.written(60)).toMatchObject({
       to: 'n1',
       message: { chain: 'c0', command: { type: 'settle' } },
@@ -355,7 +355,7 @@ describe('slots that move', () => {
   })
 
   test('a write in doubt goes to the new owner only after the first chain has refused it for good', () => {
-    const { driver, id } = inDoubt()
+    const { driver, id } = startWriteInDoubt()
     const { to, message } = driver.takeOne()
     driver.reply(to, { type: 'write-reply', call: message.call, result: NEVER_APPLIED })
     expect(driver.written(50)).toMatchObject({ to: 'n2', message: { command: { type: 'open-session' } } })
@@ -364,8 +364,8 @@ describe('slots that move', () => {
   })
 
   test('a write in doubt whose keys were moved apart ends only when its first chain reports the outcome', () => {
-    const driver = Driver.inSession(before)
-    // The keys `k` and `a` belong to the slots 7629 and 15495.
+    const driver = Driver.inSession(mapBeforeMove)
+    // The keys `k` and `a` belong to the slots 7629 and 15495, which the new map gives to different chains.
     const writes = ['k', 'a'].map((key) => ({ type: 'delete', key: asKey(key) }) as const)
     const id = driver.write({ type: 'transaction', compares: [], reads: [], writes })
     driver.take()

@@ -36,23 +36,24 @@ type Recipe = (client: CoordinatorClient, signal: AbortSignal) => Promise<unknow
 /** Recipes that create a znode. If a recipe succeeds before it is cancelled, the znode is released. */
 const CREATING_RECIPES: Readonly<Record<string, Recipe>> = {
   acquireSimpleLock: (client, signal) =>
-    acquireSimpleLock(client, '/up/simple', { signal }).then((lock) => lock.release()),
-  acquireLock: (client, signal) => acquireLock(client, '/up/lock', { signal }).then((lock) => lock.release()),
+    acquireSimpleLock(client, '/abort/simple', { signal }).then((lock) => lock.release()),
+  acquireLock: (client, signal) =>
+    acquireLock(client, '/abort/lock', { signal }).then((lock) => lock.release()),
   acquireReadLock: (client, signal) =>
-    acquireReadLock(client, '/up/shared', { signal }).then((lock) => lock.release()),
+    acquireReadLock(client, '/abort/shared', { signal }).then((lock) => lock.release()),
   acquireWriteLock: (client, signal) =>
-    acquireWriteLock(client, '/up/shared', { signal }).then((lock) => lock.release()),
+    acquireWriteLock(client, '/abort/shared', { signal }).then((lock) => lock.release()),
   becomeLeader: (client, signal) =>
-    becomeLeader(client, '/up/office', { signal }).then((leadership) => leadership.release()),
+    becomeLeader(client, '/abort/election', { signal }).then((leadership) => leadership.release()),
   joinGroup: (client, signal) =>
-    joinGroup(client, '/up/group', { signal }).then((membership) => membership.release()),
-  dequeue: (client, signal) => dequeue(client, '/up/queue', { signal }).then((item) => item.giveBack()),
-  enterBarrier: (client, signal) => enterBarrier(client, '/up/barrier', 2, { signal }),
+    joinGroup(client, '/abort/group', { signal }).then((membership) => membership.release()),
+  dequeue: (client, signal) => dequeue(client, '/abort/queue', { signal }).then((item) => item.giveBack()),
+  enterBarrier: (client, signal) => enterBarrier(client, '/abort/barrier', 2, { signal }),
 }
 const ALL_RECIPES: Readonly<Record<string, Recipe>> = {
   ...CREATING_RECIPES,
-  meet: (client, signal) => meet(client, '/up/rendezvous', { signal }),
-  readWithReady: (client, signal) => readWithReady(client, '/up/configuration', { signal }),
+  meet: (client, signal) => meet(client, '/abort/rendezvous', { signal }),
+  readWithReady: (client, signal) => readWithReady(client, '/abort/configuration', { signal }),
 }
 
 const ABORT_MESSAGE = 'aborted by the test'
@@ -63,8 +64,8 @@ const REPLIES_MAX = 14
 type FaultyClient = ReturnType<World['faultyClient']>
 
 /**
- * Runs a recipe, and aborts it at the given reply. It must succeed, or fail with the reason of the abort.
- * Returns whether it has failed.
+ * Runs a recipe, and aborts it when reply number `reply` arrives. The recipe must succeed, or fail with the
+ * reason of the abort. Returns whether it has failed.
  */
 async function abortAtReply(
   faulty: FaultyClient,
@@ -91,8 +92,8 @@ test.each(Object.entries(CREATING_RECIPES))(
   async (_, recipe) => {
     const faulty = world.faultyClient()
     const { client } = faulty
-    await client.ensurePath('/up')
-    await enqueue(client, '/up/queue', 'item')
+    await client.ensurePath('/abort')
+    await enqueue(client, '/abort/queue', 'item')
 
     let abortedCount = 0
     for (let reply = 1; reply <= REPLIES_MAX; reply++)
@@ -102,7 +103,7 @@ test.each(Object.entries(CREATING_RECIPES))(
     expect(abortedCount).toBeGreaterThan(0)
 
     // The session stays open, so the recipe itself must delete its znodes.
-    await eventually('nothing is left', async () => {
+    await eventually('no ephemeral znode is left', async () => {
       const left = await client.getEphemerals().catch(() => null) // the connection may break once more
       return left?.length === 0
     })
@@ -117,9 +118,9 @@ test.each(Object.entries(ALL_RECIPES))(
       { ...createNodePlatform(null), dial: () => ({ write: () => {}, destroy: () => {} }) },
     )
     const controller = new AbortController()
-    const working = recipe(client, controller.signal)
+    const running = recipe(client, controller.signal)
     setImmediate(() => controller.abort(new Error(ABORT_MESSAGE)))
-    await expect(working).rejects.toThrow(ABORT_MESSAGE)
+    await expect(running).rejects.toThrow(ABORT_MESSAGE)
     void client.close()
   },
 )

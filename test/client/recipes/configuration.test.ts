@@ -21,8 +21,7 @@ let reader: CoordinatorClient
 let writer: CoordinatorClient
 beforeAll(async () => {
   world = await World.start()
-  // The reader connects to a different coordinator than the writer, so it may not see acknowledged writes
-  // yet.
+  // The two clients use different coordinators, so the reader may see an acknowledged write late.
   reader = world.client({ member: 1 })
   writer = world.client({ member: 2 })
 })
@@ -38,7 +37,7 @@ const expectedText = (word: string) => `a=${word} b=${word}`
  * Wraps the reader's client. Before its request number `position`, the wrapper runs `interruption`, and waits
  * until the reader's coordinator has those changes.
  */
-function interrupted(position: number, interruption: () => Promise<void>): CoordinatorClient {
+function interruptedReader(position: number, interruption: () => Promise<void>): CoordinatorClient {
   let count = 0
   const counted = async <Result>(request: () => Promise<Result>): Promise<Result> => {
     const isDue = count === position
@@ -77,7 +76,7 @@ describe('ready file (ZooKeeper §2.3)', () => {
       const writerSteps = steps(path, 'new')
       for (const step of writerSteps.slice(0, first)) await step()
       await reader.sync()
-      const client = interrupted(position, async () => {
+      const client = interruptedReader(position, async () => {
         for (const step of writerSteps.slice(first, last)) await step()
       })
       const found = await tryReadWithReady(client, path)
@@ -97,14 +96,14 @@ describe('ready file (ZooKeeper §2.3)', () => {
   })
 })
 
-describe('one transaction', () => {
+describe('a configuration that is published in one transaction', () => {
   test('the reader sees the old configuration or the new one, in every interleaving with the writer', async () => {
     // The reader makes five requests: for the parent, its children, `a`, `b`, and the parent again.
     for (let position = 0; position < 5; position++) {
       const path = `/once/${position}`
       await publishAtOnce(writer, path, parts('old'))
       await reader.sync()
-      const client = interrupted(position, () => publishAtOnce(writer, path, parts('new')))
+      const client = interruptedReader(position, () => publishAtOnce(writer, path, parts('new')))
       expect([expectedText('old'), expectedText('new')]).toContain(
         configurationText(await readAtOnce(client, path)),
       )
@@ -132,7 +131,7 @@ test('a watcher gets the configuration although a read of its parts loses the co
     .mockRejectedValueOnce(new CoordinatorError('CONNECTION_LOSS', 'in a test'))
   const seen: string[] = []
   onTestFinished(watchConfiguration(watcher, '/lost-read', (found) => seen.push(configurationText(found))))
-  await eventually('the configuration', () => seen.includes(expectedText('one')))
+  await eventually('the watcher has the configuration', () => seen.includes(expectedText('one')))
   expect(getChildren.mock.settledResults[0]?.type).toBe('rejected')
 })
 
@@ -147,7 +146,7 @@ test('an error of a watcher’s callback becomes an unhandled rejection', async 
     throw error
   }
   onTestFinished(watchConfiguration(writer, '/throwing', throwError))
-  await eventually('the rejection', () => onRejection.mock.calls.length > 0)
+  await eventually('the rejection is reported', () => onRejection.mock.calls.length > 0)
   expect(onRejection.mock.calls[0]?.[0]).toBe(error)
 })
 

@@ -28,7 +28,7 @@ describe('compare-and-set', () => {
   test('each acknowledged addition counts once, while many clients add and the leader dies', async () => {
     const clients = world.clients(4)
     let acknowledged = 0
-    let unknown = 0
+    let indefinite = 0
     const sums: number[] = []
     const adders = clients.map(async (client) => {
       for (let n = 0; n < 15; n++) {
@@ -37,7 +37,7 @@ describe('compare-and-set', () => {
           acknowledged++
         } catch (error) {
           if (!isCoordinatorError(error, 'CONNECTION_LOSS') || error.outcome !== 'indefinite') throw error
-          unknown++
+          indefinite++
         }
       }
     })
@@ -48,7 +48,7 @@ describe('compare-and-set', () => {
     await client?.sync()
     const sum = Number(text((await client?.getData('/counter'))?.data))
     expect(sum).toBeGreaterThanOrEqual(acknowledged)
-    expect(sum).toBeLessThanOrEqual(acknowledged + unknown)
+    expect(sum).toBeLessThanOrEqual(acknowledged + indefinite)
     expect(new Set(sums).size, 'no two saw the same sum').toBe(sums.length)
   })
 
@@ -102,7 +102,7 @@ test('group membership (ZooKeeper §2.4): a dead member is removed when its sess
   faulty.loseNextReply() // the member must not join twice because of that
   const doomed = await joinGroup(faulty.client, '/group', { name: 'doomed' })
   const member = await joinGroup(steady, '/group', { name: 'steady', data: 'host1' })
-  await eventually('both are in', () => members.length === 2)
+  await eventually('both have joined', () => members.length === 2)
   faulty.die()
   await eventually('one is left', () => members.length === 1)
   expect(members).toEqual([member.path.slice('/group/'.length)])
@@ -141,10 +141,9 @@ test('double barrier (ZooKeeper §2.4): all begin together and end together, rou
 test('double barrier: the others can leave if a participant dies inside', async () => {
   const faulty = world.faultyClient({ sessionTimeoutMs: 500 })
   const [a, b] = [world.client(), world.client()]
-  // The client that will be killed (`doomed`) enters the barrier first. When the other clients leave, they
-  // wait for the client that entered first.
+  // The client that will die enters first, because clients that leave wait for the one that entered first.
   const doomed = enterBarrier(faulty.client, '/deadly', 3)
-  await eventually('it is the first', async () => {
+  await eventually('the first client has arrived', async () => {
     await a.sync()
     return (await a.exists('/deadly'))?.numChildren === 1
   })
@@ -173,7 +172,7 @@ test('queue: items come in order, and the unfinished item of a dead consumer is 
   expect(text(third.data)).toBe('three')
   await third.giveBack()
 
-  // When the dead consumer's session ends, its item is free again, and it can no longer finish it.
+  // When the dead consumer's session ends, its item is free again, and that consumer cannot finish it.
   await eventually('the first item is free again', async () => {
     const item = await dequeue(consumer, '/queue')
     const isFirst = text(item.data) === 'one'
@@ -203,7 +202,7 @@ test('queue: live consumers lose and repeat no item, while the leader dies and r
     await enqueue(producer.client, '/work', `item ${n}`)
     if (n === 12) await world.killLeader()
   }
-  await eventually('all is done', () => done.length >= 30)
+  await eventually('all items are done', () => done.length >= 30)
   stop.abort(new Error('the test is over'))
   await ended
   expect(done.sort()).toEqual(Array.from({ length: 30 }, (_, n) => `item ${n}`).sort())

@@ -5,14 +5,14 @@ import { World } from './world.ts'
 
 useCountedTime()
 
-test('a process that leaves does not wait for a process of the next round', async () => {
+test('a participant that leaves does not wait for a participant of the next round', async () => {
   const world = await World.start()
   onTestFinished(() => world.stop())
   const slow = world.client()
   const other = world.client()
   const inside = await enterBarrier(slow, '/barrier', 1)
 
-  // Just before the slow process lists the participants, its round ends, and another process enters the next.
+  // Just before `slow` lists the participants, its round ends, and `other` enters the next round.
   let nextRound: number | null = null
   vi.spyOn(slow, 'getChildren').mockImplementationOnce(async (path) => {
     await other.sync()
@@ -23,7 +23,7 @@ test('a process that leaves does not wait for a process of the next round', asyn
     return slow.getChildren(path)
   })
 
-  // The other process never leaves, so this call would hang if it waited for that process.
+  // `other` never leaves, so this call would hang if it waited for `other`.
   await inside.leave()
   expect(nextRound).toBe(inside.round + 1)
 })

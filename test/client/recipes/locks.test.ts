@@ -10,7 +10,7 @@ import { aborted, World } from './world.ts'
 
 useCountedTime()
 
-// `world` is an ensemble of coordinators. `world.faultyClient()` opens a client whose connection a test can break.
+/** An ensemble of coordinators. `world.faultyClient()` opens a client whose connection a test can break. */
 let world: World
 beforeAll(async () => {
   world = await World.start()
@@ -43,26 +43,26 @@ async function contend(acquire: Acquire, path: string) {
     const holdLockOnce = async () => {
       const lock = await acquire(client, path, { onWakeUp: () => wakeUps++ })
       holderCount++
-      expect(holderCount, 'two hold the lock').toBe(1)
+      expect(holderCount, 'only one client holds the lock').toBe(1)
       order.push(n)
       tokens.push(lock.token)
-      await client.sync(path) // a second holder would get its turn meanwhile
+      await client.sync(path) // a second holder would be noticed meanwhile
       holderCount--
       await lock.release()
     }
     contenders.push(holdLockOnce())
-    // A waiter watches a znode with `exists`. The next starts after that, so their order is known.
+    // A waiter watches a znode with `exists`. The next waiter starts after that, so their order is known.
     await eventually('it waits', () => exists.mock.settledResults.some(({ type }) => type === 'fulfilled'))
   }
 
   await held.release()
   await Promise.all(contenders)
-  expect(tokens).toEqual([...tokens].sort((a, b) => a - b))
+  expect(tokens, 'each token is greater than the last').toEqual([...new Set(tokens)].sort((a, b) => a - b))
   return { wakeUps, order }
 }
 
 describe('locks (ZooKeeper §2.4)', () => {
-  test('the lock without a herd wakes one waiter at each release, in order of arrival', async () => {
+  test('the queued lock wakes only one waiter at each release, in order of arrival', async () => {
     const { wakeUps, order } = await contend(acquireLock, '/locks/fair')
     expect(wakeUps).toBe(WAITER_COUNT)
     expect(order).toEqual(Array.from({ length: WAITER_COUNT }, (_, i) => i + 1))
@@ -94,7 +94,7 @@ describe('locks (ZooKeeper §2.4)', () => {
     expect(simple.path).toBe('/locks/lost-simple')
   })
 
-  test('the reply to the release is lost: the next holder keeps the lock, though its znode has the same name', async () => {
+  test('if the reply to a release is lost, the retry does not delete the znode of the next holder', async () => {
     const faulty = world.faultyClient()
     const other = world.client()
     await faulty.client.ensurePath('/locks')
@@ -149,7 +149,10 @@ describe('locks (ZooKeeper §2.4)', () => {
     await eventually('it waits', async () => (await client.getChildren('/locks/impatient')).length === 2)
     controller.abort(new Error('enough'))
     await expect(waiting).rejects.toThrow('enough')
-    await eventually('it has left', async () => (await client.getChildren('/locks/impatient')).length === 1)
+    await eventually(
+      'the waiter has left',
+      async () => (await client.getChildren('/locks/impatient')).length === 1,
+    )
     await lock.release()
   })
 
@@ -169,14 +172,14 @@ describe('locks (ZooKeeper §2.4)', () => {
         await lock.release()
       }
     })
-    await eventually('some have had it', () => done > 2)
+    await eventually('some clients have held the lock', () => done > 2)
     await world.killLeader()
     await Promise.all(contenders)
     expect(done).toBe(clients.length * roundCount)
   })
 })
 
-test('read/write lock (ZooKeeper §2.4, as the FAQ corrects it): readers share it, writers hold it alone, and none overtakes', async () => {
+test('read/write lock (ZooKeeper §2.4): readers share it, writers hold it alone, and none overtakes', async () => {
   const path = '/locks/shared'
   const firstReader = world.client()
   const secondReader = world.client()

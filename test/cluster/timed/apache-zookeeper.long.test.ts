@@ -28,7 +28,7 @@ import { expectGuarded } from '../../support/quota-guard.ts'
 const TICK_MS = 200
 const SESSION_TIMEOUT_MS = 3000
 /** The cluster has a secret, so Apache ZooKeeper must also enforce the ACLs of the tree. */
-const SECRET = 'of these servers alone'
+const SECRET = 'the secret of the test cluster'
 
 test(
   'a cluster on Apache ZooKeeper survives the deaths of a follower, the leader and a data server',
@@ -87,19 +87,19 @@ async function putFenced(store: Client, key: string, value: string, token: numbe
 }
 
 /** A client is paused until it has lost its lock. Its late write must be refused by the fencing token. */
-async function checkFencedWrites({ connect, coordinator: open }: TestCluster): Promise<void> {
-  const [store, pausedClient, next] = [await connect(), open(), open()]
+async function checkFencedWrites({ connect, coordinator: openSession }: TestCluster): Promise<void> {
+  const [store, pausedClient, nextClient] = [await connect(), openSession(), openSession()]
   const staleLock = await acquireLock(pausedClient, '/locks/report')
-  const waiting = acquireLock(next, '/locks/report')
+  const waiting = acquireLock(nextClient, '/locks/report')
   await putFenced(store, 'report', 'first', staleLock.token)
-  await next.sync()
-  await next.delete(staleLock.path) // simulates the expiry of its session
-  const held = await waiting
-  await putFenced(store, 'report', 'second', held.token)
+  await nextClient.sync()
+  await nextClient.delete(staleLock.path) // simulates the expiry of the paused client's session
+  const newLock = await waiting
+  await putFenced(store, 'report', 'second', newLock.token)
   await expect(putFenced(store, 'report', 'first, again', staleLock.token)).rejects.toThrow('somebody else')
-  expect((await store.get('report'))?.text()).toBe(JSON.stringify({ token: held.token, value: 'second' }))
+  expect((await store.get('report'))?.text()).toBe(JSON.stringify({ token: newLock.token, value: 'second' }))
   expect(staleLock.signal.aborted).toBe(true)
-  await held.release()
+  await newLock.release()
 }
 
 /** Checks that the recipes also work with Apache ZooKeeper as the ensemble. */
@@ -156,7 +156,7 @@ test(
 )
 
 test(
-  'Apache ZooKeeper grants the same long sessions as our coordinators, and guards the znode of the cluster’s quota, too',
+  'Apache ZooKeeper grants the same long sessions as our coordinators, and guards the quota’s znode',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withApacheZooKeeper({ tickMs: 2000 }, async ({ addresses }) => {

@@ -19,7 +19,7 @@ async function retryOnConnectionLoss(work: () => Promise<unknown>): Promise<void
 }
 
 /** Sends writes one after another, and records the longest time that one took, including retries. */
-class Writes {
+class Writer {
   longestMs = 0
   count = 0
   #isStopped = false
@@ -32,14 +32,14 @@ class Writes {
   async #run(client: CoordinatorClient): Promise<void> {
     await retryOnConnectionLoss(() => client.ensurePath('/written'))
     while (!this.#isStopped) {
-      const begun = performance.now()
+      const beganMs = performance.now()
       await retryOnConnectionLoss(() => client.setData('/written', String(this.count)))
-      this.longestMs = Math.max(this.longestMs, performance.now() - begun)
+      this.longestMs = Math.max(this.longestMs, performance.now() - beganMs)
       this.count += 1
     }
   }
 
-  async end(): Promise<void> {
+  async stop(): Promise<void> {
     this.#isStopped = true
     await this.#done
   }
@@ -59,9 +59,9 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
   const memberSpec = (name: string) =>
     `${name}=${cluster.process(name).addressOf('peer-port')}:${cluster.port(name)}`
 
-  const writes = new Writes(client)
-  await expect.poll(() => writes.count).toBeGreaterThan(20)
-  writes.longestMs = 0 // ignore the wait while the ensemble started
+  const writer = new Writer(client)
+  await expect.poll(() => writer.count).toBeGreaterThan(20)
+  writer.longestMs = 0 // ignore the wait while the ensemble started
 
   // Replace one voter with a single command.
   cluster.process('coordinator-4').start()
@@ -76,9 +76,9 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
   await cluster.process(leader).kill()
 
   // Writes go on in the new ensemble, which has three voters again.
-  const before = writes.count
-  await expect.poll(() => writes.count).toBeGreaterThan(before + 50)
-  await writes.end()
+  const before = writer.count
+  await expect.poll(() => writer.count).toBeGreaterThan(before + 50)
+  await writer.stop()
 
   const { members } = JSON.parse(await command('list', '--json')) as {
     members: { number: number; role: string }[]
@@ -94,17 +94,17 @@ async function replaceVoters(coordinators: Coordinators): Promise<void> {
     await client.sync('/written')
     data = new TextDecoder().decode((await client.getData('/written')).data)
   })
-  expect(data).toBe(String(writes.count - 1))
+  expect(data).toBe(String(writer.count - 1))
   await retryOnConnectionLoss(() => client.setData('/written', 'end'))
 
-  console.log(`longest wait of ${writes.count} writes: ${writes.longestMs.toFixed(0)} ms`)
-  // On an idle machine the longest wait is far below this limit, because a leaving coordinator closes its
-  // clients' connections.
-  expect(writes.longestMs).toBeLessThan(5000)
+  console.log(`longest wait of ${writer.count} writes: ${writer.longestMs.toFixed(0)} ms`)
+  // On an idle machine the longest wait is far below 5 s, because a leaving coordinator closes its clients'
+  // connections.
+  expect(writer.longestMs).toBeLessThan(5000)
 }
 
 test(
-  'voters are replaced, the leader among them, while writes go on: none waits for long',
+  'no write waits 5 s or more while two voters are replaced, one of them the leader',
   { timeout: STORY_TIMEOUT_MS },
   () => withCoordinators(replaceVoters, { joining: ['coordinator-4', 'coordinator-5'] }),
 )

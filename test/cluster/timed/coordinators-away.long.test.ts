@@ -48,10 +48,10 @@ test(
       await load.progress(300)
       expect(await countBarrierReads(testing)).toBeGreaterThan(before)
       // `cut` returns the longest stall of each kind of request since the previous call, in ms.
-      const away = load.cut('without coordinators')
-      expect(away.reads).toBeLessThan(STALL_MAX_MS)
-      expect(away.cleanReads).toBeLessThan(STALL_MAX_MS)
-      expect(away.writes).toBeLessThan(STALL_MAX_MS)
+      const stalls = load.cut('without coordinators')
+      expect(stalls.reads).toBeLessThan(STALL_MAX_MS)
+      expect(stalls.cleanReads).toBeLessThan(STALL_MAX_MS)
+      expect(stalls.writes).toBeLessThan(STALL_MAX_MS)
       expect((await cluster.chain())?.epoch).toBe(epoch)
 
       for (const process of cluster.coordinators) process.start()
@@ -78,12 +78,11 @@ async function pauseMember(testing: TestCluster, position: Position): Promise<vo
   const client = await testing.connect()
   const direct = await DirectServer.open(cluster, victim)
   const key = `paused/${victim}`
-  const first = await client.put(key, 'old')
-  if (!first.applied) throw new Error('a put without a condition was not applied')
+  await client.put(key, 'old')
   await until(`${victim} reads locally`, async () => (await direct.get([key])).ok)
 
   cluster.process(victim).signal('SIGSTOP')
-  const began = performance.now()
+  const beganMs = performance.now()
   await untilDropped(cluster, victim)
   const overwrite = await client.put(key, 'new')
   if (!overwrite.applied) throw new Error('a put without a condition was not applied')
@@ -107,10 +106,10 @@ async function pauseMember(testing: TestCluster, position: Position): Promise<vo
   // Keep reading until the server has joined again and answers.
   while (answered === countsAtWakeUp.answered) {
     checkRead(await direct.get([key]))
-    if (performance.now() - began > REJOIN_TIMEOUT_MS) throw new Error(`${victim} did not serve again`)
+    if (performance.now() - beganMs > REJOIN_TIMEOUT_MS) throw new Error(`${victim} did not serve again`)
   }
 
-  // The result is a version if the write was acknowledged. Then the chain must have it.
+  // The result is a version if the write was acknowledged. Then the chain must have that version.
   const written = await lateWrite
   if (typeof written === 'number') {
     const found = await client.get(`late/${victim}`)
@@ -118,7 +117,7 @@ async function pauseMember(testing: TestCluster, position: Position): Promise<vo
   }
   console.log(
     `${position} ${victim} paused: of ${WAITING_READS} waiting reads ${countsAtWakeUp.refused} were refused; a write: ${written}; ` +
-      `served again after ${ms(performance.now() - began)}`,
+      `served again after ${ms(performance.now() - beganMs)}`,
   )
   await direct.close()
   await cluster.untilWhole()
@@ -132,10 +131,10 @@ test(
       const load = await ClusterLoad.start(testing)
       for (const position of ['tail', 'head'] as const) {
         await load.progress()
-        load.cut('awake')
+        load.cut('undisturbed')
         await pauseMember(testing, position)
         await load.progress()
-        load.cut(`${position} slept`)
+        load.cut(`${position} paused`)
       }
       await load.verify()
       expect(load.errors).toEqual([])

@@ -3,7 +3,7 @@ import { expect, onTestFinished, test } from 'vitest'
 import { memberAt, STORY_TIMEOUT_MS, withCluster } from '../../support/cluster.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 
-const MEMBERS = 100_000
+const ZSET_SIZE = 100_000
 const CLUSTER = { redis: 'cluster', coordinators: 1 } as const
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 
@@ -22,8 +22,8 @@ async function checkServedBesidePipelines(
   let begun = 0
   let answered = 0
   const pipelines = wires.map(async (wire) => {
-    // Each request has its own limit, which is also its answer, so the order of the replies is checked.
-    const limits = numbers(requestsEach).map((i) => MEMBERS / 2 + i)
+    // Each request has a different limit, which is also its reply. That shows the order of the replies.
+    const limits = numbers(requestsEach).map((i) => ZSET_SIZE / 2 + i)
     const requests = limits.map((limit) => ['ZINTERCARD', '1', 'z', 'LIMIT', `${limit}`])
     wire.send(Buffer.concat([['PING'], ...requests].map(encodeRequest)))
     await wire.reply() // the answer to PING shows that the server has begun this pipeline
@@ -42,13 +42,13 @@ async function checkServedBesidePipelines(
 }
 
 test(
-  'pipelines of ZINTERCARD on 100,000 members neither block another client nor change the chain',
+  'pipelines of ZINTERCARD on 100,000 elements neither block another client nor change the chain',
   { timeout: STORY_TIMEOUT_MS },
   () =>
     withCluster(CLUSTER, async ({ cluster }) => {
       const port = cluster.redisPort(await memberAt(cluster, 'head'))
       const other = await open(port)
-      for (let from = 0; from < MEMBERS; from += 1000)
+      for (let from = 0; from < ZSET_SIZE; from += 1000)
         await other.ask('ZADD', 'z', ...numbers(1000).flatMap((i) => [`${from + i}`, `m${from + i}`]))
       const before = await cluster.chain()
 

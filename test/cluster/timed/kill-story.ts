@@ -11,16 +11,22 @@ export const SESSION_TIMEOUT_MS = 2000
 const SLACK_MS = 6000
 const CLEAN_READS_STALL_MAX_MS = 4000
 
-/** Kills each kind of member under load, one after another, and restarts it. */
-export async function killEachMember(test: TestCluster, between?: (load: ClusterLoad) => Promise<void>) {
-  const { cluster } = test
-  const load = await ClusterLoad.start(test)
+/**
+ * Kills and restarts the tail, the middle, the head and the Raft leader under load. Then it runs
+ * `extraFault`, and verifies the load.
+ */
+export async function killEachMember(
+  testing: TestCluster,
+  extraFault?: (load: ClusterLoad) => Promise<void>,
+) {
+  const { cluster } = testing
+  const load = await ClusterLoad.start(testing)
   await load.progress()
   load.cut('undisturbed')
   for (const position of ['tail', 'middle', 'head'] as const) {
     const victim = await memberAt(cluster, position)
     load.cut('meanwhile')
-    const began = performance.now()
+    const beganMs = performance.now()
     await cluster.process(victim).kill()
     await untilDropped(cluster, victim)
     await load.progress()
@@ -30,16 +36,16 @@ export async function killEachMember(test: TestCluster, between?: (load: Cluster
     cluster.process(victim).start()
     await cluster.untilWhole()
     await load.progress()
-    load.cut(`${victim} back, whole after ${ms(performance.now() - began)}`)
+    load.cut(`${victim} back, whole after ${ms(performance.now() - beganMs)}`)
   }
-  await killRaftLeader(test, load)
-  await between?.(load)
+  await killRaftLeader(testing, load)
+  await extraFault?.(load)
   await cluster.untilWhole()
   await load.verify()
   expect(load.errors).toEqual([])
 }
 
-/** Kills the coordinators' leader. Reads and writes must not be affected. */
+/** Kills the coordinators' leader. Reads and writes must go on, and clean reads must not stall for long. */
 async function killRaftLeader({ cluster }: TestCluster, load: ClusterLoad): Promise<void> {
   const leader = await cluster.leader()
   if (leader === null) throw new Error('there is no Raft leader')

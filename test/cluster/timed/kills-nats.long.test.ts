@@ -12,8 +12,8 @@ test('over NATS, the deaths of servers and of the broker lose nothing', {
 }, async () => {
   const nats = await startNatsServer()
   try {
-    await withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS, transport: nats.url }, (cluster) =>
-      killEachMember(cluster, async (load) => {
+    await withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS, transport: nats.url }, (testing) =>
+      killEachMember(testing, async (load) => {
         await nats.restart()
         await load.progress()
         const { writes: writeStallMs } = load.cut('broker restarted')

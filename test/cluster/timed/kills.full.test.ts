@@ -3,7 +3,7 @@ import { STORY_TIMEOUT_MS, withCluster } from '../../support/cluster.ts'
 import { killEachMember, SESSION_TIMEOUT_MS } from './kill-story.ts'
 
 test(
-  'no write is lost or repeated and no read goes back when tail, middle, head and Raft leader die under load',
+  'no write is lost or repeated and no read is stale when tail, middle, head and Raft leader die under load',
   { timeout: STORY_TIMEOUT_MS },
-  () => withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, (cluster) => killEachMember(cluster)),
+  () => withCluster({ sessionTimeoutMs: SESSION_TIMEOUT_MS }, (testing) => killEachMember(testing)),
 )

@@ -69,7 +69,7 @@ const FAULT_CASES: readonly FaultCase[] = [
     name: 'hung disk',
     inject: ({ faults, victim }) => faults.slowSyncs(victim, FOR_EVER_MS),
     check: ({ cluster, victim }) =>
-      until(`${victim} answers 503`, async () => (await readiness(cluster, victim)) === 503, 10_000),
+      until(`${victim} answers 503`, async () => (await readyzStatus(cluster, victim)) === 503, 10_000),
   },
   {
     name: 'cut off',
@@ -77,7 +77,7 @@ const FAULT_CASES: readonly FaultCase[] = [
       context.faults.slowLinks(context.cluster, context.victim, othersOf(context), FOR_EVER_MS),
   },
   {
-    // The spare reaches both members, so the successor leaves.
+    // The spare reaches both members, so its report blames neither. In that case the tail leaves.
     name: 'chain of two is cut',
     length: 2,
     positions: ['tail'],
@@ -93,10 +93,10 @@ const WINDOW_MS = 1000
 const RECOVERED_SHARE = 0.6
 const SEARCH_STEP_MS = 50
 /** The final rate of writes is counted from this long after the fault. */
-const SETTLE_MS = 4000
+const FINAL_RATE_DELAY_MS = 4000
 const REPAIR_TIMEOUT_MS = 30_000
 
-async function readiness(cluster: LocalCluster, server: string): Promise<number | null> {
+async function readyzStatus(cluster: LocalCluster, server: string): Promise<number | null> {
   const url = `http://127.0.0.1:${cluster.httpPort(server)}/readyz`
   const response = await fetch(url, { signal: AbortSignal.timeout(1000) }).catch(() => null)
   return response?.status ?? null
@@ -105,6 +105,7 @@ async function readiness(cluster: LocalCluster, server: string): Promise<number 
 const isServingIn = ({ members }: ChainConfig, name: string) =>
   members.some(({ server, serving, leaving }) => server === name && serving && !leaving)
 
+/** The times at which the fault began, the victim was dropped, and the measurement ended. */
 interface Moments {
   readonly faultMs: number
   readonly droppedMs: number
@@ -121,7 +122,7 @@ function figuresOf(writtenAtMs: readonly number[], moments: Moments): string[] {
   const times = [faultMs, ...writtenAtMs.filter((atMs) => atMs > faultMs && atMs < endMs), endMs]
   const withoutWriteMs = times.reduce((most, atMs, i) => Math.max(most, atMs - (times[i - 1] ?? atMs)), 0)
 
-  // A fault needs a moment to take hold, so the first second after it may still have many writes.
+  // A fault needs a moment to take effect, so the first second after it may still have many writes.
   let recoveredMs = Math.max(faultMs + WINDOW_MS, droppedMs)
   while (recoveredMs < endMs && rate(recoveredMs - WINDOW_MS, recoveredMs) < RECOVERED_SHARE * usualRate)
     recoveredMs += SEARCH_STEP_MS
@@ -129,7 +130,7 @@ function figuresOf(writtenAtMs: readonly number[], moments: Moments): string[] {
     ms(droppedMs - faultMs),
     ms(withoutWriteMs),
     recoveredMs < endMs ? ms(recoveredMs - faultMs) : 'not seen',
-    `${Math.round((100 * rate(faultMs + SETTLE_MS, endMs)) / usualRate)} %`,
+    `${Math.round((100 * rate(faultMs + FINAL_RATE_DELAY_MS, endMs)) / usualRate)} %`,
   ]
 }
 
@@ -150,9 +151,9 @@ async function runCase(faultCase: FaultCase, position: Position, testing: TestCl
     const faultMs = performance.now()
     await faultCase.inject(context)
     const configsSinceFault = () => configurations.filter(({ atMs }) => atMs > faultMs)
-    const dropped = () =>
+    const findDrop = () =>
       configsSinceFault().find(({ config }) => config.members.every((one) => one.server !== victim))
-    await until(`${victim} is dropped`, () => dropped() !== undefined, REPAIR_TIMEOUT_MS)
+    await until(`${victim} is dropped`, () => findDrop() !== undefined, REPAIR_TIMEOUT_MS)
     const spare = othersOf(context).find((name) => !members.includes(name)) ?? ''
     await until(
       `${spare} serves`,
@@ -162,8 +163,8 @@ async function runCase(faultCase: FaultCase, position: Position, testing: TestCl
 
     await load.progress()
     // The final rate of writes is measured during this wait.
-    await sleep(Math.max(WINDOW_MS, faultMs + SETTLE_MS + 2 * WINDOW_MS - performance.now()))
-    const droppedMs = dropped()?.atMs ?? Number.NaN
+    await sleep(Math.max(WINDOW_MS, faultMs + FINAL_RATE_DELAY_MS + 2 * WINDOW_MS - performance.now()))
+    const droppedMs = findDrop()?.atMs ?? Number.NaN
     const figures = figuresOf(load.writtenAtMs, { faultMs, droppedMs, endMs: performance.now() })
     await faultCase.check?.(context)
 
@@ -185,9 +186,9 @@ async function runCase(faultCase: FaultCase, position: Position, testing: TestCl
 describe('only the faulty member leaves, and a spare replaces it', () => {
   const table: string[][] = []
   afterAll(() => {
-    const head = ['dropped after', 'no write for', 'a second with 60 % of the writes by']
+    const columns = ['dropped after', 'no write for', 'a second with 60 % of the writes by']
     console.log(
-      formatMarkdownTable(['', ...head, 'writes from the fifth second on', 'failed requests'], table),
+      formatMarkdownTable(['', ...columns, 'writes from the fifth second on', 'failed requests'], table),
     )
   })
 

@@ -19,17 +19,19 @@ test('no healthy member leaves while all cores are saturated', { timeout: SATURA
 
       // Each of these processes ends by itself, also if the test is killed.
       const spin = `for (const end = Date.now() + ${SATURATED_MS}; Date.now() < end; );`
-      const hogs = Array.from({ length: availableParallelism() }, () => spawn(process.execPath, ['-e', spin]))
+      const spinners = Array.from({ length: availableParallelism() }, () =>
+        spawn(process.execPath, ['-e', spin]),
+      )
       const epochCount = () => new Set(configurations.map(({ config }) => config.epoch)).size
 
       try {
-        const isOver = () => epochCount() > 1 || hogs.every(({ exitCode }) => exitCode !== null)
-        await until('the time is over', isOver, SATURATED_MS + EXIT_MARGIN_MS)
+        const isOver = () => epochCount() > 1 || spinners.every(({ exitCode }) => exitCode !== null)
+        await until('the spinning ends or the chain changes', isOver, SATURATED_MS + EXIT_MARGIN_MS)
         load.cut('saturated')
         expect(epochCount(), `configurations: ${JSON.stringify(configurations)}`).toBe(1)
         await load.verify()
       } finally {
-        for (const hog of hogs) hog.kill('SIGKILL')
+        for (const spinner of spinners) spinner.kill('SIGKILL')
         await load.stop()
       }
     },

@@ -89,7 +89,7 @@ test.for([
 
     const closed = once(writer, 'close')
     const readUntilError = async () => {
-      for (let n = 0; n < 100_000; n++) await reader.get('kept') // the lease lasts for a moment
+      for (let n = 0; n < 100_000; n++) await reader.get('kept') // reads succeed until the lease ends
     }
     await Promise.all([
       expect(writer.incr('n')).rejects.toThrow(/^UNCERTAIN n\d is cut off: it reaches neither/),
@@ -111,12 +111,12 @@ test.for([
     for (const heal of clientHeals) await heal()
     expect(await fetchProbe(network, 'b', '/readyz')).toBe('200 ok')
     expect(await redisAt(network, 'b').set('other', 'v')).toBe('OK')
-    expect(await native.put('native', 'v')).toBeDefined()
+    expect(await native.put('native', 'v')).toMatchObject({ applied: true })
 
     // The node reaches the others again.
     for (const heal of nodeHeals) await heal()
     await expect.poll(() => fetchProbe(network, isolated, '/syncedz'), RECOVERY_TIMEOUT).toBe('200 ok')
-    // The client has reconnected by itself, and has not repeated the uncertain write.
+    // The client has reconnected by itself. The uncertain increment was applied once or not at all.
     expect(['1', '2']).toContain(await writer.get('n'))
   },
 )
@@ -133,18 +133,18 @@ test('clients and nodes dial again after a firewall has forgotten all connection
   expect(await redisAt(network, 'c').incr('n')).toBe(3)
 })
 
-test('writes go on when a node dies, and lookups of its name hang', async () => {
+test('writes go on although a node has died and DNS lookups of its name hang', async () => {
   const network = await openNetwork()
   const addresses = new Map(NODES.map((name) => [name, network.site(name).host]))
-  const nameServer = network.site('clients').host
-  const socket = await startNameServer(nameServer, namesIn(addresses))
-  onTestFinished(() => void socket.close())
+  const nameServerHost = network.site('clients').host
+  const nameServer = await startNameServer(nameServerHost, namesIn(addresses))
+  onTestFinished(() => void nameServer.close())
   const file = join(root, 'resolv.conf')
-  writeFileSync(file, `nameserver ${nameServer}\noptions timeout:30 attempts:5\n`)
-  const resolving = `unshare -m sh -c 'mount --bind ${file} /etc/resolv.conf && exec "$@"' sh`
+  writeFileSync(file, `nameserver ${nameServerHost}\noptions timeout:30 attempts:5\n`)
+  const withResolvConf = `unshare -m sh -c 'mount --bind ${file} /etc/resolv.conf && exec "$@"' sh`
   const runs = await startNodes(
     (name) => `${name}.test`,
-    (name) => `${network.site(name).launcher.join(' ')} ${resolving}`,
+    (name) => `${network.site(name).launcher.join(' ')} ${withResolvConf}`,
   )
 
   addresses.delete('a')

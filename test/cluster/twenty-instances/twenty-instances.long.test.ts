@@ -23,10 +23,14 @@ const INSTANCES = 20
 /** A deployment starts this many instances at a time. */
 const SURGE = 5
 const LOGIN = { user: 'shop', password: 'a-password-for-the-shop' }
+/** An instance keeps no copy of a prefix that is larger than this. */
 const BYTES_MAX = 100_000
 const SHORT_AGE_MS = 2000
 const LONG_AGE_MS = 3_600_000
-/** Half of the instances accept no old flag. The outage outlasts the short bound, but not the long one. */
+/**
+ * The greatest age of a flag that each instance accepts. Half of them accept no stale flag. The outage
+ * outlasts the short age, but not the long one.
+ */
 const AGES_MS = [undefined, SHORT_AGE_MS, undefined, LONG_AGE_MS]
 const WAIT_OPTIONS = { timeout: 120_000, interval: 200 }
 
@@ -35,7 +39,7 @@ let writer: Client
 let traffic: Traffic
 const instances: Instance[] = []
 
-test('twenty instances with OpenFeature and casbin survive five faults, and give no staler answer than configured', async () => {
+test('twenty instances survive five faults, and no answer is staler than configured', async () => {
   await startCluster()
   while (instances.length < INSTANCES) instances.push(...(await startInstances('old', instances.length)))
   await traffic.start()
@@ -63,14 +67,14 @@ async function deployWithoutClose(): Promise<void> {
   }
 }
 
-/** Keeps one instance so busy that it delays writes. The instance, `health` and `top` must each report that. */
+/** Keeps one instance so busy that it delays writes. It must report that, and so must `health` and `top`. */
 async function keepOneBusy(): Promise<void> {
   const busy = instances[0] ?? expect.unreachable()
   await busy.ask('setBusy', true)
   await expect
     .poll(async () => (await busy.ask('status')).reason, WAIT_OPTIONS)
     .toContain('has repeatedly kept writes waiting')
-  // `health` ends with another status than 0 when it has a warning.
+  // `health` exits with a non-zero status when it has a warning.
   const health = () => cluster.command('health').catch((error: CommandError) => error.output)
   await expect.poll(health, WAIT_OPTIONS).toContain(`the client ${busy.name} `)
   const worstHolder = async () => JSON.parse(await cluster.command('top', '--json')).holders[0]
@@ -90,21 +94,21 @@ async function killTheHead(): Promise<void> {
   await cluster.untilWhole()
 }
 
-/** Lets both prefixes grow too large, and shrink again. Meanwhile flags are read at the chain, and casbin refuses. */
+/** Makes both prefixes too large for a while. Then flags are read at the chain, and casbin denies all. */
 async function outgrowTheLimit(): Promise<void> {
   const ballast = 'x'.repeat(BYTES_MAX)
   traffic.mayBeUnavailable = ['permissions']
   await writer.view('flags/').put('ballast', flagWith(ballast))
   await writer.view('rules/').put('ballast', ['g', ballast, 'nobody'])
   await untilAllHaveStatus({ rules: 'no-copy' })
-  // Users are revoked during this wait. The instances have no copy of the rules, so they get no event for that.
+  // Users are revoked during this wait. Without a copy of the rules, the instances get no event for that.
   await untilAllServe(['flags'])
   for (const instance of instances) expect(await instance.ask('mayEdit', ['editor'])).toEqual([false])
   await writer.delete('flags/ballast')
   await writer.delete('rules/ballast')
 }
 
-/** Causes a full outage, in which only the instances with the long bound go on answering flags. */
+/** Causes a full outage, in which only the instances with `LONG_AGE_MS` go on answering flags. */
 async function killAllNodes(): Promise<void> {
   traffic.mayBeUnavailable = ['flags', 'permissions']
   await cluster.kill()
@@ -120,7 +124,7 @@ async function killAllNodes(): Promise<void> {
   await cluster.untilWhole()
 }
 
-/** Waits until the same processes serve from a current copy again, and checks that they missed no revocation. */
+/** Waits until all instances have a current copy again, and checks that they have missed no revocation. */
 async function expectRecovery(): Promise<void> {
   await untilAllHaveStatus({ flags: 'READY', rules: 'current' })
   await untilAllServe()
@@ -147,8 +151,8 @@ async function expectStaleAnswersToBeNoticed(): Promise<void> {
 /** Waits for three further rounds of writes, and then for a current answer of every instance. */
 async function untilAllServe(subjects: readonly Subject[] = ['flags', 'permissions']): Promise<void> {
   const round = traffic.counts.rounds + 3
-  const awaited = () => (traffic.problems.length > 0 ? [] : traffic.namesBehind(round, subjects))
-  await expect.poll(awaited, WAIT_OPTIONS).toEqual([])
+  const laggingNames = () => (traffic.problems.length > 0 ? [] : traffic.namesBehind(round, subjects))
+  await expect.poll(laggingNames, WAIT_OPTIONS).toEqual([])
   expect(traffic.problems).toEqual([])
 }
 

@@ -23,7 +23,7 @@ async function register(id: string): Promise<void> {
   await client.create(`/catenary/servers/${id}`, JSON.stringify(registration))
 }
 
-/** Wraps the client so that its connection breaks at a chosen request. */
+/** Wraps the client so that each request decrements `countdown.left`, and the one that reaches 0 fails. */
 function clientThatBreaks(countdown: { left: number }): CoordinatorClient {
   return new Proxy(client, {
     get(target, name) {
@@ -61,7 +61,7 @@ test('wherever the connection breaks while the tree is read, the next refresh sh
     expect(servers.size).toBe(before.servers.size + 1)
     if (!hasFailed) break
   }
-  expect(failedRefreshes, 'at the list of servers, and at the new registration').toBe(2)
+  expect(failedRefreshes, 'one at the list of servers, one at the new registration').toBe(2)
 })
 
 test('an invalid order that is corrected in place appears at the next refresh', async () => {

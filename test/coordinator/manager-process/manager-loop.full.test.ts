@@ -93,7 +93,7 @@ describe('one manager', () => {
     expect(zk.text(path)).toBe(foreign)
   })
 
-  test('founds the cluster, creates chains, replaces dead servers, and empties drained ones', async () => {
+  test('founds the cluster, creates chains, and replaces dead and drained servers', async () => {
     const manager = addManager('m1', { chainCount: 2 })
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await untilEqual(() => describeChain('c0'), 'n1 n2 n3')
@@ -123,7 +123,7 @@ describe('one manager', () => {
     expect(manager.status().changes).toBeGreaterThan(10)
   })
 
-  test('follows when an operator changes the number of members', async () => {
+  test('resizes the chain when an operator changes the number of members', async () => {
     addManager('m1')
     for (const id of ['n1', 'n2', 'n3', 'n4', 'n5']) await addServer(id)
     await untilEqual(chainLength, 3)
@@ -145,7 +145,7 @@ describe('one manager', () => {
     await operator.close()
   })
 
-  test('ServingNeverEmpty: waits for the last members to return, and lets the one with the data go on', async () => {
+  test('ServingNeverEmpty: waits for the last members to return, and restarts from those that have the data', async () => {
     const manager = addManager('m1')
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await untilEqual(() => describeChain(), 'n1 n2 n3')
@@ -185,7 +185,7 @@ describe('one manager', () => {
     await untilEqual(() => describeChain(), 'n1 n3 n9')
   })
 
-  test('refuses an operator’s reset while a member is alive, and carries it out once when all are gone', async () => {
+  test('refuses a reset while a member is alive, and carries it out exactly once if all are gone', async () => {
     addManager('m1')
     for (const id of ['n1', 'n2', 'n3']) await addServer(id)
     await untilEqual(() => describeChain(), 'n1 n2 n3')

@@ -22,7 +22,7 @@ const layoutOf = (world: World) =>
 const isStable = ({ members, joining, yielding }: ChainConfig) =>
   joining === null && !yielding && members.every(({ serving, leaving }) => serving && !leaving)
 
-/** Counts the pairs of members that share a zone, over all chains. */
+/** Counts, over all chains, the members whose zone an earlier member of the same chain has too. */
 const sharedZones = (world: World) =>
   configsOf(world).reduce((sum, { members }) => {
     const zones = new Set(members.map(({ server }) => world.server(server)?.zone))
@@ -67,15 +67,16 @@ function unbalancedWorld(seed: number): World {
 }
 
 /**
- * Runs until nothing moves, and returns every stable layout of the chains, in order. Meanwhile it asserts that
- * one chain changes at a time, that each keeps `servingMin` serving members, and that no move makes more
- * members share a zone.
+ * Runs until nothing moves, and returns every stable layout of the chains, in order. Meanwhile it asserts
+ * that one chain changes at a time, that each keeps `servingMin` serving members, and that no move makes
+ * more members share a zone.
  */
 function runUntilBalanced(world: World, { servingMin }: { servingMin: number }): string[] {
   const layouts = [layoutOf(world)]
-  let zones = sharedZones(world)
+  let sharedBefore = sharedZones(world)
   for (let round = 0, quiet = 0; quiet < QUIET_ROUNDS; round++) {
-    if (round > ROUNDS_MAX) throw new Error(`no rest after ${round} rounds: ${layouts.slice(-6).join(' | ')}`)
+    if (round > ROUNDS_MAX)
+      throw new Error(`still moving after ${round} rounds: ${layouts.slice(-6).join(' | ')}`)
     world.healthyRound()
 
     const configs = configsOf(world)
@@ -89,8 +90,8 @@ function runUntilBalanced(world: World, { servingMin }: { servingMin: number }):
     const isMoving = changing.length > 0
     quiet = !isMoving && layoutOf(world) === layouts.at(-1) ? quiet + 1 : 0
     if (isMoving || layoutOf(world) === layouts.at(-1)) continue
-    expect(sharedZones(world), 'zones').toBeLessThanOrEqual(zones)
-    zones = sharedZones(world)
+    expect(sharedZones(world), 'members that share a zone').toBeLessThanOrEqual(sharedBefore)
+    sharedBefore = sharedZones(world)
     layouts.push(layoutOf(world))
   }
   return layouts
@@ -115,15 +116,15 @@ test('balancing ends, repeats no layout, and reduces neither the spread over zon
   for (let seed = 1; seed <= SEED_COUNT; seed++) {
     try {
       const world = unbalancedWorld(seed)
-      const { wanted } = world
+      const servingMin = world.wanted
       // With every second seed, the chains have different sizes, from 0 to 9 GB.
       if (seed % 2 === 0) for (const chain of world.chains.keys()) world.bytes[chain] = world.draw(10) * 1e9
       world.autoBalance = true
-      const automaticLayouts = runUntilBalanced(world, { servingMin: wanted })
+      const automaticLayouts = runUntilBalanced(world, { servingMin })
       world.autoBalance = false
       // An operator orders a balance. The manager clears this flag when it has finished.
       world.balance = true
-      const orderedLayouts = runUntilBalanced(world, { servingMin: wanted })
+      const orderedLayouts = runUntilBalanced(world, { servingMin })
       expect(world.balance, 'the order has ended').toBe(false)
       for (const layouts of [automaticLayouts, orderedLayouts])
         expect(new Set(layouts).size).toBe(layouts.length)
@@ -161,7 +162,7 @@ test.each([
   expect(headImbalance(world)).toBeLessThanOrEqual(1)
 })
 
-test('without a spare, heads are spread by themselves, and all members go on serving', () => {
+test('automatic balancing spreads the heads without a spare, and all members go on serving', () => {
   const world = new World({ seed: 7, serverCount: 3, chainCount: 3, replicationFactor: 3 })
   for (const server of world.servers) world.register(server)
   runRounds(world, SETTLE_ROUNDS)

@@ -6,6 +6,7 @@
  * - `planUntilStep` plans for up to 12 s, and also returns the delay: `500 ms, <step>: ...`.
  * - Among the members, `n1-` is leaving, `n1*` does not serve yet, and `+n1` is joining.
  * - `health('n1', { n2: 'silent' })` is n1's report that n2 does not answer. A dead server `refuses`.
+ * - `report('n1', 5, 'member', 'n2')` is the report of n1's replica in epoch 5, which suspects n2.
  * - The option `silent` lists the members that have not reported in the chain's epoch.
  * - The time is 100,000 ms unless `nowMs` is given.
  */
@@ -38,7 +39,7 @@ describe.each(IDS)('the member %s in a chain of three', (id) => {
     )
   })
 
-  test('leaves alone if it is cut off, in whatever order the reports arrive', () => {
+  test('is the only one to leave if it is cut off, for ten different orders of the reports', () => {
     const [a = '', b = ''] = others
     const accusesA = health(id, { [a]: 'silent' })
     const accusesBoth = health(id, { [a]: 'silent', [b]: 'silent' })
@@ -85,7 +86,7 @@ describe('a cut between two members', () => {
     ['n2', 'n3'],
     ['n1', 'n3'],
   ])(
-    'if %s and %s are cut off from each other but not from the third member, the later one leaves',
+    'if %s and %s are cut off from each other but not from the third member, the one nearer the tail leaves',
     (a, b) => {
       expect(planUntilStep({ servers: THREE_SERVERS, chain, health: cut(a, b) })).toBe(
         `500 ms, ${leaveDecision(b)}`,
@@ -141,13 +142,13 @@ describe('ServingNeverEmpty', () => {
   test('two dead members leave together, without a wait', () => {
     const reports = [health('n2', { n1: 'refuses', n3: 'refuses' })]
     expect(planOnce({ servers: THREE_SERVERS, chain, health: reports })).toBe('leave: n1- n2 n3-')
-    const later = {
+    const withN1Leaving = {
       servers: THREE_SERVERS,
       chain: config(6, 'n1- n2 n3'),
       health: reports,
       silent: ['n2', 'n3'],
     }
-    expect(planOnce(later)).toBe('leave: n1- n2 n3-')
+    expect(planOnce(withN1Leaving)).toBe('leave: n1- n2 n3-')
   })
 
   test('a member that accuses all others is believed only after a long wait', () => {
@@ -157,7 +158,7 @@ describe('ServingNeverEmpty', () => {
     )
   })
 
-  test('the last serving member stays, whatever is said about it', () => {
+  test('the last serving member stays, even if it is reported dead or its disk hangs', () => {
     const sketch = { servers: THREE_SERVERS.slice(0, 2), chain: config(5, 'n1 n2*') }
     expect(planUntilStep({ ...sketch, health: [health('n2', { n1: 'refuses' })] })).toMatch(/^nothing/)
     expect(planUntilStep({ ...sketch, health: [hungDisk('n1')] })).toMatch(
@@ -172,8 +173,10 @@ describe('ServingNeverEmpty', () => {
 
 describe('evidence that does not count', () => {
   test('a report against an earlier incarnation is ignored', () => {
-    const old = { n3: { state: 'refuses', incarnation: asIncarnation(0) } } as const
-    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [health('n1', old)] })).toMatch(/^nothing/)
+    const oldLinks = { n3: { state: 'refuses', incarnation: asIncarnation(0) } } as const
+    expect(planUntilStep({ servers: THREE_SERVERS, chain, health: [health('n1', oldLinks)] })).toMatch(
+      /^nothing/,
+    )
   })
 
   test('a report that only a spare makes is ignored', () => {

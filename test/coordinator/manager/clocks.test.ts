@@ -45,16 +45,14 @@ test('the head stays if no other clock is better, or while a server joins', () =
   ).toMatch(/^nothing/)
 })
 
-test('a join waits for the rotation, but only until that has failed', () => {
-  const twoMembers = { servers: FOUR_SERVERS, health: wrongClocks('n1') }
+test('a join waits while the head yields, and begins when the rotation has timed out', () => {
+  const sketch = { servers: FOUR_SERVERS, health: wrongClocks('n1') }
   const state = newPlannerState()
-  expect(planOnce({ ...twoMembers, chain: config(5, 'n1 n2') }, state)).toBe('yield: n1 n2 yielding')
+  expect(planOnce({ ...sketch, chain: config(5, 'n1 n2') }, state)).toBe('yield: n1 n2 yielding')
   const chain = { ...config(6, 'n1 n2'), yielding: true as const }
   // A rotation is aborted after 5 s.
-  expect(planUntilStep({ ...twoMembers, chain }, state)).toBe('5000 ms, stay: n1 n2')
-  expect(planOnce({ ...twoMembers, chain: config(7, 'n1 n2'), nowMs: 105_100 }, state)).toBe(
-    'join: n1 n2 +n3',
-  )
+  expect(planUntilStep({ ...sketch, chain }, state)).toBe('5000 ms, stay: n1 n2')
+  expect(planOnce({ ...sketch, chain: config(7, 'n1 n2'), nowMs: 105_100 }, state)).toBe('join: n1 n2 +n3')
 })
 
 test('each of two rotations in a row has its own timeout', () => {

@@ -32,7 +32,7 @@ describe('a member that reports damage', () => {
     ).toBe('join: n1 +n2')
   })
 
-  test('makes an undamaged member stay that was about to leave', () => {
+  test('leaves in place of an undamaged member that was about to leave', () => {
     const sketch = { servers: THREE_SERVERS, chain: config(4, 'n1 n2-'), reports: [damaged('n1')] }
     expect(planOnce(sketch)).toBe('stay: n1- n2')
   })

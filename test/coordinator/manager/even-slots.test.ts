@@ -22,16 +22,16 @@ test('new chains get as many slots as the others keep', () => {
   expect(planEvenSlotMoves(slotsByChain([[0, 8191]], [[8192, 16_383]]))).toEqual([])
 })
 
-test('for any number of added chains, the moves spread all slots evenly, and a second plan is empty', () => {
+test('when a cluster grows to up to 9 chains, the moves spread the slots evenly, and a second plan is empty', () => {
   for (let before = 1; before <= 7; before++)
     for (let after = before; after <= 9; after++) {
       const ranges = splitSlotsEvenly(before).map((range) => [range])
       let chains = slotsByChain(...Array.from({ length: after }, (_, i) => ranges[i] ?? []))
       for (const { to, slots } of planEvenSlotMoves(chains))
         chains = new Map(
-          [...chains].map(([chain, had]) => [
+          [...chains].map(([chain, owned]) => [
             chain,
-            chain === to ? mergeRanges([...had, ...slots]) : subtractRanges(had, slots),
+            chain === to ? mergeRanges([...owned, ...slots]) : subtractRanges(owned, slots),
           ]),
         )
       const counts = [...chains.values()].map(countSlots)

@@ -115,7 +115,7 @@ describe('a server that has displaced a joiner twice', () => {
   })
 })
 
-test('the notes for operators name the aim that has decided', () => {
+test('the notes for operators name the aim that has decided for or against a join', () => {
   const servers = [n1, withFullCopy('n2'), server('n3')]
   const chain = config(5, 'n1 n2', 'n3')
   expect(joinNotes({ servers, chain: config(5, 'n1', 'n2') })).toEqual([

@@ -27,8 +27,8 @@ describe('a leaving member', () => {
     ['has a hung disk', hungDisk('n2'), 500],
     ['is frozen', health('n1', { n2: 'silent' }), 500],
     ['is dead', health('n1', { n2: 'refuses' }), 0],
-  ])('stays if the only other one %s', (_, evidence, ms) => {
-    expect(planUntilStep({ ...sketch, health: [evidence] })).toBe(`${ms} ms, stay: n1 n2-`)
+  ])('stays if the only other one %s', (_, evidence, delayMs) => {
+    expect(planUntilStep({ ...sketch, health: [evidence] })).toBe(`${delayMs} ms, stay: n1 n2-`)
   })
 
   test('stays if the disk of the other member hangs after that member has reported in the current epoch', () => {

@@ -21,16 +21,16 @@ type StoredData = NonNullable<NonNullable<Parameters<typeof server>[1]>['holds']
 
 const LAST_MEMBERS = ['n1', 'n2', 'n3'].map(asServerId)
 const chain = config(6, 'n1 n2 n3')
-/** n1 has been chosen, and waits for a second member. */
+/** Builds the configuration in which n1 has restarted the chain, and waits for a second member. */
 const restored = (members = 'n1@2') => ({ ...config(7, members), lastMembers: LAST_MEMBERS })
-/** A server in its second incarnation, with a log up to seq 20 of epoch 6. With `null`, its disk is empty. */
+/** Builds a server in its second incarnation. Its log ends at seq 20 of epoch 6; `null` means no data. */
 const restarted = (id: string, held: Partial<StoredData> | null = {}) =>
   server(id, { incarnation: 2, holds: held === null ? {} : { c0: { epoch: 6, last: 20, ...held } } })
 const proposedConfig = (sketch: ViewSketch, state = newPlannerState()) =>
   planClusterChanges(view(sketch), state).proposals[0]?.config
 
 describe('SecondCopyFirst: a chain that is down', () => {
-  test('waits for a second one of its last members, and says for which', () => {
+  test('waits for a second last member to return, and names the missing ones', () => {
     expect(planOnce({ servers: [restarted('n2')], chain })).toBe(
       'nothing: c0 is down: it waits for n1 or n3 to return with its data; n2 goes on alone after a wait of 300 s, or by `catenary chain reset c0 --to n2`',
     )
@@ -44,7 +44,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
     })
   })
 
-  test('counts no other server, whatever it holds', () => {
+  test('ignores a server that is not a last member, even if its log is longer', () => {
     expect(planOnce({ servers: [restarted('n2'), restarted('n4', { last: 30 })], chain })).toMatch(/^nothing/)
   })
 
@@ -60,14 +60,14 @@ describe('SecondCopyFirst: a chain that is down', () => {
     )
   })
 
-  test('chooses by the epoch of the last entry, not by the length or the epoch of membership', () => {
-    const whole = restarted('n2', { epoch: 4, last: 20 })
+  test('chooses by the epoch of the last entry, not by the log’s length or the epoch of membership', () => {
+    const newest = restarted('n2', { epoch: 4, last: 20 })
     expect(
-      planOnce({ servers: [restarted('n1', { epoch: 3, last: 99 }), whole, restarted('n3', null)], chain }),
+      planOnce({ servers: [restarted('n1', { epoch: 3, last: 99 }), newest, restarted('n3', null)], chain }),
     ).toBe('return: n2@2')
     expect(
       planOnce({
-        servers: [restarted('n1', { lastEpoch: 4, last: 19 }), whole, restarted('n3', null)],
+        servers: [restarted('n1', { lastEpoch: 4, last: 19 }), newest, restarted('n3', null)],
         chain,
       }),
     ).toBe('return: n2@2')
@@ -105,7 +105,7 @@ describe('SecondCopyFirst: a chain that is down', () => {
     expect(planOnce({ servers: [restarted('n2'), restarted('n3')], chain: restored() })).toBe('return: n2@2')
   })
 
-  test('lets an undamaged last member join first', () => {
+  test('lets a last member that still has its data join first', () => {
     const servers = [restarted('n1'), restarted('n2', null), restarted('n3'), restarted('n0')]
     expect(planOnce({ servers, chain: restored() })).toBe('join: n1@2 +n3')
   })
@@ -115,8 +115,8 @@ describe('SecondCopyFirst: a chain that is down', () => {
   })
 
   test('makes a recovery of the tree report the last members that did not answer', () => {
-    const heard = [{ server: asServerId('n1'), configurations: [restored()], held: new Map() }]
-    expect(recoverChainConfigs([C0], heard).doubts.join()).toMatch(/n2.*did not answer.*n3/)
+    const answers = [{ server: asServerId('n1'), configurations: [restored()], held: new Map() }]
+    expect(recoverChainConfigs([C0], answers).doubts.join()).toMatch(/n2.*did not answer.*n3/)
   })
 
   test('restarts from the first member that returns, if it uses the Hermes protocol', () => {
@@ -181,7 +181,7 @@ describe('a member goes on alone', () => {
     )
   })
 
-  test('only by an order, if the setting is never', () => {
+  test('only by an operator’s reset, if `aloneAfterMs` is "never"', () => {
     const state = newPlannerState()
     const sketch = { servers, chain, aloneAfterMs: 'never' as const }
     for (const nowMs of [100_000, 1e12])
@@ -192,7 +192,7 @@ describe('a member goes on alone', () => {
     ])
   })
 
-  test('at once if its session has only expired, unless another member has committed more', () => {
+  test('at once if it has only lost its session, unless another member has committed more', () => {
     // `servedAs` says that the process has not restarted since it served in incarnation 1.
     const survivor = restarted('n2', { servedAs: 1 })
     expect(proposedConfig({ servers: [survivor], chain })?.lastMembers).toEqual(['n2'])

@@ -1,6 +1,6 @@
 /**
  * Gives small clusters every combination of lasting faults, in every order. After each fault, the manager's
- * chains must be as good as the best that an independent search reaches from where that fault found them.
+ * chains must be as good as the best that an independent search reaches from the chains before the repair.
  */
 import { expect, test } from 'vitest'
 import { toServerIds } from '../../../protocol/chain-config.ts'
@@ -83,7 +83,7 @@ test.each<[string, Layout, { faultsMax: number; hasCuts: boolean }]>([
       const all = [...earlier, fault]
       const next = cluster.with(fault)
       problems.push(...problemsAfter(next))
-      // Conditions of servers also strike all at once, which needs only one of their orders.
+      // Also inject the faults of servers all at once. Their order is then irrelevant, so try only one order.
       if (all.length > 1 && areConditionsInServerOrder(all))
         problems.push(...problemsAfter(healthy.with(...all)))
       exploreFrom(next, all)
@@ -92,11 +92,11 @@ test.each<[string, Layout, { faultsMax: number; hasCuts: boolean }]>([
 
   exploreFrom(healthy, [])
   expect(problems.slice(0, PROBLEMS_SHOWN_MAX).join('\n'), `${problems.length} problems`).toBe('')
-  // The search must have gone on from at least as many states as there are single faults.
+  // The exploration must have gone on from more states than there are single faults.
   expect(explored.size).toBeGreaterThan(faults.length)
 })
 
-/** Lists the servers that would be as good a member as the joiner, and lack less. */
+/** Lists the servers that would be as good a member as the joiner, and lack less of the chain's data. */
 function quickerJoiners(cluster: LastingFaultCluster): string[] {
   return cluster.configs.flatMap((config) => {
     const truth = cluster.truthOf(config)
@@ -124,7 +124,7 @@ test.each<[string, Layout, lost: string[]]>([
   ['two members are left', { ...CHAIN_OF_THREE, servers: 6 }, ['n3']],
   ['two sites', { ...CHAIN_OF_THREE, servers: 6, sites: 'aabbab' }, ['n3']],
   ['two chains', { chains: ['n1 n2 n3', 'n2 n3 n1'], servers: 6 }, ['n3']],
-])('the joiner is the one that lacks the least: %s', { timeout: 600_000 }, (_, layout, lost) => {
+])('the joiner is the one that lacks the least data: %s', { timeout: 600_000 }, (_, layout, lost) => {
   const candidates = ['n4', 'n5', 'n6']
   const deaths = [...lost, ...candidates].map((server) => ({ server, condition: 'dead' }) as const)
   const faultsOfN5 = (['slow', 'clock', 'drain'] as const).map((condition) => [{ server: 'n5', condition }])

@@ -40,7 +40,7 @@ describe('more or fewer members', () => {
     expect(planOnce({ servers: fiveServers, fenced: {}, chain: config(9, 'n1 n2 n3 n4 n5-') })).toBe(
       'nothing: ',
     )
-    // A newcomer does not count: with it, three serving members are no surplus, but four are.
+    // A member that does not serve yet is not counted. Three serving members are no surplus, but four are.
     expect(planOnce({ servers: fiveServers, chain: config(9, 'n1 n2 n3 n4*') })).toBe('nothing: ')
     expect(planOnce({ servers: fiveServers, chain: config(9, 'n1 n2 n3 n4 n5*') })).toBe(
       'leave: n1 n2 n3 n4- n5*',
@@ -55,8 +55,8 @@ describe('more or fewer members', () => {
   })
 
   test('the members that cover the most zones stay', () => {
-    const zones = ['a', 'b', 'b', 'c'].map((zone, i) => server(`n${i + 1}`, { zone }))
-    expect(planOnce({ servers: zones, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3- n4')
+    const servers = ['a', 'b', 'b', 'c'].map((zone, i) => server(`n${i + 1}`, { zone }))
+    expect(planOnce({ servers, chain: config(9, 'n1 n2 n3 n4') })).toBe('leave: n1 n2 n3- n4')
   })
 
   test('a member that left as surplus may come back at once', () => {
@@ -70,8 +70,8 @@ describe('more or fewer members', () => {
       reports: [report('n4', 10, 'left')],
     }
     expect(planOnce(left, state)).toBe('drop-left: n1 n2 n3')
-    const four = [...THREE_SERVERS, server('n4')]
-    expect(planOnce({ servers: four, factor: 4, chain: config(11, 'n1 n2 n3') }, state)).toBe(
+    const fourServers = [...THREE_SERVERS, server('n4')]
+    expect(planOnce({ servers: fourServers, factor: 4, chain: config(11, 'n1 n2 n3') }, state)).toBe(
       'join: n1 n2 n3 +n4',
     )
   })
@@ -95,14 +95,13 @@ describe('moving a head', () => {
     expect(planOnce({ ...order, chain: config(13, 'n3 n1 n2') })).toBe('nothing: n3 is the head of c0')
   })
 
-  test('the chain rotates only when the head has yielded and all have heard of it, and does not wait for ever', () => {
+  test('the chain rotates only when the head has yielded and all members have reported, and gives up after 5 s', () => {
     const state = newPlannerState()
     const busy = [report('n1', 10, 'member'), ...reports.slice(1)]
     for (const replicaReports of [busy, reports.slice(0, 2)])
       expect(planOnce({ ...order, chain, reports: replicaReports }, state)).toMatch(
         /^nothing: c0 rotates when n1/,
       )
-    // A rotation is aborted after 5 s.
     expect(planOnce({ ...order, chain, reports: busy, nowMs: 105_000 }, state)).toBe('stay: n1 n2 n3')
   })
 
@@ -150,7 +149,7 @@ describe('moving a head', () => {
     expect(step('n2 n3')).toBe('join: n2 n3 +n1')
   })
 
-  test('an order for a server that is not a member ends with its reason', () => {
+  test('an order to make a non-member the head is refused with a reason', () => {
     const stable = { ...order, chain: config(9, 'n1 n2 n3') }
     expect(planOnce({ ...stable, head: 'n4' })).toBe(
       'nothing: n4 does not serve c0, so it cannot be its head',

@@ -25,10 +25,11 @@ function afterChangeToSpare() {
   return state
 }
 
-test('an outrun server does not displace the next joiner for ten minutes, although it lacks less', () => {
+test('an outrun server does not displace the next joiner for ten minutes, although it has more data', () => {
   const state = afterChangeToSpare()
   const chain = config(6, 'n1 n2', 'n4')
   expect(planOnce({ servers, chain }, state)).toMatch(/^nothing: n3 cannot catch up.*n4 is tried instead/)
+  expect(planOnce({ servers, chain, nowMs: 699_000 }, state)).toMatch(/^nothing/)
   expect(planOnce({ servers, chain, nowMs: 700_000 }, state)).toBe('join: n1 n2 +n3')
 })
 
@@ -38,7 +39,7 @@ test('two outrun servers do not take turns, and a third one is tried', () => {
   expect(planOnce({ ...outrun(6, 'n4'), servers: [...servers, server('n5')] }, state)).toBe('join: n1 n2 +n5')
 })
 
-test('an outrun server that lacks less returns to a chain with one copy', () => {
+test('an outrun server with more data displaces the joiner at once if the chain has only one copy', () => {
   const sketch = { servers: servers.slice(1), chain: config(8, 'n2', 'n4') }
   expect(planOnce(sketch, afterChangeToSpare())).toBe('join: n2 +n3')
 })

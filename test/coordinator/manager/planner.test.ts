@@ -145,7 +145,7 @@ describe('creation', () => {
 describe('OneCluster: servers with data of another cluster', () => {
   const foreignServer = server('n4', { clusterId: 'y' })
 
-  test('get no new chain, although it lacks a member', () => {
+  test('are not put into a new chain, even if it then lacks a member', () => {
     expect(planOnce({ servers: [server('n1'), server('n2'), foreignServer] })).toMatch(
       /^nothing: n4 holds data of cluster "y"/,
     )
@@ -214,11 +214,10 @@ describe('chains that use fewer zones than they could', () => {
 
 describe('members that are gone', () => {
   const chain = config(4, 'n1 n2 n3')
-
   const marked = config(5, 'n1- n2 n3')
   const servers = [server('n2'), server('n3')]
 
-  test('are marked together and then dropped together, also by a manager that was just elected', () => {
+  test('are marked as leaving together and then dropped together, also by a manager that was just elected', () => {
     const alone = { servers: [server('n2')], electedAtMs: 100_000 }
     expect(planOnce({ ...alone, chain })).toBe('leave: n1- n2 n3-')
     expect(planOnce({ ...alone, chain: config(5, 'n1- n2 n3-') })).toBe('drop-gone: n2')
@@ -332,7 +331,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
 
   test.each([
     ['is wiped', {}, 'is back, but'],
-    ['was never a member’s', { c0: { epoch: 0, last: 5 } }, 'is back, but'],
+    ['has no epoch of membership', { c0: { epoch: 0, last: 5 } }, 'is back, but'],
     ['has a future epoch', { c0: { epoch: 9, last: 5 } }, 'has seen a newer epoch'],
   ])('a server is not chosen if its directory %s', (_, holds, reason) => {
     expect(planOnce({ servers: [server('n1', { incarnation: 2, holds })], chain })).toMatch(
@@ -353,7 +352,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
     expect(planOnce({ servers: [back], chain: config(4, 'n1'), electedAtMs: 99_000 })).toBe('return: n1@2')
   })
 
-  test('a newcomer that has received the handoff is marked first, and continues the chain', () => {
+  test('a newcomer that has received the handoff is first marked as serving, and then continues the chain', () => {
     const state = newPlannerState()
     expect(planOnce({ servers: [server('n3')], chain, reports: [report('n3', 4, 'serving')] }, state)).toBe(
       'serve: n1 n2 n3',
@@ -367,7 +366,7 @@ describe('ServingNeverEmpty: all serving members are gone', () => {
 describe('joining', () => {
   const servers = [...THREE_SERVERS, server('n4')]
 
-  test('a spare joins, is appended when synced, serves when handed off to (HandoffBeforeServing)', () => {
+  test('a spare joins, is appended when synced, and serves after the handoff (HandoffBeforeServing)', () => {
     expect(planOnce({ servers, chain: config(4, 'n1 n2') })).toBe('join: n1 n2 +n3')
     const joining = config(5, 'n1 n2', 'n3')
     expect(planOnce({ servers, chain: joining })).toMatch(/^nothing/)
@@ -436,7 +435,7 @@ describe('joining', () => {
     )
   })
 
-  test('prefers a zone of its own, then data on the disk', () => {
+  test('a spare in an unused zone is preferred, and among those one that holds data of the chain', () => {
     const spares = [
       server('n1', { zone: 'a' }),
       server('n2', { zone: 'b' }),
@@ -501,12 +500,13 @@ describe('leaving', () => {
 
   test('the last serving member stays', () => {
     expect(planOnce({ servers: [server('n1')], drains: ['n1'], chain: config(5, 'n1') })).toMatch(/^nothing/)
+    // n2 was leaving, but n1 is gone, so n2 is the last member that can serve.
     const chain = config(6, 'n1 n2-')
     const gone = { servers: [server('n2')], chain, electedAtMs: 99_000, reports: [report('n2', 6, 'left')] }
     expect(planOnce(gone)).toBe('stay: n1- n2')
   })
 
-  test('a serving member that fails also leaves in two steps', () => {
+  test('a serving member that fails is first marked as leaving, and then dropped', () => {
     const chain = config(5, 'n1 n2 n3')
     expect(planOnce({ servers: THREE_SERVERS, chain, reports: [report('n3', 5, 'failed')] })).toBe(
       'leave: n1 n2 n3-',
@@ -525,13 +525,13 @@ describe('the operator’s reset', () => {
   const chain = config(4, 'n1 n2')
   const reset = { server: asServerId('n3'), incarnation: null }
 
-  test('seeds a chain whose members are all lost', () => {
+  test('restarts a chain whose members are all lost', () => {
     expect(planOnce({ servers: [server('n3')], chain, reset })).toBe('reset: n3')
     const { proposals } = planClusterChanges(view({ servers: [server('n3')], chain, reset }))
     expect(proposals[0]?.reason).toMatch(/^OPERATOR RESET of c0: it restarts from n3, which has NO DATA/)
   })
 
-  test('is refused beside a living member, for an absent server, for another incarnation', () => {
+  test('is refused if a member is alive, or if the chosen server is absent or has restarted', () => {
     expect(planOnce({ servers: THREE_SERVERS, chain, reset })).toMatch(/member n1 is alive/)
     expect(planOnce({ servers: [server('n4')], chain, reset })).toMatch(/n3 is not registered/)
     const stale = { server: asServerId('n3'), incarnation: asIncarnation(9) }
@@ -585,12 +585,13 @@ describe('the manager sleeps if only a change of the tree can change the next pl
   })
 
   test('it stays awake while a member is suspected', () => {
-    expect(canSleep({ ...whole, reports: [report('n1', 4, 'serving', 'n2')] })).toBe(false)
+    const n1SuspectsN2 = report('n1', 4, 'serving', 'n2')
+    expect(canSleep({ ...whole, reports: [n1SuspectsN2] })).toBe(false)
   })
 
   test('it stays awake while a server waits to join again', () => {
     const state = newPlannerState()
-    state.backoffs.set('c0/n4', 100_001)
+    state.joinBackoffs.set('c0/n4', 100_001)
     expect(canSleep(whole, state)).toBe(false)
   })
 

@@ -65,7 +65,7 @@ describe('probation', () => {
     expect(planUntilStep({ ...withoutN3, nowMs: 200_000 }, state)).toBe('2500 ms, join: n1 n2 +n3')
   })
 
-  test('is reported with the measured delay and its length', () => {
+  test('is reported with the measured delay and the length of the probation', () => {
     const { demoted } = planClusterChanges(view(withoutN3), afterSlowness())
     expect(demoted[0]?.reason).toMatch(/^n3 was demoted from c0, because it is slow \(sync 300 ms.* 10 s/)
   })
@@ -77,7 +77,7 @@ describe('probation', () => {
     expect(planUntilStep({ ...withoutN3, probations: stored })).toBe('10000 ms, join: n1 n2 +n3')
   })
 
-  test('keeps its limits, whatever the znode holds', () => {
+  test('limits the reason and the length that it reads from the znode', () => {
     const stored = serverProbationsFromJson(
       JSON.stringify([
         { chain: 'c0', server: 'n3', cause: 'slow', why: 'x'.repeat(5_000), lengthMs: 1e15, isOver: false },
@@ -110,17 +110,17 @@ describe('probation', () => {
 
   test('is lifted by an order, which stays until the stored record is gone', () => {
     const orders = parseOperatorOrders(new Map([['lift-n3', '']]))
-    const stored = planClusterChanges({ ...view({ ...withoutN3, probations: LONGEST_PROBATION }), orders })
-    expect(stored).toMatchObject({ proposals: [{ step: 'join' }], probations: [], lifted: [] })
+    const plan = planClusterChanges({ ...view({ ...withoutN3, probations: LONGEST_PROBATION }), orders })
+    expect(plan).toMatchObject({ proposals: [{ step: 'join' }], probations: [], lifted: [] })
     expect(planClusterChanges({ ...view(withoutN3), orders }).lifted).toEqual(['n3'])
   })
 
-  test('does not hold while the chain commits nothing', () => {
+  test('does not apply while the disks of all members hang', () => {
     const hung = ['n1', 'n2'].map((id) => health(id, {}, { isDiskHung: true, syncMs: 2_000 }))
     expect(planUntilStep({ ...withoutN3, health: hung }, afterSlowness())).toBe('500 ms, join: n1 n2 +n3')
   })
 
-  test('for slowness does not hold while one member serves alone, or if demotions are turned off', () => {
+  test('for slowness does not apply while one member serves alone, or if demotions are turned off', () => {
     const servers = THREE_SERVERS.filter(({ server }) => server !== 'n2')
     expect(planOnce({ servers, chain: config(7, 'n1'), health: N3_SLOW }, afterSlowness())).toBe(
       'join: n1 +n3',

@@ -9,7 +9,7 @@ const [OLD, NEW] = [FIRST_UPGRADABLE_PROTOCOL_VERSION, FIRST_UPGRADABLE_PROTOCOL
 /** Registers n1, n2 and so on, with the protocol versions that they support. */
 const servers = (...versions: number[]) =>
   versions.map((protocolVersion, i) => ({ ...server(`n${i + 1}`), protocolVersion }))
-// `config` takes an epoch and the members. `planOnce` prints `nothing: <reason>` if the planner changes nothing.
+// `config` takes an epoch and the members. `planOnce` returns `<step>: <new members>` or `nothing: <reason>`.
 const oldChain = config(4, 'n1 n2 n3')
 const upgradedChain = { ...oldChain, protocolVersion: NEW }
 
@@ -18,7 +18,7 @@ const proposed = (sketch: ViewSketch) =>
 /** The cluster's option after `catenary upgrade finish`. A configuration has a field of the same name. */
 const upgradeFinished = { protocolVersion: NEW }
 
-test('a chain gets a new version once, and only after the operator has finished the upgrade', () => {
+test('a chain changes to the new version only once, and only after the operator has finished the upgrade', () => {
   const upgraded = servers(NEW, NEW, NEW)
   expect(proposed({ servers: upgraded, chain: oldChain })).toEqual([])
   expect(proposed({ servers: upgraded, chain: oldChain, ...upgradeFinished })).toEqual([
@@ -56,11 +56,11 @@ test('an older server does not join a chain that uses the new version, and the v
   ])
 })
 
-test('a server from before the first version neither restarts a chain, nor gets a new one', () => {
-  const back = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
+test('a server older than the first upgradable version neither restores a chain nor gets a new one', () => {
+  const restarted = server('n1', { incarnation: 2, holds: { c0: { epoch: 4, last: 9 } } })
   const chain = config(4, 'n1')
-  expect(planOnce({ servers: [back], chain })).toBe('return: n1@2')
-  expect(planOnce({ servers: [{ ...back, protocolVersion: OLD - 1 }], chain })).toMatch(
+  expect(planOnce({ servers: [restarted], chain })).toBe('return: n1@2')
+  expect(planOnce({ servers: [{ ...restarted, protocolVersion: OLD - 1 }], chain })).toMatch(
     /^nothing: .*upgrade it/,
   )
   expect(proposed({ servers: servers(OLD, OLD, OLD) })).toHaveLength(1)

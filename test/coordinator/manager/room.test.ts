@@ -105,7 +105,7 @@ describe('a chain whose members are all full', () => {
   })
 })
 
-test('a chain that was down takes its second member back, however full that is', () => {
+test('a chain that was down takes its second member back, even if that member’s disk is exhausted', () => {
   const chain = { ...config(5, 'n1'), lastMembers: ['n1', 'n2'].map(asServerId) }
   const servers = [full('n1'), withSpace('n2', 'exhausted', { roomBytes: -60, storedBytes: 500 })]
   expect(planOnce({ servers, chain })).toBe('join: n1 +n2')

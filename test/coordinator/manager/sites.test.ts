@@ -28,7 +28,7 @@ function settle(world: World): void {
   const versions = () => [...world.chains.values()].map(({ version }) => version).join()
   let quietRounds = 0
   for (let round = 0; quietRounds < QUIET_ROUNDS_MIN || world.chains.size === 0; round++) {
-    if (round > ROUNDS_MAX) throw new Error(`the manager never ends: ${JSON.stringify(world.counts)}`)
+    if (round > ROUNDS_MAX) throw new Error(`the chains never settle: ${JSON.stringify(world.counts)}`)
     const before = versions()
     world.healthyRound()
     quietRounds = versions() === before ? quietRounds + 1 : 0
@@ -39,10 +39,10 @@ function settle(world: World): void {
 function startWorld({ sites, replicationFactor, placement, chainCount = 1 }: Layout): World {
   const world = new World({ seed: 1, serverCount: sites.length, chainCount, replicationFactor })
   world.placement = placement === 'none' ? [] : parsePlacement(placement)
-  for (const [i, one] of world.servers.entries()) {
-    one.zone = ''
-    if (sites[i] !== '-') one.site = sites.charAt(i)
-    world.register(one)
+  for (const [i, simulated] of world.servers.entries()) {
+    simulated.zone = ''
+    if (sites[i] !== '-') simulated.site = sites.charAt(i)
+    world.register(simulated)
   }
   settle(world)
   world.nowMs += PAUSE_MS
@@ -56,15 +56,15 @@ const membersOf = (world: World, chain = C0) =>
     .join(' ')
 
 function stop(world: World, ...names: string[]): void {
-  for (const one of world.servers.filter(({ id }) => names.includes(id))) {
-    world.crash(one)
-    world.expire(one)
+  for (const simulated of world.servers.filter(({ id }) => names.includes(id))) {
+    world.crash(simulated)
+    world.expire(simulated)
   }
   settle(world)
 }
 
 function start(world: World, ...names: string[]): void {
-  for (const one of world.servers.filter(({ id }) => names.includes(id))) world.register(one)
+  for (const simulated of world.servers.filter(({ id }) => names.includes(id))) world.register(simulated)
   world.nowMs += PAUSE_MS
   settle(world)
 }
@@ -97,7 +97,7 @@ describe('a new chain', () => {
     expect(world.counts['rotate']).toBeUndefined()
   })
 
-  test('keeps the members of a site together without a placement', () => {
+  test('keeps the members of a site together if there is no placement', () => {
     expect(membersOf(startWorld({ sites: 'aba', replicationFactor: 3, placement: 'none' }))).toBe('n1 n3 n2')
   })
 
@@ -125,7 +125,7 @@ describe('the order of sites', () => {
         replicationFactor: sites.length,
         placement: 'none',
       })
-      for (const [i, one] of world.servers.entries()) one.site = sites.charAt(i)
+      for (const [i, simulated] of world.servers.entries()) simulated.site = sites.charAt(i)
       // Ask for the same number of members in each site, but with the sites in reverse order.
       world.placement = [...new Set(sites)]
         .reverse()
@@ -195,7 +195,7 @@ describe('a lost site', () => {
     checkSites(world)
   })
 
-  test('is named for the operator', () => {
+  test('is reported to the operator', () => {
     const servers = ['n1', 'n2', 'n3'].map((id) => ({ ...server(id), site: 'a' }))
     const baseView = view({ servers, chain: config(5, 'n1 n2 n3') })
     const options = { ...baseView.options, placement: parsePlacement('a:2,b:1') }

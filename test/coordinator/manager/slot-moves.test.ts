@@ -56,7 +56,7 @@ const storedHandover = (server: string, { epoch }: { epoch: number }): ReplicaRe
   took: { move: 1, epoch: asEpoch(epoch) },
 })
 
-/** Builds the planner's input. `reports` come from c1, which gets the slots, and `sourceReports` from c0. */
+/** Builds the planner's input. `reports` come from both chains, unless `sourceReports` gives those of c0. */
 function viewOf(
   configs: readonly ChainConfig[],
   {
@@ -133,7 +133,7 @@ describe('moves of slots', () => {
     ])
   })
 
-  test('a move ends once every member has stored the slots as they were given up in the current epoch', () => {
+  test('a move ends once every member has stored the handover of the old chain’s current epoch', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     const withReports = (...reports: ReplicaReport[]) => planned(viewOf(configs, { reports }))
     expect(withReports(storedHandover('n1', { epoch: 5 }))).toEqual([])
@@ -151,7 +151,7 @@ describe('moves of slots', () => {
     ).toEqual([])
   })
 
-  test('without its order, a move is given up, and the old chain keeps the slots', () => {
+  test('without its order, a move is cancelled, and the old chain keeps the slots', () => {
     const configs = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
     expect(
       planned(
@@ -180,16 +180,14 @@ describe('moves of slots', () => {
     )
     expect(doneSlotOrders).toEqual([ORDER])
     expect(proposals[0]?.config.moving).toEqual({ number: 5, from: C1, to: C0, slots: [HIGH] })
-    const late = planWith(storedHandover('n1', { epoch: 5 }))
-    expect(late.proposals).toEqual([])
-    expect(late.waiting[0]?.reason).toBe('n2 has not seen the end of move 4 yet')
+    const withoutN2 = planWith(storedHandover('n1', { epoch: 5 }))
+    expect(withoutN2.proposals).toEqual([])
+    expect(withoutN2.waiting[0]?.reason).toBe('n2 has not seen the end of move 4 yet')
   })
 
   test('the next move begins 200 ms after the last one has ended', () => {
-    const [state, reports] = [
-      newPlannerState(),
-      [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })],
-    ]
+    const state = newPlannerState()
+    const reports = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
     planClusterChanges(
       viewOf([chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)], { reports }),
       state,
@@ -251,6 +249,7 @@ describe('moves of slots', () => {
 })
 
 describe('the handover', () => {
+  /** The report of c0's head that the copy of move 1 has caught up. It has stored no handover yet. */
   const caughtUp = {
     ...storedHandover('n1', { epoch: 5 }),
     took: { move: 0, epoch: asEpoch(0) },
@@ -258,14 +257,14 @@ describe('the handover', () => {
   }
   const [from, to] = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
 
-  test('HandoverOnOrder: it is ordered when the old head says that the copy has caught up', () => {
+  test('HandoverOnOrder: it is ordered when the old chain’s head says that the copy has caught up', () => {
     expect(planned(viewOf([from, to]))).toEqual([])
     expect(planClusterChanges(viewOf([from, to], { sourceReports: [caughtUp] })).proposals).toMatchObject([
       { step: 'hand-over', expectedVersion: 7, config: { chain: C0, moving: { handover: true } } },
     ])
   })
 
-  test('it is not ordered while a member is about to change', () => {
+  test('it is not ordered while a member of the new chain does not serve yet', () => {
     const members = to.members.map((member, i) => ({ ...member, serving: i === 0 }))
     expect(planned(viewOf([from, { ...to, members }], { sourceReports: [caughtUp] }))).toEqual([])
   })
@@ -277,32 +276,32 @@ describe('a move that makes no progress', () => {
   const handoverDeadlineSeconds = DEFAULT_PLANNER_LIMITS.handoverDeadlineMs / 1000
   const backoffSeconds = DEFAULT_PLANNER_LIMITS.moveBackoffMs / 1000
   const moving = [chain(C0, [LOW], WITH_MOVE), chain(C1, [HIGH], WITH_MOVE)]
-  const resting = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
+  const idle = viewOf([chain(C0, [LOW]), chain(C1, [HIGH])])
   const copied = (steps: number) =>
     viewOf(moving, {
       reports: [{ ...storedHandover('n1', { epoch: 0 }), copied: { move: 1, steps, bytes: 4096 } }],
     })
 
-  function manager() {
+  function newPlanner() {
     const state = newPlannerState()
     let nowMs = 100_000
     const next = (view: ManagerClusterView, afterMs = 1000) => {
       nowMs += afterMs
       return planClusterChanges({ ...view, nowMs: asMillis(nowMs) }, state)
     }
-    /** Plans once a second. @returns the seconds until the first proposal, and its step. */
+    /** Plans once a second. Returns the seconds until the first proposal, and its step. */
     const untilProposal = (view: ManagerClusterView) => {
       for (let seconds = 0; seconds < 1000; seconds++) {
         const [proposal] = next(view).proposals
         if (proposal !== undefined) return { seconds, step: proposal.step }
       }
-      throw new Error('the manager proposes nothing')
+      throw new Error('the planner proposes nothing')
     }
     return { next, untilProposal }
   }
 
   test('is distinguished from a move that only takes long', () => {
-    const { next } = manager()
+    const { next } = newPlanner()
     for (let steps = 1; steps < 200; steps++)
       expect(next(copied(steps))).toMatchObject({ proposals: [], waiting: [], move: { copiedBytes: 4096 } })
 
@@ -311,9 +310,9 @@ describe('a move that makes no progress', () => {
     expect(next(copied(199)).waiting).toHaveLength(1)
   })
 
-  test('is taken back, and each attempt waits twice as long', () => {
-    const { untilProposal } = manager()
-    expect([viewOf(moving), resting, viewOf(moving), resting].map(untilProposal)).toEqual([
+  test('is cancelled, and each further attempt gets twice the deadline and backoff', () => {
+    const { untilProposal } = newPlanner()
+    expect([viewOf(moving), idle, viewOf(moving), idle].map(untilProposal)).toEqual([
       { seconds: copyDeadlineSeconds, step: 'cancel-move' },
       { seconds: backoffSeconds, step: 'begin-move' },
       { seconds: 2 * copyDeadlineSeconds, step: 'cancel-move' },
@@ -321,23 +320,23 @@ describe('a move that makes no progress', () => {
     ])
   })
 
-  test('is taken back soon if writes wait for it', () => {
+  test('is cancelled sooner during the handover, because writes wait for it', () => {
     const from = chain(C0, [LOW], { moving: { ...MOVE, handover: true } })
-    expect(manager().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), from]))).toEqual({
+    expect(newPlanner().untilProposal(viewOf([chain(C1, [HIGH], WITH_MOVE), from]))).toEqual({
       seconds: handoverDeadlineSeconds,
       step: 'cancel-move',
     })
   })
 
   test('does not delay an order that is given after a cancel', () => {
-    const { next, untilProposal } = manager()
+    const { next, untilProposal } = newPlanner()
     untilProposal(viewOf(moving))
-    expect(next({ ...resting, slotOrders: [] })).toMatchObject({ waiting: [], move: null })
-    expect(untilProposal(resting)).toEqual({ seconds: 0, step: 'begin-move' })
+    expect(next({ ...idle, slotOrders: [] })).toMatchObject({ waiting: [], move: null })
+    expect(untilProposal(idle)).toEqual({ seconds: 0, step: 'begin-move' })
   })
 
-  test('is not assumed after the manager itself has paused for ten minutes', () => {
-    const { next } = manager()
+  test('is not cancelled because the manager itself has paused for ten minutes', () => {
+    const { next } = newPlanner()
     next(viewOf(moving))
     expect(next(viewOf(moving), 600_000)).toMatchObject({ proposals: [], waiting: [] })
   })
@@ -355,7 +354,7 @@ describe('a chain that is not wanted', () => {
   ]
   const storedByAll = [storedHandover('n1', { epoch: 5 }), storedHandover('n2', { epoch: 5 })]
   /** Returns the steps that are planned now, and those that are planned after `lingerMs`. */
-  function steps(view: ManagerClusterView) {
+  function stepsFor(view: ManagerClusterView) {
     const state = newPlannerState()
     const stepsAfter = (ms: number) =>
       planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + ms) }, state).proposals.map(
@@ -374,19 +373,19 @@ describe('a chain that is not wanted', () => {
       planClusterChanges(withUnwanted(C1, viewOf([chain(C0, [ALL]), chain(C1, [])]))).doneSlotOrders,
     ).toEqual([ORDER])
     const moving = viewOf([chain(C0, [ALL], WITH_MOVE), chain(C1, [], WITH_MOVE)], { reports: storedByAll })
-    expect(steps(withUnwanted(C1, moving))).toEqual({ now: ['cancel-move'], later: ['cancel-move'] })
+    expect(stepsFor(withUnwanted(C1, moving))).toEqual({ now: ['cancel-move'], later: ['cancel-move'] })
   })
 
   test('is removed after a while, if all members of the new owner know of its slots', () => {
-    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll })))).toEqual({
+    expect(stepsFor(withUnwanted(C0, viewOf(emptied, { reports: storedByAll })))).toEqual({
       now: [],
       later: ['remove'],
     })
-    expect(steps(withUnwanted(C0, viewOf(emptied, { reports: storedByAll.slice(1) })))).toEqual({
+    expect(stepsFor(withUnwanted(C0, viewOf(emptied, { reports: storedByAll.slice(1) })))).toEqual({
       now: [],
       later: [],
     })
-    expect(steps(viewOf(emptied, { reports: storedByAll }))).toEqual({ now: [], later: [] })
+    expect(stepsFor(viewOf(emptied, { reports: storedByAll }))).toEqual({ now: [], later: [] })
   })
 
   test('stays if a server has seen a newer configuration than the coordinators', () => {
@@ -394,7 +393,7 @@ describe('a chain that is not wanted', () => {
     const servers = new Map(
       [...view.servers].map(([id, one]) => [id, { ...one, seen: { [C1]: asEpoch(9) } }]),
     )
-    expect(steps({ ...view, servers })).toEqual({ now: [], later: [] })
+    expect(stepsFor({ ...view, servers })).toEqual({ now: [], later: [] })
   })
 })
 

@@ -67,7 +67,7 @@ describe('a slow member', () => {
   test.each([
     [0, /demote: n1 n2- n3/],
     [150, /^nothing/],
-  ])('is compared with the jitter of the other links, here %i ms (seed 690001308)', (jitterMs, expected) => {
+  ])('is compared with the jitter of the other links, here %i ms', (jitterMs, expected) => {
     const [slow, quick] = [{ roundTripMs: 200, jitterMs: 150 }, { jitterMs }]
     const reports = [
       health('n1', { n2: slow, n3: quick }),
@@ -100,7 +100,7 @@ describe('a slow member', () => {
     expect(planOnce({ ...later, reports: [report('n1', 6, 'left')] }, state)).toBe('drop-left: n2 n3')
   })
 
-  test('is the one that leaves a chain that is to have one member', () => {
+  test('is the one that leaves if the chain must shrink to one member', () => {
     const sketch = { servers: THREE_SERVERS, factor: 1, chain: config(5, 'n1 n2'), health: [slowDisk('n1')] }
     expect(planUntilStep(sketch)).toMatch(/leave: n1- n2$/)
   })
@@ -110,10 +110,11 @@ describe('a slow member', () => {
     expect(planUntilStep(sketch)).toMatch(/^40[05]0 ms, demote: n1 n2- n3 n4$/)
   })
 
-  test('TwoServeOn is asserted', () => {
+  test('TwoServeOn: the assertions refuse a demotion that leaves one member', () => {
     const proposal = { chain: C0, config: config(6, 'n1 n2-'), expectedVersion: 7, reason: 'wrong' }
-    const seen = view({ servers: THREE_SERVERS, chain: config(5, 'n1 n2') })
-    expect(() => checkConfigProposalSafety(seen, { ...proposal, step: 'demote' })).toThrow(/TwoServeOn/)
+    const clusterView = view({ servers: THREE_SERVERS, chain: config(5, 'n1 n2') })
+    const demote = () => checkConfigProposalSafety(clusterView, { ...proposal, step: 'demote' })
+    expect(demote).toThrow(/TwoServeOn/)
   })
 
   test('in a chain of two, the spare shows whose links are slow', () => {
@@ -154,7 +155,7 @@ describe('a tail that is 400 ms away', () => {
     )
   })
 
-  test('is demoted if it is in the same site, or if its neighbour is much nearer', () => {
+  test('is demoted if it is in the same site, or if another server of its site is much nearer', () => {
     expect(planUntilStep({ servers: serversInSites('aaa'), chain, health: distantTailReports(400) })).toMatch(
       /demote: n1 n2 n3-/,
     )
@@ -168,7 +169,7 @@ describe('a tail that is 400 ms away', () => {
     ).toMatch(/n3-/)
   })
 
-  test('keeps a member in the chain whose own delay is small beside that distance', () => {
+  test('raises the delay at which another member counts as slow', () => {
     // A member is slow if it makes a write take four times as long. The round trip is 400 ms, so the limit
     // for its own delay is about 1,200 ms.
     const withSyncs = (syncMs: number) => [slowDisk('n1', syncMs), ...distantTailReports(400).slice(1)]
@@ -196,12 +197,12 @@ describe('a tail that is 400 ms away', () => {
   })
 })
 
-/** The faults of a cluster. Servers are numbered from 0, delays are in milliseconds, time in seconds. */
+/** The faults of a cluster. Servers are numbered from 0. */
 interface Scenario {
   /** The servers that cause the delay, and may be demoted. */
   readonly slowServers: readonly number[]
-  readonly disk?: (server: number, second: number) => number
-  readonly link?: (a: number, b: number) => number
+  readonly diskDelayMs?: (server: number, second: number) => number
+  readonly linkDelayMs?: (a: number, b: number) => number
   /** The server that lacks CPU time. */
   readonly starved?: number
   readonly isHeadBusy?: boolean
@@ -211,10 +212,10 @@ interface Scenario {
   readonly seconds?: number
 }
 
-const slowDiskAt = (i: number): Scenario => ({ slowServers: [i], disk: (j) => (j === i ? 200 : 0) })
+const slowDiskAt = (i: number): Scenario => ({ slowServers: [i], diskDelayMs: (j) => (j === i ? 200 : 0) })
 const slowLinksAt = (i: number): Scenario => ({
   slowServers: [i],
-  link: (a, b) => (a === i || b === i ? 100 : 0),
+  linkDelayMs: (a, b) => (a === i || b === i ? 100 : 0),
 })
 
 const SCENARIOS: Record<string, Scenario> = {
@@ -227,16 +228,16 @@ const SCENARIOS: Record<string, Scenario> = {
   'the network of the tail': slowLinksAt(2),
   'one link, from head to middle': {
     slowServers: [0, 1],
-    link: (a, b) => (a <= 1 && b <= 1 && a !== b ? 100 : 0),
+    linkDelayMs: (a, b) => (a <= 1 && b <= 1 && a !== b ? 100 : 0),
   },
   'the head is starved of CPU': { slowServers: [0], starved: 0 },
-  'whoever is the head is overloaded': { slowServers: [], isHeadBusy: true },
-  'all disks are slow': { slowServers: [], disk: () => 200 },
+  'each head is overloaded': { slowServers: [], isHeadBusy: true },
+  'all disks are slow': { slowServers: [], diskDelayMs: () => 200 },
   'the tail is at another site': { slowServers: [], far: 2 },
   'a disk is slow for 40 s in every 2 min': {
     slowServers: [1],
     seconds: 180,
-    disk: (i, second) => (i === 1 && second % 120 < 40 ? 200 : 0),
+    diskDelayMs: (i, second) => (i === 1 && second % 120 < 40 ? 200 : 0),
   },
 }
 
@@ -264,10 +265,10 @@ function healthReports(scenario: Scenario, { servers, head, second }: Moment, rn
   return servers.map(({ server: id }, i) => {
     const links = servers.flatMap(({ server: other }, j) => {
       const shortestMs = scenario.far === i || scenario.far === j ? FAR_ROUND_TRIP_MS : NEAR_ROUND_TRIP_MS
-      const roundTripMs = withNoise(rng, shortestMs + (scenario.link?.(i, j) ?? 0)) + lag(i) + lag(j)
+      const roundTripMs = withNoise(rng, shortestMs + (scenario.linkDelayMs?.(i, j) ?? 0)) + lag(i) + lag(j)
       return i === j ? [] : [[other, { roundTripMs, shortestMs }] as const]
     })
-    const syncMs = withNoise(rng, 1 + (scenario.disk?.(i, second) ?? 0)) + lag(i)
+    const syncMs = withNoise(rng, 1 + (scenario.diskDelayMs?.(i, second) ?? 0)) + lag(i)
     return health(id, Object.fromEntries(links), {
       syncMs,
       isBusy: isBusy(i),
@@ -278,11 +279,8 @@ function healthReports(scenario: Scenario, { servers, head, second }: Moment, rn
 }
 
 /** Runs the planner on noisy reports, twice a second. Joins and drops take no time. */
-function demotionsIn(
-  seconds: number,
-  scenario: Scenario,
-  serverCount: number,
-): { serverIndex: number; second: number }[] {
+function demotionsIn(scenario: Scenario, serverCount: number): { serverIndex: number; second: number }[] {
+  const { seconds = 60 } = scenario
   const rng = new Rng(serverCount)
   const servers = FOUR_SERVERS.slice(0, serverCount)
   const state = newPlannerState()
@@ -307,7 +305,7 @@ test.each(Object.entries(SCENARIOS))(
   'only the members that cause the delay are demoted, within 10 s: %s',
   (_, scenario) => {
     for (const serverCount of [3, 4]) {
-      const demotions = demotionsIn(scenario.seconds ?? 60, scenario, serverCount)
+      const demotions = demotionsIn(scenario, serverCount)
       expect(demotions.filter(({ serverIndex }) => !scenario.slowServers.includes(serverIndex))).toEqual([])
       if (scenario.slowServers.length > 0) expect(demotions[0]?.second).toBeLessThan(10)
     }

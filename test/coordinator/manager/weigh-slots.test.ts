@@ -31,7 +31,7 @@ test('an empty chain gets the last slot of each heavy one', () => {
   ).toEqual(['c0 gives 2 to c2', 'c1 gives 5 to c2'])
 })
 
-test('a slot that outweighs all others stays, and gets its chain for itself', () => {
+test('a slot that outweighs all others stays, and its chain gives the other slots away', () => {
   expect(plannedMoves({ weights: [1, 100, 1, 1], owned: { c0: [[0, 2]], c1: [[3, 3]] } })).toEqual([
     'c0 gives 0 2 to c1',
   ])

@@ -508,7 +508,12 @@ export class World {
  * stays the same, the planner must plan nothing, no matter how much time passes.
  */
 function checkRest(view: ManagerClusterView, state: PlannerState): void {
-  const memory = { ...state, hearings: new Map(), backoffs: new Map(), probations: new Map(state.probations) }
+  const memory = {
+    ...state,
+    findings: new Map(),
+    joinBackoffs: new Map(),
+    probations: new Map(state.probations),
+  }
   const later = planClusterChanges({ ...view, nowMs: asMillis(view.nowMs + LONG_MS) }, memory)
   if (later.proposals.length + later.waiting.length + later.refusedResets.length > 0)
     throw new Error(`at rest, and later there is something to do: ${JSON.stringify(later)}`)

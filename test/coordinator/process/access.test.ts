@@ -50,7 +50,7 @@ test('whoAmI lists the address and the logins of a client', async () => {
   ])
 })
 
-test('an ACL for one user keeps others out until super changes it', async () => {
+test('an ACL for one user keeps others out until the administrator changes it', async () => {
   const [ann, bob, admin] = [open(), open(), open()]
   await ann.addAuth('digest', 'ann:secret')
   await bob.addAuth('digest', 'bob:secret')
@@ -87,12 +87,12 @@ test('a watch does not report a znode that its client may not read', async () =>
   await ann.create('/hidden', 'x', { acl: CREATOR_ONLY_ACL })
   await ann.create('/seen', 'x')
   await bob.sync()
-  const heard: string[] = []
-  await bob.addWatch('/', ({ type, path }) => heard.push(`${type} ${path}`), { recursive: true })
+  const events: string[] = []
+  await bob.addWatch('/', ({ type, path }) => events.push(`${type} ${path}`), { recursive: true })
   await ann.setData('/hidden', 'y')
   await ann.setData('/seen', 'y')
-  await eventually('bob gets an event', () => heard.length > 0)
-  expect(heard).toEqual(['data-changed /seen'])
+  await eventually('bob gets an event', () => events.length > 0)
+  expect(events).toEqual(['data-changed /seen'])
 })
 
 test('a login with an unknown scheme is refused, and the session survives', async () => {
@@ -118,7 +118,7 @@ test('SASL and an unauthorized reconfig are refused on a connection that stays o
   await raw.close()
 })
 
-test('containers and TTL znodes end by themselves', async () => {
+test('emptied containers and expired TTL znodes are deleted automatically', async () => {
   const client = open()
   await client.create('/box', null, { container: true })
   await client.create('/box/a', null)

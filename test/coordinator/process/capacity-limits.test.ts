@@ -7,6 +7,7 @@ import { type CoordinatorClient, coordinator } from '../../../client/coordinator
 import type { CoordinatorOptions } from '../../../coordinator/process/options.ts'
 import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
+import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
 import { Ensemble } from './ensemble.ts'
 import { Disconnected, RawClient } from './raw-client.ts'
 
@@ -38,11 +39,11 @@ test('a full tree accepts only the cluster’s own znodes, until something is de
   await unauthenticated.create('/large', 'x'.repeat(100_000))
   await expect(unauthenticated.create('/one-more', null)).rejects.toMatchObject(refused)
   await expect(unauthenticated.setData('/large', 'x'.repeat(200_000))).rejects.toMatchObject(refused)
-  const steps = [
+  const ops = [
     { type: 'delete', path: '/large' } as const,
     { type: 'create', path: '/b', data: null } as const,
   ]
-  await expect(unauthenticated.multi(steps)).rejects.toMatchObject(refused)
+  await expect(unauthenticated.multi(ops)).rejects.toMatchObject(refused)
   expect(ensemble.log.filter(({ msg }) => /has reached its memory limit/.test(msg))).toHaveLength(1)
   expect((await unauthenticated.getData('/large')).data).toHaveLength(100_000)
 
@@ -57,16 +58,17 @@ test('a full tree accepts only the cluster’s own znodes, until something is de
   expect(await unauthenticated.create('/one-more', null)).toBe('/one-more')
 })
 
-test('access lists count towards the memory of the tree, and cannot grow in a full one', async () => {
+test('ACLs count towards the memory of the tree, and cannot grow in a full tree', async () => {
   const { clientOf } = await start({ treeBytesMax: 10_000 })
   const [unauthenticated, clusterClient] = [clientOf(), clientOf(CLUSTER_LOGIN)]
   const refused = { code: 'QUOTA_EXCEEDED' }
-  const large = [...OPEN_ACL, { perms: 1, id: { scheme: 'digest', id: `${'x'.repeat(10_000)}:hash` } }]
+  const longId = { scheme: 'digest', id: `${'x'.repeat(10_000)}:hash` }
+  const large = [...OPEN_ACL, { perms: ACL_PERMISSION_BITS.read, id: longId }]
   for (const path of ['/a', '/b']) await unauthenticated.create(path, null)
   await unauthenticated.setAcl('/a', large)
   await expect(unauthenticated.setAcl('/b', large)).rejects.toMatchObject(refused)
 
-  // A shorter list frees the memory, and so does a deletion.
+  // A shorter ACL frees the memory, and so does a deletion.
   await clusterClient.setAcl('/a', OPEN_ACL)
   await unauthenticated.create('/c', null, { acl: large })
   await expect(unauthenticated.create('/d', null)).rejects.toMatchObject(refused)

@@ -29,7 +29,7 @@ async function start(options: Partial<CoordinatorOptions> = {}): Promise<Ensembl
 
 const nextMember = (number: number) => (number % ensemble.numbers.length) + 1
 
-/** Resumes the client's session at another coordinator, as soon as that coordinator serves clients. */
+/** Resumes the client's session at another member, as soon as that member serves clients. */
 async function resume(client: RawClient, number: number): Promise<RawClient> {
   await client.closed
   const { session, lastZxid } = client
@@ -112,7 +112,7 @@ test('a connection without unanswered writes outlives a change of leader', async
   const number = await ensemble.follower()
   const client = await ensemble.connect(number)
   await client.create('/before')
-  await ensemble.at(leader).stop() // A graceful stop hands the leadership to another coordinator.
+  await ensemble.at(leader).stop() // A graceful stop hands the leadership to another member.
   await eventually('another leader', () => ensemble.at(number).status().leader !== `coordinator-${leader}`)
   expect((await client.create('/after')).err).toBe(0)
 })
@@ -133,8 +133,8 @@ test('a restart of all members keeps the tree, the sessions and their passwords'
 test('a member that was down for long gets a snapshot, and then the later entries', async () => {
   const raftLimits = { retainedEntriesMax: 10, snapshotChunkBytesMax: 16 * 1024 }
   await start({ snapshotEntries: 200, raftLimits })
-  const away = await ensemble.follower()
-  await ensemble.down(away)
+  const absent = await ensemble.follower()
+  await ensemble.down(absent)
   const client = await ensemble.connect(await ensemble.leader())
   await client.create('/data')
   await Promise.all(Array.from({ length: 1_000 }, (_, n) => client.create(`/data/${n}`, 'x'.repeat(100))))
@@ -143,22 +143,22 @@ test('a member that was down for long gets a snapshot, and then the later entrie
   const snapshotIndexMin = 1_000 - 200
   await eventually('a snapshot', () => ensemble.at(leader).status().snapshotIndex > snapshotIndexMin)
 
-  await ensemble.up(away)
+  await ensemble.up(absent)
   await eventually('it has caught up', () => {
-    const { applied } = ensemble.at(away).status()
+    const { applied } = ensemble.at(absent).status()
     return applied >= ensemble.at(leader).status().commit
   })
-  expect(ensemble.at(away).status().snapshotIndex).toBeGreaterThan(snapshotIndexMin)
-  const resumed = await ensemble.connect(away, { session: client.session, lastZxid: client.lastZxid })
+  expect(ensemble.at(absent).status().snapshotIndex).toBeGreaterThan(snapshotIndexMin)
+  const resumed = await ensemble.connect(absent, { session: client.session, lastZxid: client.lastZxid })
   expect((await resumed.children('/data'))?.length).toBe(1_000)
 
-  // The coordinator has stored the snapshot that it received, and must be able to restart from it.
-  await ensemble.down(away)
-  await ensemble.up(away)
-  await eventually('it has caught up again', () => ensemble.at(away).status().znodes >= 1_000)
+  // The member has stored the snapshot that it received, and must be able to restart from it.
+  await ensemble.down(absent)
+  await ensemble.up(absent)
+  await eventually('it has caught up again', () => ensemble.at(absent).status().znodes >= 1_000)
 })
 
-test('writes go on while snapshots are taken, and a restart begins at the newest', async () => {
+test('writes go on while snapshots are taken, and a restart begins at the newest snapshot', async () => {
   ensemble = await Ensemble.start(1, { snapshotEntries: 100 })
   const client = await ensemble.connect(1)
   for (let n = 0; n < 10; n += 1)
@@ -192,24 +192,24 @@ test('a member with the data of another ensemble is ignored', async () => {
   await client.create('/ours')
 
   // Replace the follower's data with that of another ensemble's member.
-  const others = await Ensemble.start(3)
-  const otherClient = await others.connect(1)
+  const otherEnsemble = await Ensemble.start(3)
+  const otherClient = await otherEnsemble.connect(1)
   await Promise.all(Array.from({ length: 50 }, (_, n) => otherClient.create(`/theirs-${n}`)))
-  await others.down(stray)
+  await otherEnsemble.down(stray)
   await ensemble.down(stray)
   fs.rmSync(ensemble.dataPath(stray), { recursive: true })
-  fs.cpSync(others.dataPath(stray), ensemble.dataPath(stray), { recursive: true })
-  await others.stop()
+  fs.cpSync(otherEnsemble.dataPath(stray), ensemble.dataPath(stray), { recursive: true })
+  await otherEnsemble.stop()
 
   await ensemble.up(stray)
-  await eventually('it was turned away', () =>
+  await eventually('the stray member is refused', () =>
     ensemble.log.some(({ reason }) => reason?.includes('it belongs to ensemble')),
   )
   expect((await client.set('/ours', 'still')).err).toBe(0)
   expect(await ensemble.tryConnect(stray)).toBeNull()
 })
 
-/** Appends an entry whose command is garbage to the log of coordinator 1, which must be down. */
+/** Appends an entry whose command is garbage to the log of member 1, which must be down. */
 async function appendUnreadableEntry(index: number): Promise<void> {
   const data = openDataDirectory({ path: ensemble.dataPath(1), kind: 'coordinator', id: 'coordinator-1' })
   const { wal, replay } = openWal(data.wal)
@@ -224,7 +224,7 @@ async function appendUnreadableEntry(index: number): Promise<void> {
   data.close()
 }
 
-test('a member that cannot read an entry of its log says which one, and takes no part', async () => {
+test('a member that cannot read an entry of its log says which one, and accepts no client', async () => {
   ensemble = await Ensemble.start(1)
   const client = await ensemble.connect(1)
   await client.create('/before')

@@ -20,8 +20,8 @@ const ENSEMBLE = { id: 'ensemble', secret: new Uint8Array(32) }
 const OTHER = asRaftMemberId('coordinator-2')
 
 /**
- * Creates the forwarder of coordinator 1. `takeEffects` returns its effects since the last call, as text: `close 7`
- * closes client connection 7, and `heard 5` notes that session 5 is alive.
+ * Creates the forwarder of coordinator 1. `takeEffects` returns its effects since the last call, as text:
+ * `close 7` closes client connection 7, and `heard 5` notes that session 5 is alive.
  */
 function newForwarder() {
   const effects: string[] = []
@@ -70,7 +70,7 @@ test('commands wait while there is no leader, and none is lost', () => {
   expect(takeEffects()).toEqual([`send ${OTHER} order=1`])
 })
 
-test('a new leader closes exactly the connections whose commands went to the old one', () => {
+test('a change of leader closes exactly the connections whose commands went to the old leader', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(OTHER, asTerm(1))
   forwarder.forward(command({ connection: 7, order: 1 }))
@@ -144,7 +144,7 @@ test('a lost link to the leader closes the connections with forwarded commands, 
   expect(takeEffects(), 'after that link once more').toEqual([])
 })
 
-test('the leader stamps and proposes what peers forward, and tells them what it did not propose', () => {
+test('the leader stamps and proposes what peers forward, and tells them what Raft has rejected', () => {
   const { forwarder, takeEffects } = newForwarder()
   forwarder.onRole(SELF, asTerm(3))
   forwarder.onForwarded(OTHER, encodeZnodeCommand(command({ connection: 40, order: 1, member: 2 })))
@@ -212,7 +212,7 @@ test('the leader proposes the founding entry again only if Raft has rejected it'
   expect(proposalsAt(2)).toEqual([])
 })
 
-test('the leader abandons a reconfig again if Raft has rejected that, or in a later term', () => {
+test('the leader proposes abandon-reconfig again after Raft has rejected it, and in a later term', () => {
   const { forwarder, raft, proposalsAt } = newLeader()
   proposalsAt(0)
   expect(proposalsAt(20)).toEqual(['abandon-reconfig'])
@@ -225,7 +225,7 @@ test('the leader abandons a reconfig again if Raft has rejected that, or in a la
   expect(proposalsAt(50)).toEqual(['abandon-reconfig'])
 })
 
-test('a reconfig that is applied together with the end of an equal one gets its own timeout', () => {
+test('a reconfig gets its own timeout, even if an identical one ends in the same iteration', () => {
   const { duties, proposalsAt } = newLeader()
   proposalsAt(0)
   expect(proposalsAt(20)).toEqual(['abandon-reconfig'])

@@ -43,7 +43,7 @@ async function sendWord(word: string | Uint8Array): Promise<string> {
     socket.on('error', () => {})
     socket.on('close', () => resolve(Buffer.concat(chunks).toString('latin1')))
   })
-  // Wait until the member notices that this connection has closed, because the next answer counts
+  // Wait until the coordinator notices that this connection has closed, because the next answer counts
   // connections.
   await eventually('only the client is left', () => ensemble.at(1).status().connections <= 1)
   return answer
@@ -111,7 +111,7 @@ describe('four-letter words', () => {
   })
 })
 
-test('mntr prints names and numbers, separated by tabs', async () => {
+test('mntr prints names and values, separated by tabs', async () => {
   const output = await sendWord('mntr')
   for (const line of output.trimEnd().split('\n')) expect(line).toMatch(/^zk_\w+\t.+$/)
   const values = new Map(output.split('\n').map((line) => line.split('\t') as [string, string]))
@@ -171,15 +171,16 @@ test('the counters can be reset', async () => {
   await client.ping()
   const cons = await sendWord('cons')
   expect(cons).toMatch(new RegExp(`queued=0,recved=1,sent=1,sid=${sessionHex()},lop=PING`))
-  // Since the reset, the server has received at most the ping and the four words of this test.
+  // Since the reset, the coordinator has received at most the ping and the four words of this test.
   expect(await sendWord('srvr')).toMatch(/\nReceived: [1-5]\n/)
 })
 
 test('the status reports znodes, connections and latencies', async () => {
-  await client.set('/a', 'again')
+  const dataBytesBefore = ensemble.at(1).status().dataBytes
+  await client.set('/a', 'hello again')
   const status = ensemble.at(1).status()
   expect(status).toMatchObject({ znodes: 6, ephemerals: 1, elections: 1, outstanding: 0, connections: 1 })
-  expect(status.dataBytes).toBeGreaterThan(20)
+  expect(status.dataBytes).toBe(dataBytesBefore + ' again'.length)
   expect(status.latency).toMatchObject({ setData: { count: 1 } })
   const { p50Ms, p99Ms, maxMs } = status.latency['setData'] ?? { p50Ms: 0, p99Ms: 0, maxMs: 0 }
   expect(p50Ms).toBeGreaterThan(0)
@@ -187,7 +188,7 @@ test('the status reports znodes, connections and latencies', async () => {
   expect(p99Ms).toBeLessThanOrEqual(maxMs)
 })
 
-test('only what the whitelist names is answered', async () => {
+test('only the words in the whitelist are executed', async () => {
   await ensemble.down(1)
   await ensemble.up(1, { fourLetterWords: DEFAULT_FOUR_LETTER_WORDS })
   await ensemble.leader()

@@ -34,7 +34,7 @@ beforeAll(async () => {
 })
 afterAll(() => ensemble.stop())
 
-/** Sends bytes and waits until the server closes the connection. Returns the server's answer. */
+/** Sends bytes and waits until the coordinator closes the connection. Returns its answer. */
 function sendUntilClosed({ host, port }: Address, bytes: Uint8Array | string): Promise<string> {
   return new Promise((resolve) => {
     const chunks: Buffer[] = []
@@ -92,25 +92,26 @@ test('a client that never reads is closed; others do not wait for it', async () 
   const isClosed = () => strictEnsemble.log.some(({ reason }) => reason === 'it does not read its replies')
   expect(await client.get('/small')).toBe('fine')
   expect(isClosed()).toBe(false)
-  await eventually('it was closed', isClosed)
+  await eventually('the client that does not read is closed', isClosed)
   await strictEnsemble.stop()
 })
 
-test('a client that floods watches is closed; others do not wait for it', async () => {
-  const flood = await ensemble.connect(1, LONG_SESSION)
-  // A connection may have 100,000 watches. It sets them all at once, and then asks for one more.
-  const exist = Array.from({ length: 100_000 }, (_, n) => `/${n}`)
+test('a client that exceeds the limit of watches is closed, and others keep their watches', async () => {
+  const flooder = await ensemble.connect(1, LONG_SESSION)
+  // The client sets as many watches as one connection may have, and then asks for one more.
+  const { watchesPerConnectionMax } = TREE_AND_CONNECTION_LIMITS
+  const exist = Array.from({ length: watchesPerConnectionMax }, (_, n) => `/${n}`)
   const setWatches = { type: 'setWatches', relativeZxid: 0, data: [], exist, child: [] } as const
-  expect((await flood.request<'setWatches'>(setWatches)).err).toBe(0)
-  expect(ensemble.at(1).status().watches).toBe(100_000)
+  expect((await flooder.request<'setWatches'>(setWatches)).err).toBe(0)
+  expect(ensemble.at(1).status().watches).toBe(watchesPerConnectionMax)
   await client.stat('/watched-by-another', WITH_WATCH)
-  const refused = await flood.request<'addWatch'>({
+  const refused = await flooder.request<'addWatch'>({
     type: 'addWatch',
     path: '/',
     mode: ADD_WATCH_MODES.persistentRecursive,
   })
   expect(refused.err).toBe(ZK_ERRORS.ThrottledOp)
-  await flood.closed
+  await flooder.closed
   await eventually('only the watch of the other client is left', () => ensemble.at(1).status().watches === 1)
   expect(await client.get('/small')).toBe('fine')
 })

@@ -43,6 +43,7 @@ function newListener({ isClosed }: { isClosed: boolean }) {
     takesClients: () => true,
     isFull: () => false,
     sessionCount: () => 0,
+    // The listener asks for a connection id only when it admits a client to a session.
     nextConnection: () => ++seen.sessions,
     znodeData: (path) => bytes(ZNODE_DATA[path] ?? ''),
     scheduleIterationEnd: noop,
@@ -85,7 +86,7 @@ function newListener({ isClosed }: { isClosed: boolean }) {
   return { seen, send, advance }
 }
 
-test('an open port takes 16 distinct digests a second from an address, and the others later', () => {
+test('an open listener accepts 16 distinct digests a second from an address, and delays the others', () => {
   const { seen, send, advance } = newListener({ isClosed: false })
   send(Array.from({ length: LOGINS_PER_SECOND + 4 }, (_, i) => auth('digest', `ann:summer${i}`)))
   expect(seen.logins).toBe(LOGINS_PER_SECOND)
@@ -101,7 +102,7 @@ test('an open port takes 16 distinct digests a second from an address, and the o
   expect(seen.warnings).toEqual([expect.stringContaining('login was delayed')])
 })
 
-test('over the limit, a closed port does not show that the password of the administrator is right', () => {
+test('a closed listener delays even the administrator’s right password once the limit is reached', () => {
   const { seen, send, advance } = newListener({ isClosed: true })
   // Wrong guesses use up the logins of this second, so even the right password gets no session.
   for (let i = 0; i < LOGINS_PER_SECOND; i++) send([auth('digest', `super:winter${i}`)])
@@ -140,7 +141,7 @@ test.each<[ZkRequest, string]>([
     'change the coordinators: remove "2"',
   ],
 ])(
-  'a write of an admin or a command has an audit line, and that of a process has none: $1',
+  'writes of administrators and commands are audited, but not those of the cluster’s processes: $1',
   (request, phrase) => {
     const { seen, send } = newListener({ isClosed: true })
     const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, OPERATOR_ANNOUNCEMENT.auth)
@@ -157,7 +158,7 @@ test.each<[ZkRequest, string]>([
   },
 )
 
-test('an action is announced only by somebody who has logged in', () => {
+test('the announcement of an action is audited only if the client has logged in', () => {
   const { seen, send } = newListener({ isClosed: false })
   const announcement = auth(OPERATOR_ANNOUNCEMENT.scheme, `${OPERATOR_ANNOUNCEMENT.auth}restore`)
   send([announcement, create('/catenary/drain/n1')])

@@ -20,7 +20,7 @@ test('three members over NATS elect a leader, replicate, and survive a stop of t
   const replies = await Promise.all(
     Array.from({ length: 200 }, (_, n) => client.set('/over-nats', String(n))),
   )
-  expect(replies.every(({ err }) => err === 0)).toBe(true)
+  expect(replies.filter(({ err }) => err !== 0)).toEqual([])
   await ensemble.down(leader)
   const other = await ensemble.connect(await ensemble.leader())
   await other.sync()

@@ -33,18 +33,18 @@ test('a peer that uses a member’s name without the secret is ignored, and does
   const before = ensemble.log.length
   const noCredentials = {}
   const wrongSecret = { credentials: clusterMemberCredentials(secretOf(2)) }
-  for (const proof of [noCredentials, wrongSecret]) {
+  for (const login of [noCredentials, wrongSecret]) {
     const recorder = new EventRecorder()
     const peer = openTcpClientTransport({
       self: 'coordinator-3',
       cluster: 'test',
       events: recorder,
-      ...proof,
+      ...login,
     })
     const [first] = ensemble.members
     peer.setAddress('coordinator-1', { host: '127.0.0.1', port: first?.peerPort ?? 0 })
     peer.send('coordinator-1', Uint8Array.of(1, 2, 3))
-    await recorder.until('it is refused', () => recorder.refusals.length === 1)
+    await recorder.until('the peer is refused', () => recorder.refusals.length === 1)
     await peer.close()
   }
   await eventually('both refusals are logged', () => reasons().length >= before + 2)

@@ -129,7 +129,7 @@ describe('the log', () => {
 })
 
 describe('snapshot files', () => {
-  test('the newest whole one is loaded, two are kept, and what a crash left is removed', async () => {
+  test('the newest is loaded, two are kept, and an unfinished file is removed', async () => {
     const files = new SnapshotFiles(directory)
     expect(files.load()).toBeNull()
     for (const index of [10, 20, 30]) await files.write(metaOf(index), [utf8('state '), utf8(`at ${index}`)])
@@ -145,7 +145,7 @@ describe('snapshot files', () => {
     expect(fs.readdirSync(directory)).toEqual(keptFiles)
   })
 
-  test('a snapshot is read in chunks, and a request for a deleted one starts the newest instead', async () => {
+  test('a snapshot is read in chunks, and a request for a deleted one gets the start of the newest', async () => {
     const from = new SnapshotFiles(join(directory, 'from'))
     const to = new SnapshotFiles(join(directory, 'to'))
     await from.write(metaOf(7, 2), [utf8('x'.repeat(1_000))])
@@ -168,15 +168,15 @@ describe('snapshot files', () => {
     })
   })
 
-  test('a flipped bit in any byte is found, and so is a missing last byte', async () => {
+  test('a flipped bit in any byte is detected, and so is a missing last byte', async () => {
     const files = new SnapshotFiles(directory)
     await files.write(metaOf(3), [utf8('precious')])
     const file = join(directory, fs.readdirSync(directory)[0] ?? '')
     const whole = fs.readFileSync(file)
     for (let at = 0; at < whole.length; at += 1) {
-      const damaged = Buffer.from(whole)
-      damaged.writeUInt8((whole[at] ?? 0) ^ 4, at)
-      fs.writeFileSync(file, damaged)
+      const corrupt = Buffer.from(whole)
+      corrupt.writeUInt8((whole[at] ?? 0) ^ 4, at)
+      fs.writeFileSync(file, corrupt)
       expect(() => new SnapshotFiles(directory).load()).toThrow(SnapshotCorruptError)
     }
     fs.writeFileSync(file, whole.subarray(0, whole.length - 1))

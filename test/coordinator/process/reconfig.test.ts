@@ -11,10 +11,11 @@ import {
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { useCountedTime } from '../../support/counted-time.ts'
 import { Ensemble, eventually } from './ensemble.ts'
+import { textOf } from './raw-client.ts'
 
 useCountedTime()
 
-const CONFIG = '/zookeeper/config'
+const CONFIG_PATH = '/zookeeper/config'
 const open: { close(): Promise<void> }[] = []
 afterEach(async () => {
   for (const each of open.splice(0).reverse()) await each.close()
@@ -38,7 +39,7 @@ function clientOf(ensemble: Ensemble, auth: readonly Identification[] = []): Coo
 
 function rowOf(ensemble: Ensemble, number: number, role: 'participant' | 'observer' = 'participant'): string {
   const member = ensemble.members[number - 1]
-  if (member === undefined) throw new RangeError(`${number}`)
+  if (member === undefined) throw new RangeError(`there is no member ${number}`)
   const { host, peerPort, clientPort } = member
   return formatEnsembleRow({
     number,
@@ -64,8 +65,8 @@ const configAt = (client: CoordinatorClient) =>
   )
 
 async function readConfig(client: CoordinatorClient) {
-  await client.sync(CONFIG)
-  const config = parseEnsembleConfig(new TextDecoder().decode((await client.getData(CONFIG)).data))
+  await client.sync(CONFIG_PATH)
+  const config = parseEnsembleConfig(textOf((await client.getData(CONFIG_PATH)).data))
   return config?.rows.map(({ number, role }) => `${number} ${role}`)
 }
 
@@ -95,11 +96,11 @@ describe('reconfig', () => {
 
     // Member 4 replaces member 3. The leader no longer has the first entries, so 4 needs a snapshot.
     let fired = 0
-    await client.getData(CONFIG, { watch: () => (fired += 1) })
+    await client.getData(CONFIG_PATH, { watch: () => (fired += 1) })
     await ensemble.up(4, { joins: true })
-    const answered = await client.reconfig({ joining: rowOf(ensemble, 4), leaving: '3' })
-    expect(new TextDecoder().decode(answered.data)).toContain(rowOf(ensemble, 4))
-    expect(answered.stat.version).toBeGreaterThan(1)
+    const reply = await client.reconfig({ joining: rowOf(ensemble, 4), leaving: '3' })
+    expect(textOf(reply.data)).toContain(rowOf(ensemble, 4))
+    expect(reply.stat.version).toBeGreaterThan(1)
     expect(fired).toBe(1)
     expect(await configAt(client)).toEqual(['1 participant', '2 participant', '4 participant'])
     expect(ensemble.at(4).status().znodes).toBeGreaterThan(200)
@@ -145,7 +146,7 @@ describe('reconfig', () => {
     expect(ensemble.at(3).memberAddresses).toContainEqual(ensemble.addressOf(4))
   })
 
-  test('needs the cluster’s identity if there is one, even from the same machine', async () => {
+  test('needs the cluster’s login if there is one, even from the same machine', async () => {
     const operator = { scheme: 'digest', auth: 'catenary:secret' }
     const ensemble = await startThree(3, { trusted: [{ scheme: 'digest', id: aclDigestId(operator.auth) }] })
     const unauthenticated = clientOf(ensemble)
@@ -170,12 +171,10 @@ describe('reconfig', () => {
       `${port}:${placeholderElectionPort(port)}`,
       `${port}:${port}`,
     )
-    expect(new TextDecoder().decode((await client.reconfig({ joining: onePortRow })).data)).toContain(
-      onePortRow,
-    )
-    await eventually('it is corrected', async () => {
-      const { data } = await client.getData(CONFIG)
-      return new TextDecoder().decode(data).includes(rowOf(ensemble, 1))
+    expect(textOf((await client.reconfig({ joining: onePortRow })).data)).toContain(onePortRow)
+    await eventually('the row is corrected', async () => {
+      const { data } = await client.getData(CONFIG_PATH)
+      return textOf(data).includes(rowOf(ensemble, 1))
     })
   })
 
@@ -185,7 +184,7 @@ describe('reconfig', () => {
     await ensemble.up(4, { joins: true })
     await client.reconfig({ joining: rowOf(ensemble, 4, 'observer') })
     expect(await configAt(client)).toContain('4 observer')
-    await eventually('it serves', async () => {
+    await eventually('the observer accepts a client', async () => {
       const observerClient = await ensemble.tryConnect(4)
       await observerClient?.close()
       return observerClient
@@ -199,7 +198,7 @@ describe('reconfig', () => {
     const client = clientOf(ensemble)
     await untilFirstConfig(client)
 
-    // These requests are refused at once: a wrong version, a row without ports, and no member left.
+    // These requests are invalid: a wrong version, a row without ports, and no member left.
     expect(await outcomeOf(client.reconfig({ leaving: '3', version: 1_000_000 }))).toBe('BAD_VERSION')
     expect(await outcomeOf(client.reconfig({ joining: 'server.4=nowhere' }))).toBe('BAD_ARGUMENTS')
     expect(await outcomeOf(client.reconfig({ leaving: '1,2,3' }))).toBe('BAD_ARGUMENTS')
@@ -216,7 +215,7 @@ describe('reconfig', () => {
     await ensemble.down(dead)
     // Removing the live follower would leave two members, of which only the leader runs. That is not a
     // majority.
-    await eventually('it is refused', async () => {
+    await eventually('the removal is refused', async () => {
       const outcome = await outcomeOf(client.reconfig({ leaving: String(alive) }))
       if (outcome !== 'CONNECTION_LOSS') expect(outcome).toBe('NEW_CONFIG_NO_QUORUM')
       return outcome !== 'CONNECTION_LOSS'

@@ -2,9 +2,9 @@ import { connect, type Socket } from 'node:net'
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Ensemble } from './ensemble.ts'
 
-// Replays the conversation in the protocol's specification (§14) against one of our members. It was recorded
-// from ZooKeeper 3.8.0. All bytes are compared except session ids, passwords, times and zxids. `z2` is the
-// second zxid of the conversation.
+// Replays a conversation against one of our coordinators. It was recorded from ZooKeeper 3.8.0. All bytes
+// are compared except session ids, passwords and times. Zxids are compared relative to the first one: `z2`
+// is the second zxid of the conversation.
 
 let ensemble: Ensemble
 beforeAll(async () => {
@@ -59,8 +59,8 @@ const stripSeparators = (hex: string) => hex.replace(/[\s|]/g, '')
 const ZERO8 = '0000000000000000'
 const ANY8 = '.'.repeat(16)
 const ANY16 = '.'.repeat(32)
-/** czxid mzxid ctime mtime version cversion aversion owner dataLength numChildren pzxid */
-const STAT = (mzxid: string, version: string) =>
+/** The stat of /a: czxid mzxid ctime mtime version cversion aversion owner dataLength numChildren pzxid. */
+const statOfA = (mzxid: string, version: string) =>
   `z2 ${mzxid} ${ANY8} ${ANY8} ${version} 00000000 00000000 ${ZERO8} 00000002 00000000 z2`
 
 const CONVERSATION: readonly (readonly [what: string, sent: string, expected: readonly string[]])[] = [
@@ -84,14 +84,14 @@ const CONVERSATION: readonly (readonly [what: string, sent: string, expected: re
   [
     'getData /a, watched',
     '0000000f 00000003 00000004 00000002 2f61 01',
-    [`0000005a 00000003 z2 00000000 00000002 6869 ${STAT('z2', '00000000')}`],
+    [`0000005a 00000003 z2 00000000 00000002 6869 ${statOfA('z2', '00000000')}`],
   ],
   [
     'setData /a: the notification first, then the reply',
     '00000018 00000004 00000005 00000002 2f61 00000002 796f 00000000',
     [
       '0000001e ffffffff ffffffffffffffff 00000000 00000003 00000003 00000002 2f61',
-      `00000054 00000004 z3 00000000 ${STAT('z3', '00000001')}`,
+      `00000054 00000004 z3 00000000 ${statOfA('z3', '00000001')}`,
     ],
   ],
   [
@@ -112,7 +112,7 @@ const CONVERSATION: readonly (readonly [what: string, sent: string, expected: re
     '0000001a fffffffc 00000064 00000000 00000006 646967657374 00000000',
     [`00000010 fffffffc ${ZERO8} 00000000`],
   ],
-  ['what cannot be decoded', '0000000c 00000008 00000006 7fffffff', ['00000010 00000008 z5 fffffffb']],
+  ['a malformed request', '0000000c 00000008 00000006 7fffffff', ['00000010 00000008 z5 fffffffb']],
   ['closeSession', '00000008 00000007 fffffff5', ['00000010 00000007 z6 00000000']],
 ]
 

@@ -37,10 +37,10 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
 
   test('sequential names get rising numbers', async () => {
     await client.create('/queue')
-    const paths = await Promise.all(
+    const replies = await Promise.all(
       [0, 1, 2].map(() => client.create('/queue/n-', '', CREATE_FLAGS.sequential)),
     )
-    expect(paths.map(({ response }) => response?.path)).toEqual([
+    expect(replies.map(({ response }) => response?.path)).toEqual([
       '/queue/n-0000000000',
       '/queue/n-0000000001',
       '/queue/n-0000000002',
@@ -88,7 +88,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     ])
   })
 
-  test('a watch hears of what another client does', async () => {
+  test('a write of another client fires watches', async () => {
     const other = await ensemble.connect(await ensemble.leader())
     await client.children('/', WITH_WATCH)
     await client.stat('/announced', WITH_WATCH)
@@ -102,17 +102,17 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await other.close()
   })
 
-  test('a thousand pipelined requests are answered in order, each read at the state after the write before it', async () => {
+  test('in a thousand pipelined pairs of a write and a read, each read sees the write of its pair', async () => {
     await client.create('/pipe', '-')
-    const answers: Promise<string>[] = []
+    const replies: Promise<string>[] = []
     for (let n = 0; n < 1000; n += 1) {
       void client.set('/pipe', String(n))
-      answers.push(client.getReply('/pipe').then(({ response }) => textOf(response?.data)))
+      replies.push(client.getReply('/pipe').then(({ response }) => textOf(response?.data)))
     }
-    expect(await Promise.all(answers)).toEqual(Array.from({ length: 1000 }, (_, n) => String(n)))
+    expect(await Promise.all(replies)).toEqual(Array.from({ length: 1000 }, (_, n) => String(n)))
   })
 
-  test('sync sees what was acknowledged at another member', async () => {
+  test('a read after sync sees what was acknowledged at another member', async () => {
     const other = await ensemble.connect(await ensemble.leader())
     for (let n = 0; n < 20; n += 1) {
       await other.create(`/synced-${n}`)
@@ -123,7 +123,7 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     await other.close()
   })
 
-  test('a ConnectRequest with or without the readOnly field gets a session of 1 to 40 s', async () => {
+  test('a ConnectRequest with or without the readOnly field gets a session timeout of 1 to 40 s', async () => {
     const address = ensemble.addressOf(1)
     // Old clients do not send that field, which `null` stands for.
     const short = await RawClient.connect(address, { timeoutMs: 1, readOnly: null })
@@ -139,12 +139,12 @@ describe.each([1, 3])('an ensemble of %i', (size) => {
     const other = await ensemble.connect(1)
     const withoutPath = Uint8Array.of(0xff)
     // `sendRaw` takes a request id, an opcode and a payload.
-    const answers = await Promise.all([
+    const replies = await Promise.all([
       other.create('/before'),
       other.sendRaw(77, ZK_OPERATIONS.getData.code, withoutPath),
       other.ping(),
     ])
-    expect(answers.map(({ err }) => err)).toEqual([0, ZK_ERRORS.MarshallingError, 0])
+    expect(replies.map(({ err }) => err)).toEqual([0, ZK_ERRORS.MarshallingError, 0])
     expect((await other.sendRaw(78, UNKNOWN_OPCODE, withoutPath)).err).toBe(ZK_ERRORS.Unimplemented)
     await other.closed
   })

@@ -20,7 +20,7 @@ beforeAll(async () => {
 })
 afterAll(() => ensemble.stop())
 
-test('an ephemeral outlives its connection, not its session, and its watchers hear of its end', async () => {
+test('an ephemeral outlives its connection but not its session, and its deletion fires watches', async () => {
   const shortLived = await ensemble.connect(await ensemble.follower(), { timeoutMs: TIMEOUT_MS })
   await shortLived.create('/short-lived', '', CREATE_FLAGS.ephemeral)
   const lastActiveAtMs = nodeTimers.nowMs()
@@ -40,7 +40,7 @@ test('an ephemeral outlives its connection, not its session, and its watchers he
   await expect(ensemble.connect(1, { session: shortLived.session })).rejects.toThrow(Expired)
 })
 
-// ZooKeeper has the same upper limit with its usual tick.
+// ZooKeeper has the same upper limit of 40 s with its usual tickTime of 2 s.
 test.each([
   { askedMs: -1, grantedMs: 1_000 },
   { askedMs: 0, grantedMs: 1_000 },
@@ -74,7 +74,7 @@ test('a session lives on beyond its timeout while it pings a follower', async ()
   expect(await observer.stat('/alive')).toBeNull()
 })
 
-test('closing a session removes its ephemerals at once', async () => {
+test('closing a session removes its ephemerals without waiting for its timeout', async () => {
   const client = await ensemble.connect(2, { timeoutMs: 40_000 })
   expect((await client.create('/brief', '', CREATE_FLAGS.ephemeral)).err).toBe(0)
   await client.close()

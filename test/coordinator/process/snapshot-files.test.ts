@@ -9,7 +9,7 @@ const WRITE_SNAPSHOT = `
   import { SnapshotFiles } from '${BUILT_MODULE}'
   await new SnapshotFiles(process.argv[1]).write({ lastIndex: 1, lastTerm: 1 }, [new Uint8Array(100_000)])`
 
-test('a snapshot whose last part is written only in part does not get its final name', () => {
+test('a snapshot whose last write is cut short does not get its final name', () => {
   const directory = mkdtempSync(join(tmpdir(), 'catenary-snapshots-'))
   onTestFinished(() => rmSync(directory, { recursive: true }))
   // A limit on the size of files cuts a write short without an error, as a disk that fills does.

@@ -6,7 +6,7 @@ import { BufferMemoryLimit } from '../../../transport/buffer-memory-limit.ts'
 test('a client with slow requests yields to others, and then continues in order', () => {
   let nowMs = 0
   let isPaused = false
-  const taken: number[] = []
+  const handled: number[] = []
   const iterationEndCallbacks: (() => void)[] = []
   const socket: ClientSocket = {
     write: () => {},
@@ -30,9 +30,9 @@ test('a client with slow requests yields to others, and then continues in order'
     },
     events: {
       word: () => {},
-      mayTake: () => true,
+      mayHandle: () => true,
       packet: (_, packet) => {
-        taken.push(packet[0] ?? 0)
+        handled.push(packet[0] ?? 0)
         nowMs += 2
       },
       failed: () => {},
@@ -46,12 +46,12 @@ test('a client with slow requests yields to others, and then continues in order'
     Buffer.concat([0, 1, 2, 3, 4].map((n) => encodeFrame(Uint8Array.of(from + n))))
   connection.onData(fivePacketsFrom(0))
   // Each packet takes 2 ms, so the third one uses up the connection's time slice of 5 ms.
-  expect({ taken, isPaused }).toEqual({ taken: [0, 1, 2], isPaused: true })
+  expect({ handled, isPaused }).toEqual({ handled: [0, 1, 2], isPaused: true })
 
   // More packets arrive although the socket is paused, because they had been read from it before.
   connection.onData(fivePacketsFrom(5))
-  expect(taken).toEqual([0, 1, 2])
+  expect(handled).toEqual([0, 1, 2])
 
   while (iterationEndCallbacks.length > 0) iterationEndCallbacks.shift()?.()
-  expect({ taken, isPaused }).toEqual({ taken: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9], isPaused: false })
+  expect({ handled, isPaused }).toEqual({ handled: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9], isPaused: false })
 })

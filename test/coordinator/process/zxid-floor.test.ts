@@ -3,7 +3,7 @@ import { expect, test } from 'vitest'
 import { CLUSTER_ZNODE_PATHS } from '../../../runtime/cluster-znodes.ts'
 import { Ensemble } from '../../workbench/sim/ensemble.ts'
 
-/** A floor is a wall-clock time in microseconds. It is valid from 1e15 to 4e15, if written as plain digits. */
+/** A floor is a wall-clock time in microseconds. It is valid from 1e15 to 4e15, written as plain digits. */
 const FLOOR = 1_800_000_000_000_000
 const FLOOR_PATH = CLUSTER_ZNODE_PATHS.zxidFloor
 
@@ -47,7 +47,7 @@ test('ZxidMonotone: zxids go on from the floor, also after a snapshot and a rest
   expect(ensemble.bugs).toEqual([])
 })
 
-test('the zxid is never raised to a floor out of range', async () => {
+test('the zxid is never raised to a floor that is out of range or malformed', async () => {
   const { zxidAfter } = await start()
   // This test makes only a few writes, so a zxid of 1000 or more would show a raise.
   for (const floor of [5000, Number.MAX_SAFE_INTEGER, '1.8e15', -FLOOR, 'soon'])

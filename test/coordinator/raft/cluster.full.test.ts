@@ -20,7 +20,7 @@ function run(size: number, seed: number, spare = 0): Cluster {
 
 /**
  * Runs the seeds from 1 on, and adds up how often each kind of event happened. `spare` counts further members
- * that may join. Without them, there are no `changes` of membership.
+ * that may join. If there are none, the membership does not change.
  */
 function runSeeds({
   size,

@@ -53,7 +53,7 @@ describe('term, vote and log never change unless something is persisted (Raft, F
     expect(() => member.checkPersisted()).toThrow('not persisted')
   })
 
-  test('a step that changes any of them names a write, and the messages of that step wait for it', () => {
+  test('a step that changes the term and the log persists both, and its reply waits for both writes', () => {
     const member = new Member({ disk: diskOf(1, [1]) })
     const effects = member.receive(B, {
       type: 'append-entries',
@@ -86,7 +86,7 @@ describe('determinism', () => {
 })
 
 describe('pending disk writes', () => {
-  test('an older write does not make durable what was truncated after it', () => {
+  test('a finished write does not count for entries that were truncated after it was issued', () => {
     const pendingWrites = new PendingDiskWrites(asLogIndex(2))
     const olderWrite = pendingWrites.issueLog(asLogIndex(5))
     pendingWrites.truncated(asLogIndex(3))
@@ -123,7 +123,7 @@ describe('the log', () => {
   })
 
   test('bytes are counted through appends, truncations and compactions', () => {
-    // six entries with commands of four bytes each
+    // The log has six entries, with commands of four bytes each.
     const log = new RaftLog(EMPTY_SNAPSHOT_META, logOf(1, 1, 1, 1, 1, 1))
     log.truncateFrom(asLogIndex(6))
     log.compact(asLogIndex(2), { lastIndex: asLogIndex(2), lastTerm: asTerm(1) })
@@ -156,7 +156,7 @@ describe('construction', () => {
   })
 
   test('a member that is not a voter starts no election', () => {
-    const observer = new Member({ self: 'z', voters: [A, B, asRaftMemberId('c')] })
-    expect(observer.tick(100).all).toEqual([])
+    const nonVoter = new Member({ self: 'z', voters: [A, B, asRaftMemberId('c')] })
+    expect(nonVoter.tick(100).all).toEqual([])
   })
 })

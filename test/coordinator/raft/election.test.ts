@@ -121,7 +121,7 @@ describe('votes (Raft §5.2)', () => {
     ])
   })
 
-  test('vote requests wait for the vote, and go to peers in sorted order', () => {
+  test('vote requests wait until the candidate’s own vote is durable, and go to peers in sorted order', () => {
     const member = new Member({ self: 'b' })
     member.tick(electionTicksMin)
     const effects = member.receive(C, {
@@ -137,7 +137,7 @@ describe('votes (Raft §5.2)', () => {
     ])
   })
 
-  test('late, refused and repeated replies, and those of unknown servers, count for nothing', () => {
+  test('late, refused and repeated replies, and those of unknown members, do not count as votes', () => {
     const member = new Member({ voters: ['a', 'b', 'c', 'd', 'e'] })
     member.tick(electionTicksMin)
     for (const from of [B, C])
@@ -300,11 +300,12 @@ describe('a leader whose process has ended', () => {
     member.receive(A, heartbeat(1))
     return member
   }
-  const gone = { type: 'member-gone', member: A } as const
-  /** Returns the ticks after the news at which the member asks for pre-votes. */
+  const leaderGone = { type: 'member-gone', member: A } as const
+  /** Tells the member that its leader has ended. Returns the ticks at which it then asks for pre-votes. */
   function preVoteTicks(member: Member): number[] {
-    const steps = [member.step(gone), ...Array.from({ length: electionTicksMin + 4 }, () => member.tick())]
-    return steps.flatMap((effects, tick) => (effects.sent('pre-vote-request').length > 0 ? [tick] : []))
+    const tick = () => member.tick()
+    const steps = [member.step(leaderGone), ...Array.from({ length: electionTicksMin + 4 }, tick)]
+    return steps.flatMap((effects, ticks) => (effects.sent('pre-vote-request').length > 0 ? [ticks] : []))
   }
 
   test('the others ask for pre-votes in turns, for one election timeout', () => {
@@ -313,22 +314,23 @@ describe('a leader whose process has ended', () => {
     expect(preVoteTicks(followerOfA('c'))).toEqual([2, 6, 10])
   })
 
-  test('a member grants a pre-vote only once it has learned of the death itself', () => {
+  test('a member grants a pre-vote only once it has learned that the leader has ended', () => {
     const member = followerOfA('c')
     const grants = () =>
       member.receive(B, preVoteRequest({ term: 1 })).sent('pre-vote-reply')[0]?.message.granted
+    // The news that another follower has ended changes nothing.
     member.step({ type: 'member-gone', member: B })
     expect(grants()).toBe(false)
-    member.step(gone)
+    member.step(leaderGone)
     expect(grants()).toBe(true)
   })
 
   test.each([
     ['the leader is heard again', A, heartbeat(1)],
     ['an election begins', B, voteRequest({ term: 2 })],
-  ])('the turns end when %s', (_, from, message) => {
+  ])('a follower stops asking early when %s', (_, from, message) => {
     const member = followerOfA('c')
-    member.step(gone)
+    member.step(leaderGone)
     member.receive(from, message)
     expect(member.tick(electionTicksMin - 1).sent('pre-vote-request')).toEqual([])
   })

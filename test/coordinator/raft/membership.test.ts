@@ -33,8 +33,8 @@ function ackWholeLog(leader: Member, from: RaftMemberId): Effects {
 }
 
 /**
- * Returns the member `a` as the leader of `b` and `c`, with the first entry of its term committed. So a change
- * becomes entry 2.
+ * Returns the member `a` as the leader of `b` and `c`, with the first entry of its term committed. So a
+ * change becomes entry 2.
  */
 function settledLeader(): Member {
   const leader = new Member()
@@ -44,7 +44,7 @@ function settledLeader(): Member {
 }
 
 describe('a change of membership (Raft thesis §4.1)', () => {
-  test('counts as soon as it is in the leader’s log: a new voter must agree to its own addition', () => {
+  test('counts as soon as it is in the leader’s log: a majority of the new voters must store it', () => {
     const leader = settledLeader()
     const effects = change(leader, voter(A), voter(B), voter(C), voter(D))
     expect(leader.raft.voters).toEqual([A, B, C, D])
@@ -84,7 +84,7 @@ describe('a change of membership (Raft thesis §4.1)', () => {
     expect(rejectReasons(change(leader, voter(A), voter(B), voter(C)))).toEqual([])
   })
 
-  test('a leader first commits an entry of its own term: else two changes, each unseen by the other, could both be committed', () => {
+  test('waits until the leader has committed an entry of its own term', () => {
     // Suppose that the former leader appended an entry that adds `d`, and no other member received it. Then
     // `a` is elected, and does not know of that change.
     const leader = new Member()
@@ -169,7 +169,7 @@ describe('learners (thesis §4.2.1)', () => {
     expect(leader.raft.role.type).toBe('follower')
   })
 
-  test('never stand for election, and are handed no leadership', () => {
+  test('never stand for election, and cannot be the target of a leadership transfer', () => {
     const founding = {
       term: asTerm(1),
       index: asLogIndex(1),
@@ -185,7 +185,7 @@ describe('learners (thesis §4.2.1)', () => {
 })
 
 describe('removal', () => {
-  test('a leader that removes itself leads on until that is committed, does not count itself, then lets another one take over (thesis §4.2.2)', () => {
+  test('a leader that removes itself leads until the others have committed that, and then hands over (thesis §4.2.2)', () => {
     const leader = settledLeader()
     change(leader, voter(B), voter(C))
     leader.durable()
@@ -208,7 +208,7 @@ describe('removal', () => {
     expect(leader.tick(10).sent('append-entries', C)).toEqual([])
   })
 
-  test('a removed member disturbs nobody: while a leader lives, neither a vote nor a pre-vote is answered with yes (thesis §4.2.3)', () => {
+  test('a follower with a live leader grants no vote or pre-vote, so a removed member cannot disturb it (thesis §4.2.3)', () => {
     const follower = new Member({ self: 'b' })
     follower.receive(A, {
       type: 'append-entries',
@@ -222,7 +222,8 @@ describe('removal', () => {
     const last = { lastIndex: asLogIndex(9), lastTerm: asTerm(1) }
     const asked = follower.receive(C, { type: 'pre-vote-request', term: asTerm(1), ...last })
     expect(asked.sent('pre-vote-reply')[0]?.message.granted).toBe(false)
-    follower.receive(C, { type: 'vote-request', term: asTerm(7), ...last, transfer: false })
+    const voteRequest = { type: 'vote-request', term: asTerm(7), ...last, transfer: false } as const
+    expect(follower.receive(C, voteRequest).sent('vote-reply')).toEqual([])
     expect(follower.raft.term).toBe(1)
   })
 
@@ -261,6 +262,7 @@ test('a snapshot brings the membership that it was taken under', () => {
 
 test('other commands are not taken for memberships', () => {
   expect(decodeMembership(null)).toBeNull()
+  // A membership begins with `CTNM`.
   expect(decodeMembership(bytesOf('CT'))).toBeNull()
 })
 

@@ -60,7 +60,7 @@ const conflict = fc.record({
 const outcome = fc.oneof(
   fc.record({ type: fc.constant('matched' as const), index }),
   conflict,
-  fc.tuple(conflict, term, index).map(([short, xTerm, xIndex]) => ({ ...short, xTerm, xIndex })),
+  fc.tuple(conflict, term, index).map(([tooShort, xTerm, xIndex]) => ({ ...tooShort, xTerm, xIndex })),
 )
 const meta = fc.record({ lastIndex: index.map((n) => asLogIndex(n + 1)), lastTerm: fc.constant(asTerm(0)) })
 
@@ -163,6 +163,7 @@ describe('the wire form of messages', () => {
   })
 
   test('a type code with random fields decodes to null or to a well-formed message', () => {
+    // The highest type code is 11, so this also draws unknown codes.
     const almostMessage = fc.tuple(fc.nat(12), fc.array(fc.anything(), { maxLength: 8 }))
     fc.assert(
       fc.property(almostMessage, ([code, fields]) => {
@@ -172,7 +173,7 @@ describe('the wire form of messages', () => {
     )
   })
 
-  test('a message with a corrupt or missing field decodes to null or to a well-formed message', () => {
+  test('a message without its last field is refused, and a corrupt field gives null or a well-formed message', () => {
     const damage = fc.tuple(anyMessage, fc.nat(8), fc.anything())
     fc.assert(
       fc.property(damage, ([message, at, garbage]) => {

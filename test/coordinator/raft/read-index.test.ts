@@ -44,7 +44,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     ])
   })
 
-  test('reads that arrive meanwhile share the next round, not the one in flight', () => {
+  test('reads that arrive while a round is in flight share the next round', () => {
     const leader = establishedLeader()
     read(leader, 1)
     for (const id of [2, 3]) expect(read(leader, id).sent('append-entries')).toEqual([])
@@ -58,7 +58,7 @@ describe('ReadIndex at the leader (Raft §8, thesis §6.4)', () => {
     ).toEqual([2, 3])
   })
 
-  test('a lost round is confirmed by the next heartbeat', () => {
+  test('a read whose round is lost is confirmed by the next heartbeat', () => {
     const leader = establishedLeader()
     read(leader, 1)
     const [heartbeat] = leader.tick(2).sent('append-entries', B)
@@ -111,7 +111,7 @@ describe('ReadIndex at a follower', () => {
     effects.sent('read-index-request', B)[0]?.message ?? expect.fail('the leader was not asked')
   const refusedIds = (effects: Effects) => effects.of('read-refused').map(({ id }) => id)
 
-  test('batches go to the leader, and are served once committed that far', () => {
+  test('reads go to the leader in batches, and are served once their read index is committed', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
     const { incarnation, batch, term } = requestOf(read(member, 1))
@@ -140,7 +140,7 @@ describe('ReadIndex at a follower', () => {
     expect(member.receive(B, reply).of('read-ready')).toEqual([{ type: 'read-ready', id: 1, index: 1 }])
   })
 
-  test('a lost request is repeated, and given up in the end', () => {
+  test('a lost request is repeated, and its read is refused after a timeout', () => {
     const member = new Member(followerOptions)
     appendFromLeader(member, { term: 1, commit: 1 })
     read(member, 1)

@@ -28,7 +28,12 @@ export const READ_ROUND_STORIES = {
     const { incarnation } = follower.raft.reads
     const reply = (batch: number) =>
       readyIds(follower.receive(B, { type: 'read-index-reply', term, incarnation, batch, index }))
-    assert.deepEqual([reply(4), reply(2), reply(1), reply(3), reply(4)], [[], [1, 2], [], [3], [4]])
+    // Read n is in batch n.
+    assert.deepEqual(reply(4), [], 'batch 4 has not been sent yet')
+    assert.deepEqual(reply(2), [1, 2])
+    assert.deepEqual(reply(1), [], 'batch 1 has been answered already')
+    assert.deepEqual(reply(3), [3])
+    assert.deepEqual(reply(4), [4])
   },
 
   'a round of heartbeats confirms its reads and the earlier ones, but no later one': async () => {
@@ -37,8 +42,11 @@ export const READ_ROUND_STORIES = {
     const outcome = { type: 'matched', index: asLogIndex(1) } as const
     const reply = (round: number) =>
       readyIds(leader.receive(B, { type: 'append-reply', term: leader.raft.term, round, outcome }))
+    // Round 1 commits the leader's first entry. Read n then waits for round n + 1.
     reply(1)
     readFourTimes(leader)
-    assert.deepEqual([reply(3), reply(4), reply(5)], [[1, 2], [3], [4]])
+    assert.deepEqual(reply(3), [1, 2])
+    assert.deepEqual(reply(4), [3])
+    assert.deepEqual(reply(5), [4])
   },
 }

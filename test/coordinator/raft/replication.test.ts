@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import type { RaftMemberId } from '../../../coordinator/raft/ids.ts'
 import { asLogIndex, asRaftMemberId, asTerm, NO_DISK_WRITE } from '../../../coordinator/raft/ids.ts'
+import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { RaftLog } from '../../../coordinator/raft/log.ts'
 import type { AppendConflict, AppendEntries } from '../../../coordinator/raft/messages.ts'
 import { nextIndexAfterConflict } from '../../../coordinator/raft/replication.ts'
@@ -72,19 +73,19 @@ describe('fast backup (Raft §5.3, end), with the names XTerm, XIndex and XLen o
     expect(backUp({ leaderTerms: [4, 6, 6, 6], followerTerms: [] })).toBe(1)
   })
 
-  test('a leader backs up one term a round, and then replaces what disagrees', () => {
+  test('a leader backs up one term a round, and then replaces the conflicting entries', () => {
     const leader = new Member({ disk: diskOf(6, [4, 4, 6, 6]) })
     const follower = new Member({ self: 'b', disk: diskOf(6, [4, 5, 5, 5, 5, 5]) })
     let request = elect(leader).sent('append-entries', B)[0]?.message
-    const prevs: number[] = []
+    const prevIndexes: number[] = []
     for (let round = 0; round < 10 && request !== undefined; round += 1) {
-      prevs.push(request.prevIndex)
+      prevIndexes.push(request.prevIndex)
       const reply = follower.receive(A, request).sent('append-reply', A)[0]?.message
       if (reply === undefined) throw new Error('no reply')
       request = leader.receive(B, reply).sent('append-entries', B)[0]?.message
     }
     // After one conflict at index 4, the leader skips all of the follower's term 5. Its own term is 7.
-    expect(prevs.slice(0, 2)).toEqual([4, 1])
+    expect(prevIndexes.slice(0, 2)).toEqual([4, 1])
     expect(follower.terms).toEqual([4, 4, 6, 6, 7])
   })
 
@@ -123,7 +124,7 @@ describe('followers (Raft §5.3)', () => {
     expect(follower.receive(B, message).sent('append-reply')[0]?.after).toBe(NO_DISK_WRITE)
   })
 
-  test('a delayed message does not truncate what followed it', () => {
+  test('a delayed message does not truncate later entries', () => {
     const follower = new Member()
     follower.receive(B, append({ term: 1, prev: { index: 0, term: 0 }, entries: logOf(1, 1, 1) }))
     expect(outcomeOf(follower, append({ term: 1, prev: { index: 0, term: 0 }, entries: logOf(1) }))).toEqual({
@@ -141,7 +142,7 @@ describe('followers (Raft §5.3)', () => {
     expect(follower.terms).toEqual([1, 3])
   })
 
-  test('commit goes no further than the message vouches for (Raft Figure 2, AppendEntries rule 5)', () => {
+  test('commit only the entries that the message shows to match (Raft Figure 2, AppendEntries rule 5)', () => {
     const follower = new Member({ disk: diskOf(2, [1, 2, 2, 2]) })
     const effects = follower.receive(B, append({ term: 3, prev: { index: 1, term: 1 }, commit: 4 }))
     expect(effects.committed).toEqual([1])
@@ -160,7 +161,7 @@ describe('followers (Raft §5.3)', () => {
 
   test('a candidate that hears the leader of its term follows it (Raft §5.2)', () => {
     const member = new Member()
-    member.tick(10)
+    member.tick(DEFAULT_RAFT_LIMITS.electionTicksMin)
     member.receive(B, { type: 'pre-vote-reply', term: asTerm(0), forTerm: asTerm(0), granted: true })
     expect(member.raft.role.type).toBe('candidate')
     member.receive(C, append({ term: 1, prev: { index: 0, term: 0 } }))
@@ -170,7 +171,7 @@ describe('followers (Raft §5.3)', () => {
 })
 
 describe('commit (Raft §5.4.2)', () => {
-  test('Figure 8: an entry of an earlier term on a majority is not committed by counting, but with one of the own term', () => {
+  test('Figure 8: an entry of an earlier term on a majority is committed only with an entry of the leader’s term', () => {
     // S1 leads term 4 and still has its old entry of term 2. It replicates that entry to a majority of the
     // five.
     const voters = ['a', 'b', 'c', 'd', 'e']
@@ -272,7 +273,7 @@ describe('proposals', () => {
     ])
   })
 
-  test('what is not committed is bounded, in entries and in bytes', () => {
+  test('the uncommitted part of the log is bounded, in entries and in bytes', () => {
     const limits = {
       uncommittedEntriesMax: 4,
       batchEntriesMax: 4,
@@ -345,7 +346,7 @@ describe('the pipeline (Raft thesis §10.2.1)', () => {
     elect(leader)
     matched(leader, B, 1)
     leader.propose('lost')
-    const [heartbeat] = leader.tick(2).sent('append-entries', B)
+    const [heartbeat] = leader.tick(DEFAULT_RAFT_LIMITS.heartbeatTicks).sent('append-entries', B)
     expect(heartbeat?.message).toMatchObject({ prevIndex: 2, entries: [] })
     const tooShort = { prevIndex: asLogIndex(2), xTerm: null, xIndex: null, xLen: asLogIndex(1) }
     expect(

@@ -1,6 +1,7 @@
 /**
  * Short, deterministic runs in which a disk of a Raft member stalls. slow-disk.test.ts runs them, and some
- * mutants of workbench/sim/broken/raft-rules.ts must fail them.
+ * mutants of workbench/sim/broken/raft-rules.ts must fail them. A disk that stalls for five election
+ * timeouts counts as hung.
  */
 import assert from 'node:assert/strict'
 import { NO_DISK_WRITE } from '../../../coordinator/raft/ids.ts'
@@ -46,7 +47,7 @@ export const SLOW_DISK_STORIES = {
     assert.equal(leader.raft.commit, 0)
   },
 
-  async 'a hung follower keeps no leader from stepping down'() {
+  async 'a leader steps down once the disk of its only follower hangs'() {
     const { leader, runTicks } = begin({ running: ['a', 'b'], stalled: 'b' })
     runTicks(7 * TIMEOUT_TICKS)
     assert.notEqual(leader.raft.role.type, 'leader')
@@ -62,21 +63,24 @@ export const SLOW_DISK_STORIES = {
     assert.ok(members.some(({ raft }) => raft.role.type === 'leader'))
   },
 
-  async 'a hung leader stays if the others are no majority, because it still answers reads'() {
+  async 'a hung leader stays if the others are not a majority, because it still answers reads'() {
     const { leader, runTicks } = begin({ running: ['a', 'b'], stalled: 'a' })
     runTicks(8 * TIMEOUT_TICKS)
     assert.equal(leader.raft.role.type, 'leader')
   },
 
-  async 'a follower leaves a stalled leader for a member that is cut off from it'() {
+  async 'a follower leaves a stalled leader, and is elected by a member that is cut off from that leader'() {
     const { members, runTicks, cutLinks, propose } = begin({ running: ['a', 'b', 'c'], stalled: 'a' })
+    const [, follower] = members
+    assert.ok(follower !== undefined)
     cutLinks.add('ac')
     propose()
     runTicks(TIMEOUT_TICKS)
-    assert.equal(members[1]?.raft.leader, 'a')
+    assert.equal(follower.raft.leader, 'a')
     runTicks(3 * TIMEOUT_TICKS)
-    assert.equal(members[1]?.raft.role.type, 'leader')
-    assert.equal(members[1]?.raft.commit, 4)
+    assert.equal(follower.raft.role.type, 'leader')
+    // The log has the no-op of each leader, and the two proposals.
+    assert.equal(follower.raft.commit, 4)
   },
 
   async 'a follower stays with a leader that commits, although a member is cut off from it'() {
@@ -96,6 +100,7 @@ export const SLOW_DISK_STORIES = {
     assert.ok(follower !== undefined)
     cutLinks.add('ac')
     propose()
+    // The follower begins to ignore the leader a few ticks after one election timeout without a commit.
     runTicks(TIMEOUT_TICKS + 3)
     assert.ok(isIgnoringLeader(follower.raft))
     cutLinks.add('bc')

@@ -93,7 +93,7 @@ describe('log compaction (Raft §7)', () => {
     expect(member.raft.log.snapshot).toEqual(metaOf(4, 1))
   })
 
-  test('a snapshot of what is not committed violates StateMachineSafety; a stale one is ignored', () => {
+  test('a snapshot of uncommitted entries violates StateMachineSafety; a stale one is ignored', () => {
     const leader = compactedLeader()
     expect(() => leader.step({ type: 'compacted', meta: metaOf(6, 3) })).toThrow('StateMachineSafety')
     expect(leader.step({ type: 'compacted', meta: metaOf(2, 1) }).all).toEqual([])
@@ -120,8 +120,8 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
       expect(next).toMatchObject([{ meta, offset: offset + CHUNK_BYTES }])
     }
     expect(deliverDiskChunk(leader, diskChunk(meta, 12))[0]?.message.done).toBe(true)
-    const after = leader.receive(B, installedReply(3))
-    expect(after.sent('append-entries', B)[0]?.message).toMatchObject({ prevIndex: 4, prevTerm: 2 })
+    const effects = leader.receive(B, installedReply(3))
+    expect(effects.sent('append-entries', B)[0]?.message).toMatchObject({ prevIndex: 4, prevTerm: 2 })
     expect(leader.leader.progress.get(B)).toMatchObject({ match: 4, next: 6, mode: { type: 'pipelining' } })
   })
 
@@ -160,6 +160,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     const leader = compactedLeader()
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
+    // The wait is longer than `snapshotRetryTicks`, but b answers no heartbeat during it.
     expect(leader.tick(6).of('read-snapshot')).toEqual([])
     reportEmptyLog(leader, { round: 3 })
     expect(leader.tick(1).of('read-snapshot')).toMatchObject([{ offset: 0, meta: metaOf(4, 2) }])
@@ -169,7 +170,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     const leader = compactedLeader()
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
-    leader.tick(4)
+    leader.tick(limits.snapshotRetryTicks)
     reportEmptyLog(leader, { round: 3 })
     leader.tick(1)
     expect(deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))).toHaveLength(1)
@@ -200,7 +201,7 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     ])
   })
 
-  test('where the runtime has a newer snapshot by now, that one is sent from its start', () => {
+  test('if the runtime has a newer snapshot by now, that one is sent from its start', () => {
     const leader = compactedLeader()
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
@@ -217,8 +218,8 @@ describe('InstallSnapshot, leader (Raft §7)', () => {
     reportEmptyLog(leader)
     deliverDiskChunk(leader, diskChunk(metaOf(4, 2), 0))
     leader.compact({ meta: metaOf(5, 3), bytes: bytesOf(STATE) })
-    const after = leader.receive(B, installedReply(1))
-    expect(after.of('read-snapshot')).toMatchObject([{ meta: null, offset: 0 }])
+    const effects = leader.receive(B, installedReply(1))
+    expect(effects.of('read-snapshot')).toMatchObject([{ meta: null, offset: 0 }])
   })
 
   test('chunks are bounded: a larger one is a bug of the runtime', () => {
@@ -321,7 +322,7 @@ describe('restart', () => {
     ['disagrees with it', [1, 1, 1, 1, 1]],
     ['ends before it', [1, 1]],
   ] as const) {
-    test(`a crash after "snapshot stored", before "log dropped": a log that ${name} is dropped when the next entry is written`, () => {
+    test(`a crash has left a snapshot and a log that ${name}: the next write drops that log`, () => {
       const snapshot = { meta: metaOf(3, 2), bytes: bytesOf(STATE) }
       const member = new Member({ disk: { ...diskOf(2, terms), snapshot } })
       expect(member.raft.log.last).toBe(3)

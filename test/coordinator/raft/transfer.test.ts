@@ -3,6 +3,16 @@ import { asLogIndex, asRaftMemberId, asTerm } from '../../../coordinator/raft/id
 import { DEFAULT_RAFT_LIMITS } from '../../../coordinator/raft/limits.ts'
 import { A, B, C, elect, Member } from './member.ts'
 
+const HEARTBEAT = {
+  type: 'append-entries',
+  term: asTerm(1),
+  round: 1,
+  prevIndex: asLogIndex(0),
+  prevTerm: asTerm(0),
+  commit: asLogIndex(0),
+  entries: [],
+} as const
+
 const receiveAckFromB = (leader: Member, index: number) =>
   leader.receive(B, {
     type: 'append-reply',
@@ -23,7 +33,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     ).toEqual([B])
   })
 
-  test('meanwhile proposals are rejected, naming the target', () => {
+  test('proposals are rejected during a transfer, and the rejection names the target', () => {
     const leader = new Member()
     elect(leader)
     leader.step({ type: 'transfer-leadership', to: B })
@@ -55,16 +65,7 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
 
   test('timeout-now starts an election at once, without pre-vote, and in spite of a live leader', () => {
     const member = new Member()
-    const heartbeat = {
-      type: 'append-entries',
-      term: asTerm(1),
-      round: 1,
-      prevIndex: asLogIndex(0),
-      prevTerm: asTerm(0),
-      commit: asLogIndex(0),
-      entries: [],
-    } as const
-    member.receive(B, heartbeat)
+    member.receive(B, HEARTBEAT)
     const effects = member.receive(B, { type: 'timeout-now', term: asTerm(1) })
     expect(effects.sent('vote-request')).toMatchObject([
       { to: B, message: { term: 2, transfer: true } },
@@ -73,9 +74,10 @@ describe('leadership transfer (Raft thesis §3.10)', () => {
     expect(member.receive(B, { type: 'timeout-now', term: asTerm(1) }).all).toEqual([]) // a duplicate message
   })
 
-  test('timeout-now from anyone but the leader of this term is ignored', () => {
+  test('timeout-now from a member that is not the leader is ignored', () => {
     const member = new Member()
-    expect(member.receive(C, { type: 'timeout-now', term: asTerm(0) }).all).toEqual([])
+    member.receive(B, HEARTBEAT)
+    expect(member.receive(C, { type: 'timeout-now', term: asTerm(1) }).all).toEqual([])
     expect(member.raft.role.type).toBe('follower')
   })
 })

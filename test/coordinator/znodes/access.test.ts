@@ -28,11 +28,12 @@ import { check, create, LOCALHOST, multi, OPEN, openTree, remove, setData, utf8 
 
 const UNKNOWN_FLAGS = 9
 const WRONG_VERSION = 9
+const TTL_MS_MAX = 2n ** 40n - 1n
 
 const digest = (text: string): AclIdentity => ({ scheme: 'digest', id: aclDigestId(text) })
 const ANN = withIdentity(LOCALHOST, digest('ann:1'))
 const BOB = withIdentity(LOCALHOST, digest('bob:2'))
-const ROOT_USER = withIdentity(LOCALHOST, SUPERUSER)
+const SUPER = withIdentity(LOCALHOST, SUPERUSER)
 const aclForAnn = (perms: number): Acl[] => [{ perms, id: digest('ann:1') }]
 const setAcl = (path: string, acl: readonly Acl[], version = -1) =>
   ({ type: 'setACL', path, acl, version }) as const
@@ -43,17 +44,17 @@ const ttl = (path: string, ttlMs: bigint, flags: number = CREATE_FLAGS.ttl) =>
 
 /** Creates a tree with /open, /open/child, /locked (only for the user ann), /locked/child and /ephemeral. */
 function populatedTree() {
-  const world = openTree()
+  const populated = openTree()
   for (const op of [
     create('/open'),
     create('/open/child'),
     create('/ephemeral', CREATE_FLAGS.ephemeral),
     create('/locked'),
   ])
-    world.write(op)
-  world.write(create('/locked/child'))
-  world.write(setAcl('/locked', aclForAnn(ACL_PERMISSION_BITS.all)))
-  return world
+    populated.write(op)
+  populated.write(create('/locked/child'))
+  populated.write(setAcl('/locked', aclForAnn(ACL_PERMISSION_BITS.all)))
+  return populated
 }
 
 describe('the first check that fails decides', () => {
@@ -84,9 +85,9 @@ describe('the first check that fails decides', () => {
     ['BadArguments', container('/open/c', CREATE_FLAGS.ttl)],
     ['BadArguments', ttl('/open/t', 0n)],
     ['BadArguments', ttl('/open/t', -1n)],
-    ['BadArguments', ttl('/open/t', 2n ** 40n)],
+    ['BadArguments', ttl('/open/t', TTL_MS_MAX + 1n)],
     ['BadArguments', ttl('/open/t', 5n, CREATE_FLAGS.container)],
-    ['NoNode', ttl('/missing/t', 2n ** 40n - 1n)],
+    ['NoNode', ttl('/missing/t', TTL_MS_MAX)],
     // delete checks, in order: path, parent, DELETE on the parent, node, version, children
     ['BadArguments', remove('none')],
     ['BadArguments', remove('/zookeeper/quota')],
@@ -106,7 +107,7 @@ describe('the first check that fails decides', () => {
     ['NoNode', setAcl('/missing', OPEN)],
     ['NoAuth', setAcl('/locked', OPEN, WRONG_VERSION)],
     ['BadVersion', setAcl('/open', OPEN, WRONG_VERSION)],
-    // The operation `check` validates, in this order: path, node, READ permission, version.
+    // check validates, in order: path, node, READ, version
     ['BadArguments', check('/missing//a')],
     ['NoNode', check('/missing')],
     ['NoAuth', check('/locked', WRONG_VERSION)],
@@ -130,7 +131,7 @@ describe('ACLs', () => {
       expect(write(op, ANN).err).toBe(0)
     }
     expect(write(setAcl('/locked', OPEN), BOB).err).toBe(ZK_ERRORS.NoAuth)
-    expect(write(setAcl('/locked', aclForAnn(ACL_PERMISSION_BITS.read)), ROOT_USER).err).toBe(0)
+    expect(write(setAcl('/locked', aclForAnn(ACL_PERMISSION_BITS.read)), SUPER).err).toBe(0)
     expect(write(setData('/locked'), ANN).err).toBe(ZK_ERRORS.NoAuth)
   })
 
@@ -149,7 +150,7 @@ describe('ACLs', () => {
     expect(changes).toEqual([])
   })
 
-  test('auth stands for every digest that the connection has shown, not for its address', () => {
+  test('the scheme auth stands for each digest login of the connection, but not for its address', () => {
     const { driver, write } = openTree()
     const both = withIdentity(ANN, digest('bob:2'))
     write(
@@ -202,14 +203,14 @@ describe('ACLs', () => {
 })
 
 describe('identities', () => {
-  test('are kept in the order shown, once each', () => {
-    const shown = withIdentity(withIdentity(ANN, digest('bob:2')), digest('ann:1'))
-    expect(parseIdentities(shown)).toEqual([
+  test('are kept in the order of the logins, once each', () => {
+    const identities = withIdentity(withIdentity(ANN, digest('bob:2')), digest('ann:1'))
+    expect(parseIdentities(identities)).toEqual([
       { scheme: 'ip', id: '127.0.0.1' },
       digest('ann:1'),
       digest('bob:2'),
     ])
-    expect(answerWhoAmI(withIdentity(shown, SUPERUSER)).response).toMatchObject({
+    expect(answerWhoAmI(withIdentity(identities, SUPERUSER)).response).toMatchObject({
       identities: [
         { scheme: 'ip', user: '127.0.0.1' },
         { scheme: 'digest', user: 'ann' },
@@ -241,7 +242,7 @@ describe('identities', () => {
     ['fe80::1', 'fd00::/8', false],
     ['fd00::1', 'fd00:0:0:0:0:0:0:1', true],
     ['10.1.2.3', '::/0', false],
-  ])('whether %s is in the network %s is %s', (address, network, expected) => {
+  ])('%s is in the network %s: %s', (address, network, expected) => {
     expect(isAddressInCidrNetwork(address, network)).toBe(expected)
   })
 
@@ -267,7 +268,7 @@ describe('identities', () => {
   })
 })
 
-describe('what a session and a subtree hold', () => {
+describe('reads of several znodes', () => {
   test('getEphemerals lists the session’s own ephemerals under a prefix', () => {
     const { driver, session, write } = openTree()
     const other = driver.open({ member: 2, connection: 5 })

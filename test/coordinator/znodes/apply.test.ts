@@ -18,7 +18,7 @@ const UNKNOWN_FLAGS = 7
 const WRONG_VERSION = 77
 
 describe('a new tree', () => {
-  test('has four nodes; the root shows cversion -1', () => {
+  test('has four built-in znodes, and its root has the cversion -1', () => {
     const { tree } = new TreeDriver()
     expect([...tree.nodes.keys()]).toEqual(['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config'])
     const root = answerZnodeRead(tree, { type: 'exists', path: '/', watch: false }, NO_IDENTITIES).response
@@ -41,23 +41,23 @@ const FIRST_FAILURES: [string, MultiOp, ZkErrorName][] = [
   ['create: dot', create('/plain/.'), 'BadArguments'],
   ['create: a private use character', create('/plain/\ue000'), 'BadArguments'],
   ['create: the root', create('/'), 'NodeExists'],
-  ['create: exists before ephemeral parent', create('/plain'), 'NodeExists'],
+  ['create: an existing znode', create('/plain'), 'NodeExists'],
   ['create: under an ephemeral', create('/ephemeral/child'), 'NoChildrenForEphemerals'],
   [
     'create: sequential under an ephemeral',
     create('/ephemeral/child-', CREATE_FLAGS.ephemeralSequential),
     'NoChildrenForEphemerals',
   ],
-  ['create2: as create', create2('/plain'), 'NodeExists'],
+  ['create2: an existing znode', create2('/plain'), 'NodeExists'],
   ['delete: no slash', remove('plain'), 'BadArguments'],
   ['delete: the root', remove('/'), 'BadArguments'],
-  ['delete: a fixed node', remove('/zookeeper/quota', WRONG_VERSION), 'BadArguments'],
+  ['delete: a built-in znode before the version', remove('/zookeeper/quota', WRONG_VERSION), 'BadArguments'],
   ['delete: parent missing', remove('/none/b'), 'NoNode'],
   ['delete: node missing', remove('/none', WRONG_VERSION), 'NoNode'],
   ['delete: version before children', remove('/full', WRONG_VERSION), 'BadVersion'],
   ['delete: children', remove('/full'), 'NotEmpty'],
   ['setData: path before node', setData('/none/', 'y', WRONG_VERSION), 'BadArguments'],
-  ['setData: the alias of the root is not a valid path', setData(''), 'BadArguments'],
+  ['setData: the empty path', setData(''), 'BadArguments'],
   ['setData: node before version', setData('/none', 'y', WRONG_VERSION), 'NoNode'],
   ['setData: version', setData('/plain', 'y', WRONG_VERSION), 'BadVersion'],
   ['check: path before node', check('none'), 'BadArguments'],
@@ -92,10 +92,10 @@ describe('the first check that fails decides', () => {
 describe('the validation of ACLs and paths', () => {
   test.each([
     ['no such scheme', { scheme: 'none', id: 'x' }],
-    ['a name that every object has', { scheme: 'constructor', id: 'x' }],
-    ['world is only for anyone', { scheme: 'world', id: 'me' }],
+    ['a scheme that is a property of every JavaScript object', { scheme: 'constructor', id: 'x' }],
+    ['world with an id other than anyone', { scheme: 'world', id: 'me' }],
     ['digest without a colon', { scheme: 'digest', id: 'user' }],
-    ['digest with two', { scheme: 'digest', id: 'a:b:c' }],
+    ['digest with two colons', { scheme: 'digest', id: 'a:b:c' }],
   ])('an invalid ACL is refused: %s', (_name, id) => {
     const { write } = openTree()
     expect(write(create('/a', CREATE_FLAGS.persistent, [{ perms: ACL_PERMISSION_BITS.all, id }])).err).toBe(
@@ -103,7 +103,7 @@ describe('the validation of ACLs and paths', () => {
     )
   })
 
-  test('exact duplicates in an ACL are dropped, order kept', () => {
+  test('exact duplicates in an ACL are dropped, and the other entries keep their order', () => {
     const { driver, write } = openTree()
     const user = {
       perms: ACL_PERMISSION_BITS.read | ACL_PERMISSION_BITS.write,
@@ -114,7 +114,7 @@ describe('the validation of ACLs and paths', () => {
     expect(znodeAt(driver.tree, '/a')?.acl).toEqual([user, world])
   })
 
-  test('reads never validate a path', () => {
+  test('a read of an invalid path finds no znode, and the empty path means the root', () => {
     const { driver } = openTree()
     for (const path of ['none', '/a//b', '/a/', '/..']) {
       expect(answerZnodeRead(driver.tree, { type: 'getData', path, watch: false }, NO_IDENTITIES).err).toBe(
@@ -305,7 +305,7 @@ describe('multi', () => {
     ])
   })
 
-  test('may delete children and parent, and is undone with both', () => {
+  test('may delete a znode after its children, and restores all of them if it fails', () => {
     const { driver, write } = openTree()
     for (const path of ['/a', '/a/b', '/a/b/c']) write(create(path))
     const before = ['/', '/a', '/a/b', '/a/b/c'].map((path) => driver.stat(path))
@@ -326,7 +326,7 @@ describe('multi', () => {
 describe('sessions', () => {
   const otherOwner = { member: 2, connection: 1 }
 
-  test('an id consists of the server in the upper byte, then the time, then the zxid', () => {
+  test('an id consists of the member in the upper byte, then the time, then the zxid', () => {
     const timeWallMs = 0xab_1234_5678_9a
     expect(buildSessionId({ member: 127, zxid: 0x2_0003, timeWallMs })).toBe(0x7f12_3456_789a_0003n)
     expect(buildSessionId({ member: 1, zxid: 1, timeWallMs: 0 })).toBe(0x0100_0000_0000_0001n)
@@ -407,7 +407,7 @@ describe('sessions', () => {
     expect(driver.entry(duplicate)).toMatchObject({ status: 'ignored-duplicate', changes: [] })
   })
 
-  test('commands are taken once and in order', () => {
+  test('commands are applied once and in order', () => {
     const { driver, session, owner } = openTree()
     const status = (order: number) =>
       driver.entry({ session, owner, order, identities: null, op: create('/s', CREATE_FLAGS.sequential) })

@@ -1,7 +1,4 @@
-/**
- * Checks that every member can read, apply and store whatever a leader proposes, with any values in a
- * request.
- */
+/** Checks that a member can read, apply and store a command, even if its fields have extreme values. */
 import { expect, test } from 'vitest'
 import { applyCommandToTree, buildSessionId } from '../../../coordinator/znodes/apply.ts'
 import {

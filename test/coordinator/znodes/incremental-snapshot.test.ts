@@ -76,18 +76,13 @@ class Writer {
     const root = isQuota ? '/zookeeper/quota/' : '/'
     const path = root + segments.join('/')
     const data = utf8(isQuota ? 'count=9,bytes=999' : `${rng.below(1000)}`)
-    const acl = OPEN_ACL
 
     // Of ten operations, five create a znode, three change one, and two delete one.
     const draw = rng.below(10)
-    if (draw < 5)
-      return {
-        type: 'create2',
-        path,
-        data,
-        acl,
-        flags: rng.below(CREATE_FLAGS.ephemeralSequential + 1),
-      } as const
+    if (draw < 5) {
+      const flags = rng.below(CREATE_FLAGS.ephemeralSequential + 1)
+      return { type: 'create2', path, data, acl: OPEN_ACL, flags } as const
+    }
     if (draw < 8) return { type: 'setData', path, data, version: -1 } as const
     return { type: 'delete', path, version: -1 } as const
   }
@@ -97,8 +92,8 @@ describe('a snapshot taken in slices', () => {
   test('holds exactly the state at its start, whatever is written between the slices', () => {
     for (let seed = 1; seed <= 60; seed += 1) {
       const writer = new Writer(seed)
-      // The fillers push the znodes of the later writes into a second slice.
       for (let n = 0; n < 50; n += 1) writer.write()
+      // The fillers push the znodes of the later writes into a second slice.
       writer.createFillers(SLICE_ZNODES_MAX)
       for (let n = 0; n < 100; n += 1) writer.write()
       const whole = encodeTreeSnapshot(writer.tree)
@@ -116,7 +111,7 @@ describe('a snapshot taken in slices', () => {
     }
   })
 
-  test('has at most 1,000 znodes in a slice', () => {
+  test('needs one slice for every 1,000 znodes', () => {
     const writer = new Writer(1)
     writer.createFillers(5 * SLICE_ZNODES_MAX)
 

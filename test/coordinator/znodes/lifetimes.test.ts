@@ -26,12 +26,12 @@ describe('containers', () => {
   test('are deleted after their last child, and are checked again at commit', () => {
     const { driver, write } = openTree()
     expect(write(container('/c'))).toMatchObject({ response: { type: 'createContainer', path: '/c' } })
-    const due = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, PATHS_MAX)
-    expect(due()).toEqual([])
+    const expired = (nowMs = driver.timeWallMs) => expiredZnodePaths(driver.tree, nowMs, PATHS_MAX)
+    expect(expired()).toEqual([])
     write(create('/c/a'))
-    expect(due()).toEqual([])
+    expect(expired()).toEqual([])
     write(remove('/c/a'))
-    expect(due()).toEqual(['/c'])
+    expect(expired()).toEqual(['/c'])
     write(create('/c/b')) // a child appears before the deletion of /c commits
     expect(reap(driver, '/c').changes).toEqual([])
     write(remove('/c/b'))
@@ -81,7 +81,7 @@ describe('TTL znodes', () => {
     expect(expiredAfter(9999)).toEqual(['/t-0000000001'])
   })
 
-  test('a search returns no more of them than it was asked for', () => {
+  test('the search for expired znodes returns no more paths than its limit', () => {
     const { driver, write } = openTree()
     for (const path of ['/a', '/b']) write(ttl(path, 1000))
     const laterMs = driver.timeWallMs + 2000
@@ -89,7 +89,7 @@ describe('TTL znodes', () => {
       expect(expiredZnodePaths(driver.tree, laterMs, pathsMax)).toHaveLength(pathsMax)
   })
 
-  test('a multi that fails leaves none behind', () => {
+  test('a multi that fails leaves no container or TTL znode behind', () => {
     const { driver, write } = openTree()
     write(multi(container('/c'), ttl('/t', 5), remove('/none')))
     expect(driver.tree.expiringPaths.size).toBe(0)
@@ -111,25 +111,25 @@ describe('quotas', () => {
   const stats = ({ driver }: ReturnType<typeof openTree>) =>
     new TextDecoder().decode(znodeAt(driver.tree, '/zookeeper/quota/app/zookeeper_stats')?.data ?? undefined)
 
-  test('stats count the subtree, its top included, from their creation on', () => {
-    const world = openTree()
-    setQuota(world, 'count=5,bytes=10')
-    expect(stats(world)).toBe('count=1,bytes=1')
-    world.write(createText('/app/a', 'four'))
-    world.write(setData('/app/a', 'sixsix'))
-    expect(stats(world)).toBe('count=2,bytes=7')
-    world.write(createText('/apple', 'not of it'))
-    world.write(remove('/app/a'))
-    expect(stats(world)).toBe('count=1,bytes=1')
+  test('the stats count the znodes and bytes of the subtree, including its root', () => {
+    const opened = openTree()
+    setQuota(opened, 'count=5,bytes=10')
+    expect(stats(opened)).toBe('count=1,bytes=1')
+    opened.write(createText('/app/a', 'four'))
+    opened.write(setData('/app/a', 'sixsix'))
+    expect(stats(opened)).toBe('count=2,bytes=7')
+    opened.write(createText('/apple', 'outside /app'))
+    opened.write(remove('/app/a'))
+    expect(stats(opened)).toBe('count=1,bytes=1')
   })
 
-  test('soft limits refuse nothing; hard ones refuse what grows beyond them', () => {
-    const world = openTree()
-    const { write } = world
+  test('soft limits refuse nothing; hard limits refuse a write that would exceed them', () => {
+    const opened = openTree()
+    const { write } = opened
     // In ZooKeeper's quota format, the soft limits come first, and the hard limits follow after `=;`.
-    setQuota(world, 'count=1,bytes=1=;countHardLimit=3;byteHardLimit=8')
+    setQuota(opened, 'count=1,bytes=1=;countHardLimit=3;byteHardLimit=8')
 
-    // Beside the one byte of /app, seven more fit.
+    // /app has one byte, so seven more bytes fit.
     expect(write(createText('/app/a', 'abc')).err).toBe(0)
     expect(write(createText('/app/b', 'abcde')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', 'abcdefg')).err).toBe(0)
@@ -140,7 +140,7 @@ describe('quotas', () => {
     expect(write(createText('/app/b', '')).err).toBe(0)
     expect(write(createText('/app/c', '')).err).toBe(ZK_ERRORS.QuotaExceeded)
     expect(write(setData('/app/a', '')).err).toBe(0)
-    expect(stats(world)).toBe('count=3,bytes=1')
+    expect(stats(opened)).toBe('count=3,bytes=1')
 
     // The quota ends with the znode that holds its limits.
     write(remove('/zookeeper/quota/app/zookeeper_limits'))
@@ -148,14 +148,14 @@ describe('quotas', () => {
   })
 
   test('stats leave out a multi that fails, and the ephemerals of a session that has ended', () => {
-    const world = openTree()
-    setQuota(world, 'count=9,bytes=-1')
-    world.write(multi(createText('/app/a', 'x'), remove('/none')))
-    expect(stats(world)).toBe('count=1,bytes=1')
-    world.write(create('/app/e', CREATE_FLAGS.ephemeral))
-    expect(stats(world)).toBe('count=2,bytes=2')
-    world.driver.expire(world.session)
-    expect(stats(world)).toBe('count=1,bytes=1')
+    const opened = openTree()
+    setQuota(opened, 'count=9,bytes=-1')
+    opened.write(multi(createText('/app/a', 'x'), remove('/none')))
+    expect(stats(opened)).toBe('count=1,bytes=1')
+    opened.write(create('/app/e', CREATE_FLAGS.ephemeral))
+    expect(stats(opened)).toBe('count=2,bytes=2')
+    opened.driver.expire(opened.session)
+    expect(stats(opened)).toBe('count=1,bytes=1')
   })
 })
 

@@ -17,10 +17,10 @@ const directoryOf = ({ member, connection }: Client) => `/${member}${connection}
 type Step =
   | { readonly type: 'write' | 'read'; readonly member: number; readonly connection: number }
   /**
-   * Decides the fate of a command that a coordinator has forwarded to the leader: it is committed, lost, or
-   * committed twice. `last` picks the newest command in flight instead of the oldest.
+   * Decides the fate of a command that a member has forwarded to the leader: it is committed, lost, or
+   * committed twice. `isNewest` picks the newest command in flight instead of the oldest.
    */
-  | { readonly type: 'commit' | 'lose' | 'twice'; readonly member: number; readonly last: boolean }
+  | { readonly type: 'commit' | 'lose' | 'twice'; readonly member: number; readonly isNewest: boolean }
   | { readonly type: 'apply'; readonly member: number }
 
 const member = fc.nat(1)
@@ -30,12 +30,12 @@ const stepArbitrary: fc.Arbitrary<Step> = fc.oneof(
     member,
     connection: fc.constantFrom(...CONNECTIONS),
   }),
-  fc.record({ type: fc.constantFrom('commit', 'commit', 'lose', 'twice'), member, last: fc.boolean() }),
+  fc.record({ type: fc.constantFrom('commit', 'commit', 'lose', 'twice'), member, isNewest: fc.boolean() }),
   fc.record({ type: fc.constant('apply'), member }),
 ) as fc.Arbitrary<Step>
 
 /**
- * Two coordinators with two client sessions each. Every client creates znodes under a parent of its own, and
+ * Two members with two client sessions each. Each client creates znodes in a directory of its own, and
  * lists them.
  */
 class World {
@@ -62,27 +62,26 @@ class World {
   }
 
   run(step: Step): void {
-    const driver = this.members[step.member]
-    if (driver === undefined) return
+    const driver = this.members[step.member] ?? expect.fail('unknown member')
     switch (step.type) {
       case 'write':
       case 'read': {
-        const requests = this.sent.get(directoryOf(step))
-        requests?.push(step.type)
         const path = directoryOf(step)
+        const requests = this.sent.get(path) ?? expect.fail('unknown client')
+        requests.push(step.type)
         // The sequential names show the order in which the writes were applied.
         const request =
           step.type === 'write'
             ? create(`${path}/`, CREATE_FLAGS.sequential)
             : ({ type: 'getChildren', path, watch: false } as const)
-        driver.request(step.connection, requests?.length ?? 0, request)
+        driver.request(step.connection, requests.length, request)
         break
       }
       case 'apply':
         driver.applyOne()
         break
       default: {
-        const command = step.last ? driver.forwarded.pop() : driver.forwarded.shift()
+        const command = step.isNewest ? driver.forwarded.pop() : driver.forwarded.shift()
         if (command === undefined) break
         if (step.type !== 'lose') this.log.push(command)
         if (step.type === 'twice') this.log.push(command)

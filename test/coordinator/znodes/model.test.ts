@@ -12,13 +12,15 @@ import { decodeTreeSnapshot, encodeTreeSnapshot } from '../../../coordinator/zno
 import type { ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import type { MultiOp } from '../../../protocol/zookeeper/multi.ts'
-import { ACL_PERMISSION_BITS, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
+import { CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import { type Kind, type ModelOp, modelDigest, ZnodeModel } from '../../models/znode-model.ts'
-import { LOCALHOST, openTree, utf8 } from './tree-driver.ts'
+import { LOCALHOST, OPEN, openTree, utf8 } from './tree-driver.ts'
+
+const QUOTA = '/zookeeper/quota/app'
+const LIMITS_PATH = `${QUOTA}/zookeeper_limits`
 
 // The names are few and the limits small, so that random operations often conflict. A value that is
 // listed several times is drawn more often.
-const QUOTA = '/zookeeper/quota/app'
 const path = fc.constantFrom(
   '/app',
   '/app',
@@ -34,7 +36,7 @@ const path = fc.constantFrom(
   'none',
   '/',
   QUOTA,
-  `${QUOTA}/zookeeper_limits`,
+  LIMITS_PATH,
   `${QUOTA}/zookeeper_stats`,
   '/zookeeper/config/a',
 )
@@ -56,12 +58,10 @@ const aclEntry = fc.record({
     { scheme: 'auth', id: '' },
   ),
 })
-const OPEN = [{ perms: ACL_PERMISSION_BITS.all, id: WORLD }]
 const acl = fc.oneof(
   { weight: 4, arbitrary: fc.constant(OPEN) },
   { weight: 1, arbitrary: fc.array(aclEntry, { maxLength: 3 }) },
 )
-const LIMITS_PATH = '/zookeeper/quota/app/zookeeper_limits'
 // In ZooKeeper's quota format, the soft limits come first, and the hard limits follow after `=;`.
 const limits = fc.constantFrom(
   'count=1,bytes=1',
@@ -190,7 +190,7 @@ function expectDescendantCounts({ nodes }: ZnodeTree): void {
   }
 }
 
-test('the tree and the specification’s tables agree on every outcome and state', () => {
+test('the tree and the model agree on every error code, and on the final state', () => {
   const seenCodes = new Set<number>()
   fc.assert(
     fc.property(quotaSetup, fc.array(step, { maxLength: 40, size: 'max' }), (setupOps, randomSteps) => {

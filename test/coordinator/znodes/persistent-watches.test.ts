@@ -94,21 +94,19 @@ describe('persistent watches', () => {
     expect(fired(watches, { type: 'created', path: '/p/n' })).toEqual(['1 created /p/n'])
   })
 
-  test('count towards the limits on the number and the bytes of watches', () => {
-    // A persistent watch counts as two watches, one for data and one for children. So it exceeds a limit of
-    // one.
-    const small = new ConnectionWatchRegistry({ watchesPerConnectionMax: 1 })
-    expect(small.addPersistent('persistent', '/a', 1)).toBe(false)
-    expect(small.count, 'a refused watch leaves nothing behind').toBe(0)
-    small.add('data', '/a', 1)
-    expect(small.addPersistent('persistent', '/a', 1)).toBe(false)
-    expect(small.has(WATCHER_TYPES.persistent, '/a', 1)).toBe(false)
-    expect(small.has(WATCHER_TYPES.data, '/a', 1), 'an earlier watch stays').toBe(true)
-    // Each connection may have 100 watches, with 10 bytes of paths in all.
-    const watches = new ConnectionWatchRegistry({
-      watchesPerConnectionMax: 100,
-      watchBytesPerConnectionMax: 10,
-    })
+  test('a persistent watch counts towards the limit on the number of watches', () => {
+    // A persistent watch counts as two watches, one for data and one for children.
+    const watches = new ConnectionWatchRegistry({ watchesPerConnectionMax: 1 })
+    expect(watches.addPersistent('persistent', '/a', 1)).toBe(false)
+    expect(watches.count, 'a refused watch leaves nothing behind').toBe(0)
+    watches.add('data', '/a', 1)
+    expect(watches.addPersistent('persistent', '/a', 1)).toBe(false)
+    expect(watches.has(WATCHER_TYPES.persistent, '/a', 1)).toBe(false)
+    expect(watches.has(WATCHER_TYPES.data, '/a', 1), 'an earlier watch stays').toBe(true)
+  })
+
+  test('a recursive watch counts towards the limit on the bytes of a connection’s watched paths', () => {
+    const watches = new ConnectionWatchRegistry({ watchBytesPerConnectionMax: 10 })
     expect(watches.addPersistent('recursive', '/12345', 1)).toBe(true)
     expect(watches.add('data', '/1234', 1)).toBe(false)
     expect(watches.add('data', '/1234', 2)).toBe(true)
@@ -194,11 +192,11 @@ const anyStep = fc.oneof(
   }),
 )
 
-/** Sorts the events of each trigger, because the order of their connections is not defined. */
-function sortedTriggers(events: readonly string[]): string[] {
-  const trigger = (event: string) => event.slice(event.indexOf(' '))
-  const triggers = [...new Set(events.map(trigger))]
-  return triggers.flatMap((one) => events.filter((event) => trigger(event) === one).sort())
+/** Sorts events of the same type and path, because the order of their connections is not defined. */
+function sortedByConnection(events: readonly string[]): string[] {
+  const typeAndPath = (event: string) => event.slice(event.indexOf(' '))
+  const groups = [...new Set(events.map(typeAndPath))]
+  return groups.flatMap((group) => events.filter((event) => typeAndPath(event) === group).sort())
 }
 
 test('the registry fires the same events as a plain list in random walks', () => {
@@ -209,7 +207,7 @@ test('the registry fires the same events as a plain list in random walks', () =>
       for (const step of walk) {
         // The model prints event types as numbers.
         if (step.action === 'fire')
-          expect(sortedTriggers(fired(watches, step, String))).toEqual(model.fire(step))
+          expect(sortedByConnection(fired(watches, step, String))).toEqual(model.fire(step))
         else if ('watcherType' in step) {
           const watch = [step.watcherType, step.path, step.connection] as const
           if (step.action === 'remove') expect(watches.remove(...watch)).toBe(model.remove(...watch))

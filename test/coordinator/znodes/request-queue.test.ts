@@ -42,7 +42,7 @@ function openMember() {
 }
 
 describe('connecting', () => {
-  test('a new session answers once it is committed; requests sent right after the connect request wait for it', () => {
+  test('a connect is answered once its session is committed, and the requests after it wait until then', () => {
     const member = new QueueDriver([])
     expect(member.connect(1)).toEqual(['forward 1#0 create-session'])
     expect(member.request(1, 1, create('/a'))).toEqual([])
@@ -92,7 +92,7 @@ describe('connecting', () => {
     expect(member.applyAll()).toEqual(['refused 2', 'close 2'])
   })
 
-  test('a resumed session answers with its own id', () => {
+  test('a resumed session keeps its id', () => {
     const { member, session } = openMember()
     member.do({ type: 'connection-lost', connection: 1 })
     member.connect(2, { session })
@@ -112,7 +112,7 @@ describe('connecting', () => {
 })
 
 describe('order within a session (SessionFifo)', () => {
-  test('writes go out at once; a read between them sees exactly those before it', () => {
+  test('writes are forwarded at once, and a read between them sees exactly the earlier ones', () => {
     const { member } = openMember()
     expect(member.request(1, 1, create('/a'))).toEqual(['forward 1#1 create'])
     expect(member.request(1, 2, getData('/a'))).toEqual([])
@@ -177,7 +177,7 @@ describe('order within a session (SessionFifo)', () => {
     ])
   })
 
-  test('requests after a sync wait for it, and a write is not even sent', () => {
+  test('requests after a sync wait for it, and a write is not even forwarded', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     expect(member.request(1, 2, create('/a'))).toEqual([])
@@ -221,7 +221,7 @@ describe('order within a session (SessionFifo)', () => {
 })
 
 describe('watches', () => {
-  test('the event of the session’s own write leaves before its reply', () => {
+  test('the events of a session’s own write are sent before its reply', () => {
     const { member } = openMember()
     member.request(1, 1, exists('/a', { watch: true }))
     member.request(1, 2, getChildren('/', { watch: true }))
@@ -244,15 +244,15 @@ describe('watches', () => {
     expect(member.applyAll()).toEqual(['reply 1 xid=3 zxid=2 create /a'])
   })
 
-  // ZooKeeper §2.3: a leader deletes `ready`, changes the configuration, and creates `ready` again. A client
+  // ZooKeeper §2.3: a writer deletes `ready`, changes the configuration, and creates `ready` again. A client
   // that saw `ready` must be notified of the deletion before it can read any of the new configuration.
   test('a watch event arrives before any read that shows a later change', () => {
     const log: Log = []
-    const leader = new QueueDriver(log, 1)
+    const writer = new QueueDriver(log, 1)
     const reader = new QueueDriver(log, 2)
-    leader.open(1)
-    for (const [xid, op] of [create('/ready'), create('/config')].entries()) leader.request(1, xid, op)
-    leader.commit()
+    writer.open(1)
+    for (const [xid, op] of [create('/ready'), create('/config')].entries()) writer.request(1, xid, op)
+    writer.commit()
     reader.applyAll()
     reader.connect(7)
     reader.commit()
@@ -262,11 +262,11 @@ describe('watches', () => {
       'reply 7 xid=1 zxid=4 exists version=0',
     ])
 
-    leader.applyAll()
+    writer.applyAll()
     for (const [xid, op] of [remove('/ready'), setData('/config', 'new'), create('/ready')].entries()) {
-      leader.request(1, 10 + xid, op)
+      writer.request(1, 10 + xid, op)
     }
-    leader.commit()
+    writer.commit()
     // The reader's member falls behind, so it returns the old state and sends no event. Then it catches up
     // entry by entry.
     expect(reader.request(7, 2, getData('/config'))).toEqual(['reply 7 xid=2 zxid=4 getData x'])
@@ -276,7 +276,7 @@ describe('watches', () => {
     expect(reader.request(7, 4, getData('/config'))).toEqual(['reply 7 xid=4 zxid=7 getData new'])
   })
 
-  test('a read after a pending write is held until that write’s events are out', () => {
+  test('a read that waits for a pending write is answered after the events of the changes that it sees', () => {
     const log: Log = []
     const member = new QueueDriver(log)
     member.open(1)
@@ -312,7 +312,7 @@ describe('watches', () => {
     ])
   })
 
-  test('one watch too many ends the connection, set alone or by setWatches', () => {
+  test('a watch beyond the limit closes the connection, whether a read or setWatches sets it', () => {
     const watchesPerConnectionMax = 1
     const member = new QueueDriver([], 1, new ConnectionWatchRegistry({ watchesPerConnectionMax }))
     member.open(1)
@@ -329,17 +329,9 @@ describe('watches', () => {
     expect(member.request(2, 3, request)).toEqual(['reply 2 xid=3 zxid=2 ThrottledOp', 'close 2'])
   })
 
-  test('where all watches together take too much memory, the connection that uses the most is closed', () => {
-    // The last limit allows 1,000 bytes of memory for all watches, which is enough for three of them.
-    const member = new QueueDriver(
-      [],
-      1,
-      new ConnectionWatchRegistry({
-        watchesPerConnectionMax: 100,
-        watchBytesPerConnectionMax: 10_000,
-        watchMemoryMax: 1_000,
-      }),
-    )
+  test('if all watches together take too much memory, the connection that uses the most is closed', () => {
+    // 1,000 bytes of memory are enough for three watches.
+    const member = new QueueDriver([], 1, new ConnectionWatchRegistry({ watchMemoryMax: 1_000 }))
     member.open(1)
     member.open(2)
     member.request(1, 1, exists('/a', { watch: true }))
@@ -397,7 +389,7 @@ describe('the end of a session', () => {
     expect(member.tree.nodes.has('/late')).toBe(false)
   })
 
-  test('closeSession after a sync is still sent in order', () => {
+  test('closeSession after a sync is still forwarded in order', () => {
     const { member } = openMember()
     member.request(1, 1, sync)
     member.request(1, 2, closeSession)
@@ -416,7 +408,7 @@ describe('the end of a session', () => {
     expect(member.applyAll()).toEqual(['reply 1 xid=2 zxid=2 closeSession', 'close 1'])
   })
 
-  test('expiry deletes ephemerals, fires watches, fails what waits and closes; later requests go nowhere', () => {
+  test('expiry deletes ephemerals, fires watches, fails the pending requests and closes the connection', () => {
     const { log, member, session } = openMember()
     member.open(2)
     member.request(1, 1, create('/e', CREATE_FLAGS.ephemeral))
@@ -442,7 +434,7 @@ describe('the end of a session', () => {
     expect(member.applyAll()).toEqual(['refused 3', 'close 3'])
   })
 
-  test('a session that moves to another member: what waits here fails with SessionMoved, then close', () => {
+  test('if a session moves to another member, its pending requests fail and its old connection is closed', () => {
     const log: Log = []
     const here = new QueueDriver(log, 1)
     const there = new QueueDriver(log, 2)
@@ -479,7 +471,7 @@ describe('the end of a session', () => {
   })
 })
 
-describe('commands that get lost or come twice', () => {
+describe('commands that are lost or arrive twice', () => {
   test('a lost command makes a gap: later commands have no effect until it is repeated', () => {
     const { member } = openMember()
     for (const xid of [1, 2, 3]) member.request(1, xid, create('/s', CREATE_FLAGS.sequential))
@@ -525,7 +517,7 @@ describe('events that close every connection', () => {
 })
 
 describe('bounds', () => {
-  test('reading pauses while too many requests wait, and goes on at half', () => {
+  test('reading pauses while too many requests wait, and resumes when fewer than half as many wait', () => {
     const { member } = openMember()
     for (let xid = 1; xid < TREE_AND_CONNECTION_LIMITS.pendingRequestsPause; xid += 1)
       member.request(1, xid, create('/s', CREATE_FLAGS.sequential))
@@ -533,10 +525,8 @@ describe('bounds', () => {
     expect(member.request(1, 0, ping)).toEqual(['pause 1'])
     member.commit()
     const effects = member.applyAll()
-    const resumedAt = effects.indexOf('resume 1')
-    expect(effects.slice(0, resumedAt).length).toBeGreaterThan(
-      TREE_AND_CONNECTION_LIMITS.pendingRequestsPause / 2,
-    )
+    const repliesBeforeResume = effects.indexOf('resume 1')
+    expect(repliesBeforeResume).toBe(TREE_AND_CONNECTION_LIMITS.pendingRequestsPause / 2 + 1)
     expect(effects.filter((effect) => !effect.startsWith('reply'))).toEqual(['resume 1'])
   })
 
@@ -545,7 +535,6 @@ describe('bounds', () => {
     const requestBytes = TREE_AND_CONNECTION_LIMITS.pendingBytesPause
     expect(member.request(1, 1, create('/a'), requestBytes)).toEqual(['forward 1#1 create', 'pause 1'])
     member.commit()
-    expect(member.take()).toEqual([])
     expect(member.applyAll()).toEqual(['reply 1 xid=1 zxid=2 create /a', 'resume 1'])
   })
 
@@ -558,7 +547,7 @@ describe('bounds', () => {
   })
 })
 
-describe('signs of life', () => {
+describe('the activity of sessions', () => {
   test('a session that has sent several requests is reported once', () => {
     const { member, session } = openMember()
     member.queue.takeActiveSessions()

@@ -1,12 +1,12 @@
 /**
- * Tests when sessions expire. The calls are `open(session, timeoutMs, nowMs)`, `touch(session, nowMs)` when
- * the client is heard, and `expired(nowMs)`.
+ * Tests when sessions expire. The calls are `open(session, timeoutMs, nowMs)`,
+ * `recordActivity(session, nowMs)` and `takeExpired(nowMs)`.
  */
 import fc from 'fast-check'
 import { expect, test } from 'vitest'
 import { negotiateSessionTimeout, SessionClock } from '../../../coordinator/znodes/session-clock.ts'
 
-test('timeouts are granted between the bounds', () => {
+test('a requested timeout is clamped to the bounds', () => {
   const bounds = { minMs: 4_000, maxMs: 40_000 }
   expect(negotiateSessionTimeout(1, bounds)).toBe(bounds.minMs)
   expect(negotiateSessionTimeout(-1, bounds)).toBe(bounds.minMs)
@@ -14,7 +14,7 @@ test('timeouts are granted between the bounds', () => {
   expect(negotiateSessionTimeout(600_000, bounds)).toBe(bounds.maxMs)
 })
 
-test('a session expires once it was not heard for longer than its timeout', () => {
+test('a session expires once it has been inactive for longer than its timeout', () => {
   const clock = new SessionClock()
   clock.open(1n, 4_000, 100)
   clock.open(2n, 6_000, 100)
@@ -22,10 +22,10 @@ test('a session expires once it was not heard for longer than its timeout', () =
   expect(clock.takeExpired(4_101)).toEqual([1n])
 })
 
-test('a touch restarts the timeout', () => {
+test('activity restarts the timeout', () => {
   const clock = new SessionClock()
   clock.open(1n, 6_000, 100)
-  clock.touch(1n, 5_000)
+  clock.recordActivity(1n, 5_000)
   expect(clock.takeExpired(11_000)).toEqual([])
   expect(clock.takeExpired(11_001)).toEqual([1n])
 })
@@ -38,19 +38,19 @@ test('an expired session that is not closed is reported again after another time
   expect(clock.takeExpired(9_001)).toEqual([1n])
 })
 
-test('a session that ended is forgotten, and a late touch does not bring it back', () => {
+test('a session that ended is forgotten, and late activity does not bring it back', () => {
   const clock = new SessionClock()
   clock.open(1n, 4_000, 0)
   clock.close(1n)
-  clock.touch(1n, 10)
+  clock.recordActivity(1n, 10)
   expect(clock.takeExpired(100_000)).toEqual([])
 })
 
-test('a touch that arrives out of order does not shorten the session', () => {
+test('activity that is reported out of order does not shorten the session', () => {
   const clock = new SessionClock()
   clock.open(1n, 4_000, 0)
-  clock.touch(1n, 3_000)
-  clock.touch(1n, 1_000)
+  clock.recordActivity(1n, 3_000)
+  clock.recordActivity(1n, 1_000)
   expect(clock.takeExpired(7_000)).toEqual([])
   expect(clock.takeExpired(7_001)).toEqual([1n])
 })
@@ -78,7 +78,7 @@ test('a stall of the leader neither counts against sessions nor restarts their t
   expect(clock.takeExpired(70_001)).toEqual([2n])
 })
 
-test('a resumed session has the timeout negotiated anew', () => {
+test('a resumed session gets its newly negotiated timeout', () => {
   const clock = new SessionClock()
   clock.open(1n, 4_000, 0)
   clock.open(1n, 10_000, 1_000)
@@ -86,23 +86,23 @@ test('a resumed session has the timeout negotiated anew', () => {
   expect(clock.takeExpired(11_001)).toEqual([1n])
 })
 
-test('a session never expires before its timeout, whenever it is touched and checked', () => {
-  const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), heard: fc.boolean() }), { maxLength: 30 })
+test('a session never expires before its timeout, whenever it is active and whenever it is checked', () => {
+  const gaps = fc.array(fc.record({ gapMs: fc.nat(3_000), isActive: fc.boolean() }), { maxLength: 30 })
   let expiryCount = 0
   fc.assert(
     fc.property(gaps, (events) => {
       const clock = new SessionClock()
       clock.open(1n, 2_000, 0)
       let nowMs = 0
-      let heardMs = 0
-      for (const { gapMs, heard } of events) {
+      let activeAtMs = 0
+      for (const { gapMs, isActive } of events) {
         nowMs += gapMs
-        if (heard) {
-          clock.touch(1n, nowMs)
-          heardMs = nowMs
+        if (isActive) {
+          clock.recordActivity(1n, nowMs)
+          activeAtMs = nowMs
         } else if (clock.takeExpired(nowMs).length > 0) {
           expiryCount++
-          expect(nowMs - heardMs).toBeGreaterThan(2_000)
+          expect(nowMs - activeAtMs).toBeGreaterThan(2_000)
         }
       }
     }),

@@ -1,4 +1,4 @@
-/** Orders of events at the tree that are too rare for random runs. apply.test.ts and the mutants run them. */
+/** Scripted scenarios that random runs would rarely produce. apply.test.ts and the mutants run them. */
 import assert from 'node:assert/strict'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { openTree } from './tree-driver.ts'
@@ -8,7 +8,8 @@ export const SESSION_STORIES = {
     const { driver, session } = openTree()
     const resumes = (owner: { member: number; connection: number }) => {
       const { err, opened } = driver.move(session, owner)
-      assert.deepEqual([err, opened], err === 0 ? [0, session] : [ZK_ERRORS.SessionMoved, 0n])
+      if (err !== 0) assert.equal(err, ZK_ERRORS.SessionMoved)
+      assert.equal(opened, err === 0 ? session : 0n)
       return err === 0
     }
     // The session was opened on connection 1 of member 1.
@@ -16,9 +17,9 @@ export const SESSION_STORIES = {
     assert.ok(resumes({ member: 2, connection: 1 }))
 
     for (const connection of [1, 2])
-      assert.ok(!resumes({ member: 1, connection }), 'an old connection gets the session back')
+      assert.ok(!resumes({ member: 1, connection }), 'an old connection must not get the session back')
 
-    assert.ok(resumes({ member: 2, connection: 1 }), 'the present connection may repeat its resume')
+    assert.ok(resumes({ member: 2, connection: 1 }), 'the current connection may repeat its resume')
     assert.ok(resumes({ member: 1, connection: 3 }), 'a newer connection may resume')
   },
 } as const

@@ -90,7 +90,7 @@ function commandOf(
 }
 
 describe('the same log gives the same tree', () => {
-  test('a member that restored a snapshot anywhere on the way gives the same results and ends equal', () => {
+  test('a member that restores a snapshot at any point has the same results and the same final tree', () => {
     fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 60 }), fc.nat(59), (steps, snapshotAt) => {
         const direct = newTreeWithBuiltInZnodes()
@@ -141,7 +141,7 @@ describe('commands as bytes', () => {
     op: setData('/a'),
   }
 
-  test('the leader stamps its time without decoding', () => {
+  test('the leader can write its time into an encoded command', () => {
     const bytes = encodeZnodeCommand(command)
     stampCommandWithWallTime(bytes, 1_700_000_000_123)
     expect(decodeZnodeCommand(bytes)).toEqual({ ...command, timeWallMs: 1_700_000_000_123 })

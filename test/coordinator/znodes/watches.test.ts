@@ -63,7 +63,7 @@ describe('one-shot watches', () => {
     expect(fire(watches, 'deleted', '/p/n')).toEqual(['3:deleted /p/n', '2:deleted /p/n', '1:children /p'])
   })
 
-  test('a connection with both kinds of watch gets one NodeDeleted, which removes both', () => {
+  test('a connection with both kinds of watch gets one event for a deletion, and both watches are removed', () => {
     const watches = new ConnectionWatchRegistry()
     watches.add('data', '/n', 1)
     watches.add('child', '/n', 1)
@@ -146,7 +146,7 @@ describe('setWatches after a reconnect', () => {
     expect(watches.countOf(1)).toBe(0)
   })
 
-  test('reports when there are too many watches', () => {
+  test('fails if the watches exceed the limit of the connection', () => {
     const { driver } = openTree()
     const request = {
       type: 'setWatches',

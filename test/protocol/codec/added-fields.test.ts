@@ -60,9 +60,9 @@ describe.each([
   ['a server', encodeServerToClientBatch([{ type: 'status-reply', call: 255, json: '{}' }])],
   ['a chain', encodePeerBatch([{ chain, message: { type: 'config-request', epoch: asEpoch(255) } }])],
 ])('messages of %s from a newer release', (_, payload) => {
-  /** Decodes the message twice in a row, each time with these bytes after it. Byte 0 is the batch kind. */
-  const decodeWith = (more: Uint8Array) =>
-    decodeMessageBatch(Buffer.concat([payload, more, payload.subarray(1), more]))
+  /** Decodes a batch with two copies of the message, each followed by `added`. Byte 0 is the batch's kind. */
+  const decodeWith = (added: Uint8Array) =>
+    decodeMessageBatch(Buffer.concat([payload, added, payload.subarray(1), added]))
 
   test('optional fields are skipped', () => {
     expect(decodeWith(encodeFields(optionalField(0), optionalField(5), optionalField(127)))).toEqual(

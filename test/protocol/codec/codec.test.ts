@@ -14,7 +14,7 @@ import { CodecError, FieldReader } from '../../../protocol/codec/field-reader.ts
 import { beginPayload } from '../../../protocol/codec/field-writer.ts'
 import type { PeerMessageWithChainId } from '../../../protocol/codec/peer-codec.ts'
 import { decodePeerBatch, encodePeerBatch } from '../../../protocol/codec/peer-codec.ts'
-import { asChainId, asKey, asMillis, asSessionId } from '../../../protocol/ids.ts'
+import { asChainId, asKey, asMillis, asSessionId, asSessionRequestNumber } from '../../../protocol/ids.ts'
 import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { ENDLESS_COUNT, HUGE_COUNT, rawPayload, rawTime } from '../../support/raw-payload.ts'
@@ -151,7 +151,7 @@ describe('fields', () => {
     expect(() => beginPayload().key(asKey('k\u0100'))).toThrow(RangeError)
   })
 
-  test('a payload that was begun and given up leaves nothing behind', () => {
+  test('an unfinished payload leaves no bytes in the next one', () => {
     beginPayload().key(asKey('given up'))
     const to = beginPayload()
     to.byte(7)
@@ -160,7 +160,7 @@ describe('fields', () => {
 })
 
 describe('ownership', () => {
-  test('decoded values do not alias the payload, and are plain Uint8Arrays whatever the payload is', () => {
+  test('decoded values do not alias the payload, and are plain Uint8Arrays even if the payload is a Buffer', () => {
     const payload = Buffer.from(encodeClientBatch([putOf(Uint8Array.of(1, 2, 3))]))
     const [message] = decodeClientBatch(payload)
     payload.fill(0)
@@ -169,7 +169,7 @@ describe('ownership', () => {
     expect(value.constructor).toBe(Uint8Array)
   })
 
-  test('an encoded payload is not written over by the next ones', () => {
+  test('an encoded payload is not overwritten by the next ones', () => {
     const payloads = Array.from({ length: 2_000 }, (_, call) =>
       encodeClientBatch([{ type: 'map-request', call }]),
     )
@@ -206,7 +206,7 @@ describe('families', () => {
   })
 })
 
-describe('garbage', () => {
+describe('malformed payloads', () => {
   // In `rawPayload`, a number is one byte, and a string is its length and its characters.
   const family = { client: 1, server: 2, chain: 3 }
   const call = 1
@@ -236,7 +236,8 @@ describe('garbage', () => {
     'a payload of protocol version 1': rawPayload(0x94, 1, 4, 1, 0),
     'an unknown kind': rawPayload(family.client, 99, call, 'c0'),
     'a message cut short': rawPayload(...getStart),
-    'a key longer than the payload': rawPayload(...getStart, 200, 1, 97),
+    // A length has seven bits in each byte. The highest bit says that another byte follows.
+    'a key longer than the payload': rawPayload(...getStart, 0xc8, 0x01, 'k'.charCodeAt(0)),
     'a call number without a last byte': rawPayload(...mapRequestStart, ENDLESS_COUNT),
     'a call number that is too large': rawPayload(...mapRequestStart, HUGE_COUNT),
     'a list longer than the payload': rawPayload(...getManyStart, 0xff, 0xff, 0x7f, 'k'),
@@ -251,7 +252,7 @@ describe('garbage', () => {
     'an infinite time': ackWithEcho(Number.POSITIVE_INFINITY),
   }
 
-  test('the handmade ack is accepted with a valid time', () => {
+  test('the ack of the cases below is accepted if its time is valid', () => {
     expect(decodeMessageBatch(ackWithEcho(5))).toMatchObject({
       items: [{ message: { type: 'ack', echo: 5 } }],
     })
@@ -268,37 +269,37 @@ describe('garbage', () => {
     expect(decodeEntries(rawPayload(...emptyEntry, 0)).unreadable).not.toBeNull()
   })
 
-  test('a message that is cut short anywhere is refused', () => {
-    /** Without its last added fields, a message is a whole one of an earlier release. */
+  test('a message that is cut short is refused, unless it lacks only added fields', () => {
+    /** Returns the lengths of the message as earlier releases encode it, with fewer added fields. */
     const lengthsWithoutAddedFields = ({ chain, message }: PeerMessageWithChainId) => {
       const previous = { ...message, scrub: undefined, withdraws: undefined }
       return [previous, { ...previous, keptRows: undefined, compared: undefined }].map(
         (older) => encodePeerBatch([{ chain, message: older as unknown as typeof message }]).length,
       )
     }
-    const expectPrefixesRefused = (payload: Uint8Array, wholeAt: readonly number[] = []) => {
+    const expectPrefixesRefused = (payload: Uint8Array, validLengths: readonly number[] = []) => {
       // The first byte alone is a valid empty batch.
       for (let length = 2; length < payload.length; length++)
         if (
-          !wholeAt.includes(length) &&
+          !validLengths.includes(length) &&
           !isRefused(() => decodeMessageBatch(payload.subarray(0, length)), CodecError)
         )
           expect.fail(`the first ${length} of ${payload.length} bytes were accepted`)
     }
-    const few = { numRuns: 150 }
+    const fewerRuns = { numRuns: 150 }
     fc.assert(
       fc.property(clientMessage, (message) => expectPrefixesRefused(encodeClientBatch([message]))),
-      few,
+      fewerRuns,
     )
     fc.assert(
       fc.property(serverMessage, (message) => expectPrefixesRefused(encodeServerToClientBatch([message]))),
-      few,
+      fewerRuns,
     )
     fc.assert(
       fc.property(chainItem, (item) =>
         expectPrefixesRefused(encodePeerBatch([item]), lengthsWithoutAddedFields(item)),
       ),
-      few,
+      fewerRuns,
     )
   })
 
@@ -335,15 +336,14 @@ function valueOfPut(message: ClientToServerMessage | undefined): Uint8Array {
 }
 
 function putOf(value: Uint8Array): ClientToServerMessage {
-  const identity = { session: asSessionId(5), requestNumber: 1, answeredBelow: 1 } as never
+  const requestNumber = asSessionRequestNumber(1)
+  const identity = { session: asSessionId(5), requestNumber, answeredBelow: requestNumber }
   const expiry = { type: 'set', atWallMs: asMillis(0) } as const
   const command = { type: 'put', key: asKey('k'), value, expiry, condition: null } as const
   return { type: 'write', call: 1, chain: asChainId('c0'), identity, command }
 }
 
-/**
- * Mutates a payload: replaces bytes (often by ones that start a long number), drops some, and repeats some.
- */
+/** Replaces, drops or repeats some bytes of a payload. A new byte is often one that begins a long number. */
 function mutate(payload: Uint8Array, rng: Rng): Uint8Array {
   let bytes = payload
   for (let changes = 1 + rng.below(3); changes > 0; changes--) {

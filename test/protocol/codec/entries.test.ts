@@ -29,29 +29,29 @@ function encode(write: (to: FieldWriter) => void) {
 }
 
 test.each([1, 40_000])(
-  'received entries of %d bytes are forwarded unchanged, even after the socket buffer is reused',
+  'received entries with values of %d bytes are forwarded unchanged, even after the socket buffer is reused',
   (bytes) => {
-    const plain = [1, 2].map((seq) => entry(seq, new Uint8Array(bytes).fill(seq)))
-    const sent = encode((to) => to.list(plain, writeEntry))
-    const socket = new Uint8Array(200_000)
+    const entries = [1, 2].map((seq) => entry(seq, new Uint8Array(bytes).fill(seq)))
+    const sent = encode((to) => to.list(entries, writeEntry))
+    const socketBuffer = new Uint8Array(200_000)
     const offset = 7
-    socket.set(sent.payload, offset)
+    socketBuffer.set(sent.payload, offset)
     const kept = new EntryPacker().copy(
-      EntryBatch.read(new FieldReader(socket.subarray(offset, offset + sent.payload.length))),
+      EntryBatch.read(new FieldReader(socketBuffer.subarray(offset, offset + sent.payload.length))),
     )
-    socket.fill(0)
+    socketBuffer.fill(0)
     expect(encode((to) => kept.write(to))).toEqual(sent)
-    expect([...kept]).toEqual(plain)
+    expect([...kept]).toEqual(entries)
   },
 )
 
 test('the packer encodes entries without loss, and joins small ones to the batch before them', () => {
   const packer = new EntryPacker()
   const sizes = [0, 1, 600, 15_000, 15_000, 15_000, 15_000, 15_000, 5, 70_000, 2_000_000, 7, 8]
-  const plain = sizes.map((bytes, i) => entry(i + 1, new Uint8Array(bytes).fill(i)))
-  const encoded = plain.map((one) => packer.encode(one))
-  expect(encoded.flatMap((one) => [...one])).toEqual(plain)
-  expect(encoded.map(({ size }) => size)).toEqual(plain.map(entryBytes))
+  const entries = sizes.map((bytes, i) => entry(i + 1, new Uint8Array(bytes).fill(i)))
+  const encoded = entries.map((one) => packer.encode(one))
+  expect(encoded.flatMap((one) => [...one])).toEqual(entries)
+  expect(encoded.map(({ size }) => size)).toEqual(entries.map(entryBytes))
   // Entry 8 does not fit into the first buffer of 64 KiB. Entries 10 and 11 exceed 16 KiB, so each gets a
   // buffer of its own, and entry 12 begins a new batch after them.
   const batchStarts = encoded.filter((one, i) => (encoded[i - 1]?.joinedWith(one) ?? null) === null)

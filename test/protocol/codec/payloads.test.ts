@@ -18,7 +18,7 @@ import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 
 const chain = asChainId('c0')
 const keys = Array.from({ length: 1024 }, (_, i) => asKey(`k${i}`))
-/** So many transactions have more keys than one payload may list. */
+/** This many transactions together have more keys than one payload may list. */
 const TRANSACTION_COUNT = 1030
 
 /** Builds transactions that read many keys. */
@@ -35,7 +35,7 @@ test('many large transactions are split into valid payloads, in order', () => {
   expect(calls).toEqual(Array.from({ length: TRANSACTION_COUNT }, (_, call) => call))
 })
 
-test('the answers to many large transactions are split into payloads, too', () => {
+test('the replies to many large transactions are split into payloads, too', () => {
   const result = { type: 'read-back', applied: true, version: asSeq(1), reads: keys.map(() => null) } as const
   const replies = Array.from(
     { length: TRANSACTION_COUNT },
@@ -60,7 +60,7 @@ test('large replies are encoded into one buffer of the expected size, and a wron
     ).toBe(true)
 })
 
-test('messages beyond the number that one payload may have go into the next', () => {
+test('a new payload begins when one has reached its limit of messages', () => {
   const requests = Array.from(
     { length: 2 * CLIENT_MESSAGES_PER_PAYLOAD_MAX + 1 },
     (_, call) => ({ type: 'map-request', call }) as const,

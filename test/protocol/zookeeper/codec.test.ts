@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
 import { JuteError, JuteReader, JuteWriter } from '../../../protocol/zookeeper/jute.ts'
 import type { OpName, ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
-import { ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
+import { ACL_PERMISSION_BITS, ZK_OPERATIONS } from '../../../protocol/zookeeper/ops.ts'
 import { DEFAULT_PACKET_BYTES_MAX, PacketSplitter } from '../../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeConnectRequest,
@@ -20,9 +20,9 @@ import {
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { isRefused } from '../refusal.ts'
 
-const withoutLength = (frame: Uint8Array) => frame.subarray(4)
+const withoutLength = (packet: Uint8Array) => packet.subarray(4)
 const utf8 = (text: string) => new TextEncoder().encode(text)
-const acl = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }] // 31 has all five permission bits
+const acl = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
 const stat = {
   czxid: 1,
   mzxid: 2 ** 40,
@@ -165,7 +165,7 @@ describe('every operation survives a round trip', () => {
 })
 
 describe('scalars', () => {
-  const written = (write: (writer: JuteWriter) => void) => {
+  const readerOf = (write: (writer: JuteWriter) => void) => {
     const writer = new JuteWriter(1)
     write(writer)
     return new JuteReader(writer.take())
@@ -173,33 +173,33 @@ describe('scalars', () => {
 
   test('longs keep their sign and 53 bits', () => {
     const safe = fc.integer({ min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER })
-    fc.assert(fc.property(safe, (n) => written((w) => w.long(n)).long() === n))
+    fc.assert(fc.property(safe, (n) => readerOf((w) => w.long(n)).long() === n))
   })
 
-  test('a long beyond 53 bits is malformed, an id is not', () => {
+  test('a number beyond 53 bits is malformed as a long, but valid as an id', () => {
     const largest = 2n ** 63n - 1n
-    expect(() => written((w) => w.id(largest)).long()).toThrow(JuteError)
-    expect(written((w) => w.id(largest)).id()).toBe(largest)
-    expect(written((w) => w.id(-1n)).long()).toBe(-1)
+    expect(() => readerOf((w) => w.id(largest)).long()).toThrow(JuteError)
+    expect(readerOf((w) => w.id(largest)).id()).toBe(largest)
+    expect(readerOf((w) => w.id(-1n)).long()).toBe(-1)
   })
 
-  test('strings are UTF-8, a byte order mark included; null reads as empty', () => {
+  test('strings survive a round trip, even with a byte order mark, and a null string is read as empty', () => {
     const text = fc.string({ unit: 'grapheme' })
-    fc.assert(fc.property(text, (s) => written((w) => w.ustring(s)).ustring() === s))
-    expect(written((w) => w.ustring('\ufeffa')).ustring()).toBe('\ufeffa')
-    expect(written((w) => w.int(-1)).ustring()).toBe('')
+    fc.assert(fc.property(text, (s) => readerOf((w) => w.ustring(s)).ustring() === s))
+    expect(readerOf((w) => w.ustring('\ufeffa')).ustring()).toBe('\ufeffa')
+    expect(readerOf((w) => w.int(-1)).ustring()).toBe('')
   })
 
   test('null and empty buffers are kept apart', () => {
-    expect(written((w) => w.buffer(null)).buffer()).toBeNull()
-    expect(written((w) => w.buffer(new Uint8Array(0))).buffer()).toEqual(new Uint8Array(0))
+    expect(readerOf((w) => w.buffer(null)).buffer()).toBeNull()
+    expect(readerOf((w) => w.buffer(new Uint8Array(0))).buffer()).toEqual(new Uint8Array(0))
   })
 
   test.each([-2, -(2 ** 31), 2 ** 31 - 1, 5])(
     'a length or count of %d with no bytes after it is refused',
     (length) => {
-      expect(() => written((w) => w.int(length)).buffer()).toThrow(JuteError)
-      expect(() => written((w) => w.int(length)).count()).toThrow(JuteError)
+      expect(() => readerOf((w) => w.int(length)).buffer()).toThrow(JuteError)
+      expect(() => readerOf((w) => w.int(length)).count()).toThrow(JuteError)
     },
   )
 })
@@ -208,7 +208,7 @@ describe('malformed packets', () => {
   /** The header of a request has its xid and its op code. */
   const HEADER_BYTES = 8
 
-  test('an unknown operation, also 0, keeps its xid', () => {
+  test('a request with an unknown op code, such as 0, is reported with its xid', () => {
     for (const code of [0, 999]) {
       const packet = new JuteWriter()
       packet.int(5)
@@ -217,7 +217,7 @@ describe('malformed packets', () => {
     }
   })
 
-  test('a body cut short keeps its xid; a header cut short throws', () => {
+  test('a truncated body is reported with its xid, and a truncated header throws', () => {
     const packet = withoutLength(encodeRequest(5, REQUESTS.create))
     expect(decodeRequest(packet.subarray(0, 20))).toMatchObject({ type: 'malformed', xid: 5 })
     expect(() => decodeRequest(packet.subarray(0, HEADER_BYTES - 1))).toThrow(JuteError)
@@ -269,23 +269,23 @@ const decodersOf = (packet: Uint8Array, name: OpName) => [
   () => decodeWatchNotification(splitReplyHeaderAndBody(packet).body),
 ]
 
-describe('frames', () => {
-  const stream = names.map((name) => encodeRequest(3, REQUESTS[name]))
-  const joined = new Uint8Array(stream.flatMap((frame) => [...frame]))
+describe('the splitting of a stream into packets', () => {
+  const encoded = names.map((name) => encodeRequest(3, REQUESTS[name]))
+  const stream = new Uint8Array(encoded.flatMap((packet) => [...packet]))
 
   test('packets come out whole however the stream is cut', () => {
-    const cuts = fc.array(fc.integer({ min: 0, max: joined.length }), { maxLength: 40 })
+    const cuts = fc.array(fc.integer({ min: 0, max: stream.length }), { maxLength: 40 })
     fc.assert(
       fc.property(cuts, (unsorted) => {
         const splitter = new PacketSplitter()
-        const at = [0, ...unsorted.sort((a, b) => a - b), joined.length]
-        const packets = at.slice(1).flatMap((end, i) => splitter.push(joined.subarray(at[i], end)))
-        expect(packets).toEqual(stream.map(withoutLength))
+        const at = [0, ...unsorted.sort((a, b) => a - b), stream.length]
+        const packets = at.slice(1).flatMap((end, i) => splitter.push(stream.subarray(at[i], end)))
+        expect(packets).toEqual(encoded.map(withoutLength))
       }),
     )
   })
 
-  test('a packet of exactly the limit passes, one byte more does not, nor does a negative length', () => {
+  test('a packet may be as long as the limit, but a greater or negative length is refused', () => {
     const header = (length: number) => {
       const writer = new JuteWriter()
       writer.int(length)
@@ -301,9 +301,9 @@ describe('frames', () => {
   })
 
   test('packets are copies: reusing the chunk does not change them', () => {
-    const chunk = Uint8Array.from(joined)
+    const chunk = Uint8Array.from(stream)
     const packets = new PacketSplitter().push(chunk)
     chunk.fill(0)
-    expect(packets).toEqual(stream.map(withoutLength))
+    expect(packets).toEqual(encoded.map(withoutLength))
   })
 })

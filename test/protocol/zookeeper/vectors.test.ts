@@ -1,6 +1,7 @@
 import { describe, expect, test } from 'vitest'
 import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import {
+  ACL_PERMISSION_BITS,
   SYNC_CONNECTED_STATE,
   WATCH_EVENT_TYPES,
   type ZkRequest,
@@ -21,13 +22,13 @@ import {
 } from '../../../protocol/zookeeper/packets.ts'
 import type { Acl, Stat } from '../../../protocol/zookeeper/records.ts'
 
-/** Spaces and bars in `hex` only separate the fields for the reader. */
+/** Parses hexadecimal text. Spaces and bars are ignored: they only separate the fields for the reader. */
 const fromHex = (hex: string) => Uint8Array.from(Buffer.from(hex.replace(/[\s|]/g, ''), 'hex'))
 const hexOf = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const utf8 = (text: string) => new TextEncoder().encode(text)
-const withoutLength = (frame: Uint8Array) => frame.subarray(4)
+const withoutLength = (packet: Uint8Array) => packet.subarray(4)
 
-const OPEN: Acl[] = [{ perms: 31, id: { scheme: 'world', id: 'anyone' } }]
+const OPEN: Acl[] = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
 const ZERO_LONG = '0000000000000000'
 const ROOT_STAT: Stat = {
   czxid: 0,
@@ -43,7 +44,7 @@ const ROOT_STAT: Stat = {
   pzxid: 0,
 }
 
-// Recorded from ZooKeeper 3.8.0 (test vectors of the protocol's specification).
+// The bytes of these requests and of the replies below were recorded from ZooKeeper 3.8.0.
 const REQUESTS: Record<string, { xid: number; request: ZkRequest; hex: string }> = {
   'exists /': {
     xid: 1,
@@ -138,14 +139,14 @@ const REPLIES: Record<string, ReplyVector> = {
   },
 }
 
-describe('requests as ZooKeeper 3.8.0 took them', () => {
+describe('requests have the bytes that ZooKeeper 3.8.0 accepted', () => {
   test.each(Object.entries(REQUESTS))('%s', (_name, { xid, request, hex }) => {
     expect(hexOf(encodeRequest(xid, request))).toBe(hexOf(fromHex(hex)))
     expect(decodeRequest(withoutLength(fromHex(hex)))).toEqual({ type: 'request', xid, request })
   })
 })
 
-describe('replies as ZooKeeper 3.8.0 gave them', () => {
+describe('replies have the bytes that ZooKeeper 3.8.0 sent', () => {
   test.each(Object.entries(REPLIES))('%s', (_name, { header: recordedHeader, response, hex }) => {
     expect(hexOf(encodeReply(recordedHeader, response))).toBe(hexOf(fromHex(hex)))
     const { header, body } = splitReplyHeaderAndBody(withoutLength(fromHex(hex)))
@@ -190,7 +191,7 @@ describe('connecting', () => {
     readOnly: false,
   }
 
-  test('a connect request has 45 bytes, and its answer 37', () => {
+  test('a connect request has 45 bytes, and its response 37', () => {
     const requestHex = `0000002d 00000000 ${ZERO_LONG} 00002710 ${ZERO_LONG} 00000010 ${hexOf(zeros)} 00`
     expect(hexOf(encodeConnectRequest(request))).toBe(hexOf(fromHex(requestHex)))
     expect(decodeConnectRequest(withoutLength(fromHex(requestHex)))).toEqual(request)
@@ -202,11 +203,11 @@ describe('connecting', () => {
     expect(hexOf(encodeConnectResponse(response))).toBe(hexOf(fromHex(responseHex)))
   })
 
-  test('without readOnly, a connect request has 44 bytes, and its answer 36', () => {
-    const frame = encodeConnectRequest({ ...request, readOnly: null })
-    expect(withoutLength(frame)).toHaveLength(44)
-    expect(decodeConnectRequest(withoutLength(frame)).readOnly).toBeNull()
-    const answer = { protocolVersion: 0, timeoutMs: 0, sessionId: 0n, password: zeros, readOnly: null }
-    expect(withoutLength(encodeConnectResponse(answer))).toHaveLength(36)
+  test('without readOnly, a connect request has 44 bytes, and its response 36', () => {
+    const packet = encodeConnectRequest({ ...request, readOnly: null })
+    expect(withoutLength(packet)).toHaveLength(44)
+    expect(decodeConnectRequest(withoutLength(packet)).readOnly).toBeNull()
+    const response = { protocolVersion: 0, timeoutMs: 0, sessionId: 0n, password: zeros, readOnly: null }
+    expect(withoutLength(encodeConnectResponse(response))).toHaveLength(36)
   })
 })

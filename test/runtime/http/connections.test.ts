@@ -22,35 +22,35 @@ class FakeSocket extends EventEmitter {
 const closedPorts = (sockets: readonly FakeSocket[]) =>
   sockets.filter(({ destroyed }) => destroyed).map(({ remotePort }) => remotePort)
 
-/** Creates a listener that allows eight connections in total, and four from any one network. */
-function createListener() {
-  const connections = new HttpConnectionLimiter(8)
+/** Creates a limiter that allows eight connections in total, and four from any one network. */
+function createLimiter() {
+  const limiter = new HttpConnectionLimiter(8)
   const open = (port: number, address?: string) => {
     const socket = new FakeSocket(port, address)
-    if (!connections.admit(socket as unknown as Socket)) socket.destroy()
+    if (!limiter.admit(socket as unknown as Socket)) socket.destroy()
     return socket
   }
   const beginRequest = (socket: FakeSocket, { isAuthenticated = true } = {}) => {
     const response = new EventEmitter()
-    if (isAuthenticated) connections.markAuthenticated(socket as never)
-    connections.trackRequest({ socket, complete: true } as never, response as never)
+    if (isAuthenticated) limiter.markAuthenticated(socket as never)
+    limiter.trackRequest({ socket, complete: true } as never, response as never)
     return { finish: () => response.emit('close') }
   }
   return { open, beginRequest }
 }
 
 test('at the limit, a silent connection is closed before one that sends requests', () => {
-  const { open, beginRequest } = createListener()
-  const monitor = open(1)
-  beginRequest(monitor).finish()
+  const { open, beginRequest } = createLimiter()
+  const active = open(1)
+  beginRequest(active).finish()
   const silent = Array.from({ length: 20 }, (_, n) => open(n + 2))
-  expect(monitor.destroyed).toBe(false)
-  // The monitor has one of the network's four connection slots, and the newest connections have the others.
+  expect(active.destroyed).toBe(false)
+  // The network has four connection slots. `active` keeps one, and the newest connections have the others.
   expect(silent.filter(({ destroyed }) => !destroyed)).toEqual(silent.slice(-3))
 })
 
 test('an idle keep-alive connection is closed to make room for a new one', () => {
-  const { open, beginRequest } = createListener()
+  const { open, beginRequest } = createLimiter()
   const idle = [1, 2, 3, 4].map((port) => open(port))
   for (const socket of idle) beginRequest(socket).finish()
   const [newcomer, other] = [open(5), open(6)]
@@ -60,7 +60,7 @@ test('an idle keep-alive connection is closed to make room for a new one', () =>
 })
 
 test('a connection that waits for an answer stays, and another network has connection slots of its own', () => {
-  const { open, beginRequest } = createListener()
+  const { open, beginRequest } = createLimiter()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
   const requests = waiting.map((socket) => beginRequest(socket))
   expect(open(5).destroyed).toBe(true)
@@ -72,7 +72,7 @@ test('a connection that waits for an answer stays, and another network has conne
 })
 
 test('an unauthenticated connection is closed to make room, even while it waits for an answer', () => {
-  const { open, beginRequest } = createListener()
+  const { open, beginRequest } = createLimiter()
   const waiting = [1, 2, 3, 4].map((port) => open(port))
   for (const socket of waiting) beginRequest(socket, { isAuthenticated: socket.remotePort === 1 })
   expect(open(5).destroyed).toBe(false)

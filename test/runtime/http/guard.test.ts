@@ -26,13 +26,13 @@ const statusOf = (port: number, path: string, host: string, method = 'GET') =>
     get(options, (response) => resolve(response.resume().statusCode)).on('error', reject)
   })
 
-test('a listener on loopback without logins refuses the name of a foreign site', async () => {
+test('a listener on loopback without logins refuses a Host header that names another site', async () => {
   const port = await startListener()
   for (const host of ['example.org', `example.org:${port}`, 'localhost.example.org', '127.0.0.1.example.org'])
     for (const path of ['/backup', '/status', '/metrics']) expect(await statusOf(port, path, host)).toBe(403)
 })
 
-test('a listener on loopback without logins accepts the names of loopback', async () => {
+test('a listener on loopback without logins accepts a Host header that names a loopback address', async () => {
   const port = await startListener()
   for (const host of ['localhost', `LOCALHOST:${port}`, '127.0.0.1', '127.0.0.2:80', `[::1]:${port}`])
     expect(await statusOf(port, '/backup', host)).toBe(200)
@@ -51,13 +51,13 @@ test('a listener with logins accepts any host name, and asks for a login', async
 })
 
 test('unfinished requests beyond the connection limit do not keep out a health check', async () => {
-  let begun = 0
-  const port = await startListener({ connectionsMax: 16, posts: { '/join': () => void begun++ } })
+  let begunCount = 0
+  const port = await startListener({ connectionsMax: 16, posts: { '/join': () => void begunCount++ } })
   for (let i = 1; i <= 20; i++) {
     const socket = await openConnection(port)
     // The body stays incomplete.
     socket.write('POST /join HTTP/1.1\r\nHost: localhost\r\nContent-Length: 100\r\n\r\n{')
-    await expect.poll(() => begun, { interval: 2 }).toBe(i)
+    await expect.poll(() => begunCount, { interval: 2 }).toBe(i)
   }
   expect(await statusOf(port, '/readyz', 'localhost')).toBe(200)
 })
@@ -81,7 +81,7 @@ function askForKey(socket: Socket): Promise<string> {
   return readAnswer(socket)
 }
 
-test('at a listener that serves keys, one address gets nine of ten connections, and then loses its oldest', async () => {
+test('at a listener that serves keys, one address may use nine of ten connection slots, and a tenth connection closes its oldest', async () => {
   const port = await startListener({ keys: KEYS, connectionsMax: 10 })
   const oldestIsClosed = once(await openConnection(port), 'close')
   const sockets: Socket[] = []

@@ -129,30 +129,30 @@ describe('/metrics', () => {
   test('has every metric that the dashboard uses', async () => {
     const names = namesIn(await allPages())
     const dashboard = readFileSync(join(DOCS, 'operating', 'grafana.json'), 'utf8')
-    const asked = new Set(dashboard.match(/\b(?:catenary|nodejs|process)_[a-z0-9_]+/g))
-    expect(asked.size).toBeGreaterThan(30)
-    expect([...asked].filter((name) => !names.has(name))).toEqual([])
+    const used = new Set(dashboard.match(/\b(?:catenary|nodejs|process)_[a-z0-9_]+/g))
+    expect(used.size).toBeGreaterThan(30)
+    expect([...used].filter((name) => !names.has(name))).toEqual([])
   })
 
   test('has every metric that the alerts use', async () => {
     const names = namesIn(await allPages())
-    const watched = ALERT_RULES.match(/\bcatenary_[a-z0-9_]+/g) ?? []
-    expect(watched.length).toBeGreaterThan(12)
-    expect(watched.filter((name) => !names.has(name))).toEqual([])
+    const used = ALERT_RULES.match(/\bcatenary_[a-z0-9_]+/g) ?? []
+    expect(used.length).toBeGreaterThan(12)
+    expect(used.filter((name) => !names.has(name))).toEqual([])
   })
 
-  test('reports the full disk of a coordinator before its writes fail', async () => {
+  test('reports a coordinator’s disk as full if its free space is below the reserve', async () => {
     // In `allPages`, only the coordinator has less free space than its reserve.
     expect(await allPages()).toContain('catenary_disk_full 1')
   })
 
   test('has exactly the metrics that docs/operating/METRICS.md explains', async () => {
     const names = namesIn(await allPages())
-    const explained = readFileSync(join(DOCS, 'operating/METRICS.md'), 'utf8')
+    const docsPage = readFileSync(join(DOCS, 'operating/METRICS.md'), 'utf8')
     const own = [...names].filter((name) => /^catenary_/.test(name) && !/_(bucket|sum|count)$/.test(name))
     expect(own).not.toEqual([])
-    expect(own.filter((name) => !explained.includes(`\`${name}\``))).toEqual([])
-    const documented = explained.match(/`catenary_[a-z0-9_]+`/g) ?? []
+    expect(own.filter((name) => !docsPage.includes(`\`${name}\``))).toEqual([])
+    const documented = docsPage.match(/`catenary_[a-z0-9_]+`/g) ?? []
     expect(documented.map((name) => name.slice(1, -1)).filter((name) => !names.has(name))).toEqual([])
   })
 
@@ -188,8 +188,6 @@ test('each alert has an expression, a severity, a summary and an action', () => 
       expect(alert.split(field).length - 1, `${field} in ${alert}`).toBe(1)
 })
 
-const OTHERS = servingMembers('n2')
-
 describe('/syncedz of a data server', () => {
   test.each([
     ['a member that serves', status()],
@@ -197,7 +195,7 @@ describe('/syncedz of a data server', () => {
     ['an admitted server without a lease', status({}, { leaseMs: 0 })],
     [
       'a dropped member whose chain is complete',
-      status({ members: [...OTHERS, ...OTHERS, ...OTHERS], serving: false }),
+      status({ members: servingMembers('n2', 'n3', 'n4'), serving: false }),
     ],
   ])('succeeds for %s', (_, serverStatus) => {
     expect(whyServerNotSynced(serverStatus)).toBeNull()
@@ -217,7 +215,7 @@ describe('/syncedz of a data server', () => {
     ],
     [
       'a dropped member that its chain needs again',
-      status({ members: OTHERS, serving: false }),
+      status({ members: servingMembers('n2'), serving: false }),
       /lacks members/,
     ],
   ])('fails for %s', (_, serverStatus, reason) => {

@@ -8,7 +8,7 @@ afterAll(() => {
   for (const authority of [own, other]) authority.remove()
 })
 
-/** Lets `own` sign a certificate for n1, and returns who expires first among it and these CAs. */
+/** Lets `own` sign a certificate for n1, and returns the subject that expires first: n1 or one of the CAs. */
 function firstSubjectToExpire({ days, authorities }: { days: number; authorities: CertificateAuthority[] }) {
   const { cert } = pemOf(own.sign('/CN=n1', { days }))
   return firstToExpire(cert + authorities.map(({ pem }) => pem).join('')).subject

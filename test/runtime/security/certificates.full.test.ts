@@ -9,6 +9,7 @@ import type { Client } from '../../../client/client.ts'
 import { connect } from '../../../client/connect.ts'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { asKey } from '../../../protocol/ids.ts'
+import { PBKDF2_ITERATIONS_MIN } from '../../../protocol/scram.ts'
 import { createAccessControl } from '../../../runtime/security/access-control.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { ProcessTlsCertificates } from '../../../runtime/security/tls.ts'
@@ -22,13 +23,14 @@ import { type Certificate, CertificateAuthority, pemOf } from '../../support/cer
 
 const authority = new CertificateAuthority()
 const MEMBER = authority.sign('/O=shop/OU=member/CN=n1')
-/** Ann's unit only resembles that of a member. She is a user, and Eve is not. */
+/** Ann is a user. Her organizational unit (OU) only begins like that of a member. */
 const ANN = authority.sign('/OU=members of staff/CN=ann')
 /** Bob is a user until the test of the Redis listener removes him. */
 const BOB = authority.sign('/CN=bob')
+/** Eve has a valid certificate, but is not a user. */
 const EVE = authority.sign('/CN=eve')
 const silent = pino({ level: 'silent' })
-const files = (certificate: Certificate) => ({ ...certificate, ca: authority.cert, mutual: true })
+const tlsFilesFor = (certificate: Certificate) => ({ ...certificate, ca: authority.cert, mutual: true })
 const tlsOptionsFor = (certificate: Certificate) =>
   ({ ca: authority.pem, ...pemOf(certificate) }) satisfies TlsOptions
 
@@ -40,7 +42,7 @@ beforeAll(async () => {
   cluster = await startDevStore({
     directory: join(authority.directory, 'store'),
     secret: null,
-    tls: files(MEMBER),
+    tls: tlsFilesFor(MEMBER),
     logger: silent,
   })
   operator = openCoordinatorSession(MEMBER)
@@ -57,7 +59,7 @@ afterAll(async () => {
 
 async function addUser(name: string): Promise<void> {
   const grants = [{ role: 'write', prefix: asKey('users/') } as const]
-  const record = await newPasswordRecord('unused', 4096)
+  const record = await newPasswordRecord('unused', PBKDF2_ITERATIONS_MIN)
   await operator.create(`/catenary/users/${name}`, userToJson({ grants, record }))
 }
 
@@ -97,7 +99,7 @@ test('a member’s certificate allows everything, a user’s allows its grants, 
   await expect(connectAs(EVE, 500)).rejects.toMatchObject({ code: 'TIMEOUT' })
 })
 
-test('the cluster’s tree opens to members alone', async () => {
+test('only members may read the cluster’s znodes', async () => {
   const { acl } = await operator.getAcl('/catenary/users/ann')
   expect(acl).toEqual(CERTIFICATE_AUTH_AND_ACL.acl)
   const ann = openCoordinatorSession(ANN)
@@ -106,10 +108,10 @@ test('the cluster’s tree opens to members alone', async () => {
 })
 
 test('the http listeners allow each path according to the client’s certificate', async () => {
-  const statusesFor = async (who: Certificate) => ({
-    health: await httpStatus(who, '/healthz'),
-    status: await httpStatus(who, '/status'),
-    backup: await httpStatus(who, '/backup?chain=c0&format=3'),
+  const statusesFor = async (certificate: Certificate) => ({
+    health: await httpStatus(certificate, '/healthz'),
+    status: await httpStatus(certificate, '/status'),
+    backup: await httpStatus(certificate, '/backup?chain=c0&format=3'),
   })
   expect(await statusesFor(MEMBER)).toEqual({ health: 200, status: 200, backup: 200 })
   expect(await statusesFor(ANN)).toEqual({ health: 200, status: 200, backup: 403 })
@@ -117,9 +119,9 @@ test('the http listeners allow each path according to the client’s certificate
 })
 
 test('the Redis listener accepts a user’s certificate, and disconnects a user who is removed', async () => {
-  const redis = async (who: Certificate) => {
+  const connectRedisAs = async (certificate: Certificate) => {
     const client = new Redis(cluster.ports.redis, LOOPBACK_ADDRESS, {
-      tls: tlsOptionsFor(who),
+      tls: tlsOptionsFor(certificate),
       retryStrategy: () => null,
       lazyConnect: true,
       enableReadyCheck: false,
@@ -129,12 +131,12 @@ test('the Redis listener accepts a user’s certificate, and disconnects a user 
     await client.connect()
     return client
   }
-  const bob = await redis(BOB)
+  const bob = await connectRedisAs(BOB)
   expect(await bob.call('acl', 'whoami')).toBe('bob')
   await bob.set('users/2', 'x')
   await expect(bob.set('stock/2', 'x')).rejects.toThrow(/NOPERM/)
   // The server answers the client's HELLO with the error NOAUTH, and the client then closes the connection.
-  await expect(redis(EVE)).rejects.toThrow(/NOAUTH|Connection is closed/)
+  await expect(connectRedisAs(EVE)).rejects.toThrow(/NOAUTH|Connection is closed/)
   expect(bob.status).toBe('ready')
   const ended = new Promise((resolve) => bob.once('end', resolve))
   await operator.delete('/catenary/users/bob')
@@ -152,7 +154,7 @@ test('a client refuses a server that shows a user’s certificate instead of a m
 })
 
 test('a process whose certificate is not a member’s does not start', () => {
-  const tls = new ProcessTlsCertificates(files(ANN), silent)
+  const tls = new ProcessTlsCertificates(tlsFilesFor(ANN), silent)
   expect(() => createAccessControl({ secret: null, tls, logger: silent })).toThrow(/must have OU=member/)
   tls.close()
 })

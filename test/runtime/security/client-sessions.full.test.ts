@@ -1,6 +1,6 @@
 /**
  * A client session belongs to the user who opened it. These tests check the answers to another user who sends
- * its id.
+ * the id of that session.
  */
 
 import { Redis } from 'ioredis'
@@ -33,7 +33,7 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 const cluster = 'sessions'
 const CHAIN = asChainId('c0')
 const secret = new ClusterSecret(new Uint8Array(32).fill(1))
-const password = 'of everybody'
+const password = 'the password of every user'
 const principals = new Map<string, Principal>()
 
 let solo: SoloServer
@@ -67,8 +67,8 @@ const CLUSTER_MEMBER = null
 
 async function connectAs(user: string | null): Promise<Client> {
   const { host, port } = solo.server.address ?? { host: '', port: 0 }
-  const who = user === CLUSTER_MEMBER ? clusterMemberCredentials(secret) : { user, password }
-  const client = await connect({ servers: [`${host}:${port}`], cluster, ...who })
+  const login = user === CLUSTER_MEMBER ? clusterMemberCredentials(secret) : { user, password }
+  const client = await connect({ servers: [`${host}:${port}`], cluster, ...login })
   cleanups.push(() => client.close())
   return client
 }
@@ -224,7 +224,7 @@ test('a user of the native port cannot use the sessions of the Redis proxy', asy
   expect(await redis.get('greeting')).toBe('moin')
 })
 
-/** Starts a broker and a gateway that acts as `user`. Returns a function that sends it a request. */
+/** Starts a broker and a gateway that acts as `user`. Returns a function that calls the gateway. */
 async function startGateway(user: string | null) {
   const broker = await startNatsServer()
   cleanups.push(() => broker.dispose())
@@ -238,13 +238,13 @@ async function startGateway(user: string | null) {
     feed: false,
     logger: SILENT_LOGGER,
   })
-  const plain = await connectNats({ servers: url })
+  const nats = await connectNats({ servers: url })
   cleanups.push(
     () => gateway.close(),
-    () => plain.close(),
+    () => nats.close(),
   )
   return async (name: string, request: object) =>
-    (await plain.request(`catenary.${cluster}.kv.${name}`, JSON.stringify(request))).json()
+    (await nats.request(`catenary.${cluster}.kv.${name}`, JSON.stringify(request))).json()
 }
 
 test('a user of the native port cannot use the sessions of the NATS gateway', async () => {

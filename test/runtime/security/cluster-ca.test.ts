@@ -15,7 +15,7 @@ test('the key of the CA depends only on the secret', () => {
   expect(isSignedBy(caOf('other').issue('n1').cert, ca)).toBe(false)
 })
 
-test('a CA certificate that comes with the secret is kept only if it matches', () => {
+test('a CA certificate that comes with the secret is kept only if it is whole and belongs to that secret', () => {
   const ca = caOf('one')
   expect(caOf('one', ca.pem).pem).toBe(ca.pem)
   for (const unusablePem of [caOf('other').pem, ca.pem.slice(0, 200)]) {
@@ -33,7 +33,7 @@ test.each([
   '::ffff:10.0.0.1',
   'n1',
   'my_node.example.org',
-])('a certificate names %s, and cannot sign others', (host) => {
+])('a certificate that is issued for %s names that host, and is not a CA', (host) => {
   const certificate = new X509Certificate(String(caOf('one').issue(host).cert))
   expect(isIP(host) ? certificate.checkIP(host) : certificate.checkHost(host)).toBe(host)
   expect(certificate.ca).toBe(false)

@@ -2,11 +2,12 @@ import { createHash } from 'node:crypto'
 import { expect, test } from 'vitest'
 import { CLUSTER_MEMBER_PRINCIPAL } from '../../../protocol/access.ts'
 import { hasGeneratedForm } from '../../../protocol/generated-password.ts'
+import { PBKDF2_ITERATIONS_MIN } from '../../../protocol/scram.ts'
 import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { type LoginAttempt, LoginChecker } from '../../../runtime/security/logins.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
 
-/** One address may have this many pending logins with ordinary passwords, and as many with generated ones. */
+/** The limit on the pending logins of one address. Ordinary and generated passwords count separately. */
 const SLOTS_PER_ADDRESS = 16
 
 const pseudorandomBytes = (seed: number) => createHash('sha256').update(`${seed}`).digest()
@@ -18,12 +19,13 @@ const PASSWORDS = {
 }
 
 /** Creates a login checker for the users of `PASSWORDS`, and returns a function that tries a login. */
-async function newLogins() {
+async function createLoginCheck() {
   const users = new Map(
     await Promise.all(
       Object.entries(PASSWORDS).map(async ([name, password]) => {
         const principal = { name, member: false, grants: [] }
-        return [name, { ...(await newPasswordRecord(password, 4096)), principal }] as const
+        const record = await newPasswordRecord(password, PBKDF2_ITERATIONS_MIN)
+        return [name, { ...record, principal }] as const
       }),
     ),
   )
@@ -43,30 +45,30 @@ async function newLogins() {
 // Each test makes its calls in one iteration of the event loop, so that no guess is answered in between.
 
 test('over the limit, a remembered password gets the same answer as a wrong one, at both listeners', async () => {
-  const check = await newLogins()
+  const check = await createLoginCheck()
   // The checker remembers a password that it has accepted.
   await check('ann', PASSWORDS.ann)
   const guesses = Array.from({ length: SLOTS_PER_ADDRESS }, (_, i) => check('ann', `summer${i}`))
-  const late = (['redis', 'http'] as const).flatMap((listener) => [
+  const overLimit = (['redis', 'http'] as const).flatMap((listener) => [
     check('ann', 'summer17', { listener }),
     check('ann', PASSWORDS.ann, { listener }),
   ])
   const elsewhere = check('ann', PASSWORDS.ann, { remote: '10.0.0.2' })
-  expect(await Promise.all(late)).toEqual(['busy', 'busy', 'busy', 'busy'])
+  expect(await Promise.all(overLimit)).toEqual(['busy', 'busy', 'busy', 'busy'])
   expect(await elsewhere).toMatchObject({ name: 'ann' })
   expect(new Set(await Promise.all(guesses))).toEqual(new Set(['refused']))
   expect(await check('ann', PASSWORDS.ann)).toMatchObject({ name: 'ann' })
 })
 
-test('one wrong password counts once, however often it comes', async () => {
-  const check = await newLogins()
-  const stale = Array.from({ length: 100 }, () => check('ann', 'winter'))
+test('many logins with the same wrong password do not use up the limit of their address', async () => {
+  const check = await createLoginCheck()
+  const repeated = Array.from({ length: 100 }, () => check('ann', 'winter'))
   expect(await check('ann', PASSWORDS.ann)).toMatchObject({ name: 'ann' })
-  expect(new Set(await Promise.all(stale))).toEqual(new Set(['refused']))
+  expect(new Set(await Promise.all(repeated))).toEqual(new Set(['refused']))
 })
 
 test('members and generated passwords can log in from an address that is limited for guessing', async () => {
-  const check = await newLogins()
+  const check = await createLoginCheck()
   await check('app', PASSWORDS.app)
   const guessCount = SLOTS_PER_ADDRESS + 4
   const guesses = Array.from({ length: guessCount }, (_, i) => check('ann', `summer${i}`))

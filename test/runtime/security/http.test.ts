@@ -20,7 +20,7 @@ beforeAll(async () => {
     unhealthy: () => null,
     unready: () => null,
     metrics: { contentType: 'text/plain', text: async () => 'up 1\n' },
-    routes: { '/backup': (_, response) => void response.end('all of it') },
+    routes: { '/backup': (_, response) => void response.end('the backup') },
     logins: {
       users: { find: () => null, isComplete: () => areUsersLoaded },
       check: async (attempt) => {
@@ -52,7 +52,7 @@ test('the health checks and the answer to an unknown path need no login', async 
   expect(loginAttempts).toEqual([])
 })
 
-test('metrics and status need a user', async () => {
+test('metrics and status need a login', async () => {
   for (const path of ['/metrics', '/status']) {
     expect((await get(path, asAnn)).status).toBe(200)
     const refused = await get(path)
@@ -68,11 +68,11 @@ test('metrics and status need a user', async () => {
   })
 })
 
-test('a backup needs an admin', async () => {
+test('a backup is refused to a user without grants, and served to a member of the cluster', async () => {
   expect((await get('/backup')).status).toBe(401)
   expect((await get('/backup', asAnn)).status).toBe(403)
   const backup = await get('/backup', buildClusterMemberAuthHeader({ httpPassword: 'derived' }))
-  expect(await backup.text()).toBe('all of it')
+  expect(await backup.text()).toBe('the backup')
 })
 
 test('a malformed or wrong login gets 401', async () => {

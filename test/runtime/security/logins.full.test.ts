@@ -1,6 +1,6 @@
 import { beforeAll, beforeEach, describe, expect, test, vi } from 'vitest'
 import { CLUSTER_MEMBER_PRINCIPAL, type Principal } from '../../../protocol/access.ts'
-import type { ScramPasswordRecord } from '../../../protocol/scram.ts'
+import { PBKDF2_ITERATIONS_MIN, type ScramPasswordRecord } from '../../../protocol/scram.ts'
 import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { LoginChecker } from '../../../runtime/security/logins.ts'
 import { PasswordHasher } from '../../../runtime/security/password-hasher.ts'
@@ -26,7 +26,7 @@ const attempt = (name: string, password: string, remote = '10.0.0.1') =>
 const guesserAddress = (index: number) => `10.1.${Math.floor(index / 250)}.${index % 250}`
 
 beforeAll(async () => {
-  record = await newPasswordRecord('right', 4096)
+  record = await newPasswordRecord('right', PBKDF2_ITERATIONS_MIN)
 })
 
 beforeEach(() => {
@@ -38,7 +38,7 @@ describe('logins with a plain password', () => {
     const logins = newLogins()
     expect(await logins.check(attempt('ann', 'right'))).toBe(ANN)
     for (const badAttempt of [
-      attempt('ann', 'left'),
+      attempt('ann', 'wrong-guess'),
       attempt('bob', 'right'),
       attempt('member', 'x'),
       attempt('ann', 'x'.repeat(2000)),
@@ -50,16 +50,16 @@ describe('logins with a plain password', () => {
   })
 
   test('a refusal is logged with the address, but without the password', async () => {
-    await newLogins().check(attempt('ann', 'left'))
+    await newLogins().check(attempt('ann', 'wrong-guess'))
     expect(JSON.stringify(warnings)).toContain('10.0.0.1')
-    expect(JSON.stringify(warnings)).not.toContain('left')
+    expect(JSON.stringify(warnings)).not.toContain('wrong-guess')
   })
 
   test('a process of the cluster logs in with the password that is derived from the secret', async () => {
     expect(await newLogins().check(attempt('member', 'derived'))).toBe(CLUSTER_MEMBER_PRINCIPAL)
   })
 
-  test('a delayed login does not delay others, and an address with too many attempts is refused', async () => {
+  test('an address gets `busy` for its attempts over the limit, and other addresses can still log in', async () => {
     const logins = newLogins()
     await logins.check(attempt('ann', 'right'))
     const guesses = Array.from({ length: 40 }, (_, i) => logins.check(attempt('ann', `guess ${i}`)))
@@ -88,7 +88,7 @@ describe('logins with a plain password', () => {
       logins.check(attempt('ann', `other ${i}`, guesserAddress(i))),
     )
     const fromNewAddresses = Array.from({ length: 3 }, (_, i) =>
-      logins.check(attempt('ann', `slip ${i}`, `10.0.1.${i}`)),
+      logins.check(attempt('ann', `typo ${i}`, `10.0.1.${i}`)),
     )
     warnings.length = 0
     await Promise.all(fromNewAddresses)
@@ -97,7 +97,7 @@ describe('logins with a plain password', () => {
     await Promise.all(fromGuessers)
   })
 
-  test('a network of IPv6 counts as one address', async () => {
+  test('the addresses of one IPv6 subnet share one limit', async () => {
     const logins = newLogins()
     const guesses = Array.from({ length: 40 }, (_, i) =>
       logins.check(attempt('ann', `guess ${i}`, `2001:db8:0:1::${i + 1}`)),
@@ -117,7 +117,7 @@ describe('logins with a plain password', () => {
     expect(await logins.check(attempt('ann', 'right'))).toBe(ANN)
   })
 
-  test('a user who is replaced meanwhile is not let in', async () => {
+  test('a login is refused if its user is replaced during the check', async () => {
     let principal: Principal = ANN
     const logins = new LoginChecker({
       users: { find: () => ({ ...record, principal }) },
@@ -155,13 +155,13 @@ describe('the cost of logins', () => {
     },
   )
 
-  test('a burst with one correct password from one address is accepted whole', async () => {
+  test('200 simultaneous logins from one address with the correct password are all accepted', async () => {
     const logins = newLogins()
     const results = await Promise.all(FLEET.map(() => logins.check(attempt('ann', 'right'))))
     expect(new Set(results)).toEqual(new Set([ANN]))
   })
 
-  test('a waiting hash is computed only if one of its callers is still there', async () => {
+  test('a waiting hash is computed only if one of its callers is still connected', async () => {
     const { hash, logins } = newCountedLogins()
     let haveLeft = false
     // Two hashes run at a time, so the last two passwords wait. Another caller also waits for the last one.
@@ -175,7 +175,7 @@ describe('the cost of logins', () => {
     expect(hash.mock.calls.map(([password]) => password)).toEqual(['running', 'also running', 'right'])
   })
 
-  test('a guesser does not free its slots by leaving', async () => {
+  test('a guesser does not free its slots by disconnecting', async () => {
     const longerThanTheTestMs = 3_600_000
     const { logins } = newCountedLogins(longerThanTheTestMs)
     for (let i = 0; i < SLOTS_PER_ADDRESS; i++)

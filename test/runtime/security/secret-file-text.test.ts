@@ -4,12 +4,12 @@ import { ClusterSecret, formatSecretFileText, parseSecretFileText } from '../../
 
 const ca = new ClusterCa(new ClusterSecret(Buffer.from('a secret'))).pem
 
-test('a secret of several lines is read as a whole, and needs no TLS', () => {
+test('a secret of several lines is read as a whole, and does not ask for TLS', () => {
   expect(parseSecretFileText(' one\ntwo\n')).toEqual({ secretText: 'one\ntwo', tls: null })
 })
 
 test.each(['tls.word', 'word'])(
-  'the file of a node with the secret %s asks for TLS, also if it is cut off',
+  'the file of a node with the secret %s asks for TLS, even if the file is truncated',
   (secretText) => {
     const text = formatSecretFileText(secretText, { ca })
     expect(parseSecretFileText(text)).toEqual({ secretText, tls: { ca } })

@@ -80,14 +80,14 @@ afterAll(async () => {
   authority.remove()
 })
 
-function getText(port: number, path: string, more: object = {}): Promise<string> {
+function getText(port: number, path: string, overrides: object = {}): Promise<string> {
   const requestOptions = {
     host: LOOPBACK_ADDRESS,
     port,
     path,
     tls,
     authorization: buildClusterMemberAuthHeader(secret),
-    ...more,
+    ...overrides,
   }
   return new Promise((resolve, reject) => {
     const request = httpGet(requestOptions, (response) => {
@@ -153,8 +153,8 @@ test('the ZooKeeper listener serves an operator over TLS', async () => {
 
 test('a client without the secret may not change the ensemble, even from the same machine', async () => {
   const unauthenticated = coordinator({ servers: `${LOOPBACK_ADDRESS}:${ports.coordinator}`, tls })
-  const row = `server.2=${LOOPBACK_ADDRESS}:1:1:observer;${LOOPBACK_ADDRESS}:1`
-  await expect(unauthenticated.reconfig({ joining: row })).rejects.toMatchObject({ code: 'NO_AUTH' })
+  const memberLine = `server.2=${LOOPBACK_ADDRESS}:1:1:observer;${LOOPBACK_ADDRESS}:1`
+  await expect(unauthenticated.reconfig({ joining: memberLine })).rejects.toMatchObject({ code: 'NO_AUTH' })
   // Member 2 does not exist, so this request changes nothing and succeeds at once.
   await expect(operator.reconfig({ leaving: '2' })).resolves.toBeDefined()
   await unauthenticated.close()
@@ -180,10 +180,10 @@ test('catenary health sees every process, and how long its certificate lasts', a
 })
 
 test('certificates are loaded again at SIGHUP, once by each process', () => {
-  const processes = ['the coordinator', 'the data server']
+  const processCount = 2 // the coordinator and the data server
   expect(printed).not.toContain('certificates reloaded')
   process.emit('SIGHUP')
-  expect(printed.match(/certificates reloaded/g)).toHaveLength(processes.length)
+  expect(printed.match(/certificates reloaded/g)).toHaveLength(processCount)
 })
 
 test('the http listeners need TLS except for health checks', async () => {
@@ -208,6 +208,6 @@ test('no log line, status or metric contains a secret', async () => {
   const lineOfPrivateKey = readFileSync(member.key, 'utf8').split('\n')[1] ?? expect.fail('the key is empty')
   const { coordinatorPassword, httpPassword, linkKey } = secret
   const derived = [coordinatorPassword, httpPassword, Buffer.from(linkKey).toString('base64')]
-  for (const word of [SECRET, PASSWORD, lineOfPrivateKey, ...derived])
-    expect(printed.includes(word), word).toBe(false)
+  for (const text of [SECRET, PASSWORD, lineOfPrivateKey, ...derived])
+    expect(printed.includes(text), text).toBe(false)
 })

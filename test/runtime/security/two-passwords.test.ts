@@ -47,7 +47,7 @@ beforeEach(async () => {
   saveAnn({ grants: parseGrants(['admin:']), record: await newPasswordRecord(WEAK, PBKDF2_ITERATIONS_MIN) })
 })
 
-test('an earlier connection uses the old password, and keeps its rights until that is dropped', async () => {
+test('a login from before a rotation is marked as using the old password, and loses its grants when that is dropped', async () => {
   const earlier = newestPrincipal()
   await rotateTo(GENERATED)
   const later = newestPrincipal()
@@ -88,7 +88,7 @@ test('a ticket lasts as long as the password with which it was fetched', async (
   expect(tickets.checkAdmin(newTicket)).toBe('admin')
 })
 
-test('a rotation can be repeated and turned back, but adds no third password', async () => {
+test('a rotation can be repeated and reversed, but adds no third password', async () => {
   const first = newestPrincipal()
   await rotateTo(GENERATED)
   await rotateTo(GENERATED)

@@ -2,15 +2,14 @@ import { createHash, createHmac, pbkdf2Sync } from 'node:crypto'
 import { describe, expect, test } from 'vitest'
 import { hasRoleOnPrefix, type Principal, sessionOwnerName } from '../../../protocol/access.ts'
 import { asKey } from '../../../protocol/ids.ts'
+import { PBKDF2_ITERATIONS_MIN } from '../../../protocol/scram.ts'
 import { SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { hashPassword, isSamePassword, newPasswordRecord } from '../../../runtime/security/passwords.ts'
 import { userFromJson, userToJson, whyInvalidUserName } from '../../../runtime/security/user-znode.ts'
 import { ClusterUserCache } from '../../../runtime/security/users.ts'
 
-const FEW_ITERATIONS = 4096
-
 const userJson = async (password: string, ...grants: string[]) => {
-  const { salt, iterations, storedKey, serverKey } = await newPasswordRecord(password, FEW_ITERATIONS)
+  const { salt, iterations, storedKey, serverKey } = await newPasswordRecord(password, PBKDF2_ITERATIONS_MIN)
   const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString('base64')
   return JSON.stringify({
     grants,
@@ -22,15 +21,15 @@ const userJson = async (password: string, ...grants: string[]) => {
 }
 
 describe('a stored user', () => {
-  test('has a password record of SCRAM-SHA-256, as RFC 5802 §3 makes it', async () => {
-    const record = await newPasswordRecord('pencil', FEW_ITERATIONS)
-    const salted = pbkdf2Sync('pencil', record.salt, FEW_ITERATIONS, 32, 'sha256')
+  test('has a password record of SCRAM-SHA-256, as RFC 5802 §3 defines it', async () => {
+    const record = await newPasswordRecord('pencil', PBKDF2_ITERATIONS_MIN)
+    const salted = pbkdf2Sync('pencil', record.salt, PBKDF2_ITERATIONS_MIN, 32, 'sha256')
     const hmac = (text: string) => createHmac('sha256', salted).update(text).digest()
     expect(Buffer.from(record.serverKey)).toEqual(hmac('Server Key'))
     expect(Buffer.from(record.storedKey)).toEqual(createHash('sha256').update(hmac('Client Key')).digest())
     expect(isSamePassword(record, await hashPassword('pencil', record))).toBe(true)
     expect(isSamePassword(record, await hashPassword('Pencil', record))).toBe(false)
-    expect(record.salt).not.toEqual((await newPasswordRecord('pencil', FEW_ITERATIONS)).salt)
+    expect(record.salt).not.toEqual((await newPasswordRecord('pencil', PBKDF2_ITERATIONS_MIN)).salt)
   })
 
   test('survives a round trip through the JSON of its znode, with its grants', async () => {
@@ -40,7 +39,7 @@ describe('a stored user', () => {
     expect(znode && userToJson(znode)).toBe(text)
   })
 
-  test('a malformed znode gives no user, and does not throw', async () => {
+  test('is null if its znode is malformed', async () => {
     const good = JSON.parse(await userJson('x', 'read:')) as Record<string, unknown>
     expect(userFromJson(JSON.stringify(good))).not.toBe(null)
     for (const invalidField of [
@@ -66,7 +65,7 @@ describe('a stored user', () => {
       expect(userFromJson(text)).toBe(null)
   })
 
-  test('a user name must be short, plain and not reserved', () => {
+  test('must have a name that is short, plain and not reserved', () => {
     expect(whyInvalidUserName('member')).toMatch(/servers/)
     for (const name of ['', '..', 'a/b', 'a b', '-a', 'ä', 'x'.repeat(65)])
       expect(whyInvalidUserName(name), name).toMatch(/^a name has 1 to 64 letters/)
@@ -75,7 +74,7 @@ describe('a stored user', () => {
 })
 
 describe('changes of a user who is logged in', () => {
-  /** Returns a cache that knows Ann, her principal as a login has got it, and the changes reported since. */
+  /** Returns a cache that knows Ann, the principal of her login, and a list of the later changes. */
   async function logInAnn() {
     const users = new ClusterUserCache(SILENT_LOGGER)
     const changes: string[] = []
@@ -116,9 +115,9 @@ describe('changes of a user who is logged in', () => {
 
   test('a user owns the same client sessions at every server, and a later user of that name does not', async () => {
     const first = await userJson('one', 'read:a/')
-    const ownerAfter = (...learnt: string[]) => {
+    const ownerAfter = (...znodeTexts: string[]) => {
       const users = new ClusterUserCache(SILENT_LOGGER)
-      for (const text of learnt) users.learn('ann', text)
+      for (const text of znodeTexts) users.learn('ann', text)
       return sessionOwnerName(users.find('ann')?.principal as Principal)
     }
     const owner = ownerAfter(first)
@@ -136,7 +135,7 @@ test('a znode with the reserved name `member` gives no user', async () => {
   expect(users.list()).toEqual([])
 })
 
-test('the users count as loaded once each was read, and stay so in a new session', () => {
+test('the users count as loaded once each was read, and stay loaded in a new coordinator session', () => {
   const replies: (() => void)[] = []
   const watchThatFinds = (found: unknown) => (_: string, listener: (found: unknown) => void) => {
     replies.push(() => listener(found))

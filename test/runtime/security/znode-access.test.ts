@@ -4,6 +4,7 @@ import { OPEN_ACL_UNSAFE } from '../../../client/coordinator/create-operation.ts
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import { startManager } from '../../../coordinator/manager-process/start-manager.ts'
 import { READ_ONLY_ACL } from '../../../coordinator/znodes/acl.ts'
+import { PBKDF2_ITERATIONS_MIN } from '../../../protocol/scram.ts'
 import { aclDigestId } from '../../../protocol/zookeeper/digest.ts'
 import { type Logger, SILENT_LOGGER } from '../../../runtime/logger.ts'
 import { newPasswordRecord } from '../../../runtime/security/passwords.ts'
@@ -58,10 +59,15 @@ const codeOf = (work: Promise<unknown>) =>
 describe('the tree of a cluster with a secret', () => {
   // Every test starts with a tree that was created open, and then protected by a manager with the secret.
   beforeAll(async () => {
-    const open = startManager({ coordinator: servers, name: 'open', options: OPTIONS, logger: SILENT_LOGGER })
+    const managerWithoutSecret = startManager({
+      coordinator: servers,
+      name: 'open',
+      options: OPTIONS,
+      logger: SILENT_LOGGER,
+    })
     const unauthenticated = openSession()
     await eventually('a cluster', async () => (await unauthenticated.exists('/catenary/cluster')) !== null)
-    await open.stop()
+    await managerWithoutSecret.stop()
     await unauthenticated.ensurePath('/catenary/chains/c0/synced')
     await unauthenticated.create('/elsewhere', 'of no concern')
 
@@ -112,7 +118,7 @@ describe('the tree of a cluster with a secret', () => {
     logLines.length = 0
     const access = deriveZnodeAuthAndAcl(SECRET)
     const manager = startManager({ coordinator: servers, name: 'limited', options: OPTIONS, logger, access })
-    await eventually('it leads', () => manager.status().leads)
+    await eventually('the manager leads', () => manager.status().leads)
     expect(logLines).toContainEqual(expect.stringContaining('had set a quota on /catenary'))
     await manager.stop()
 
@@ -123,7 +129,7 @@ describe('the tree of a cluster with a secret', () => {
     await expectGuarded(unauthenticated, operator)
   })
 
-  test('a new secret takes the tree over if the former one is given too', async () => {
+  test('a manager that has the old and the new secret changes the ACLs to the new one', async () => {
     const newSecret = { coordinatorPassword: 'from-the-next' }
     logLines.length = 0
     const manager = startManager({
@@ -152,7 +158,7 @@ describe('the tree of a cluster with a secret', () => {
       access: deriveZnodeAuthAndAcl(SECRET, newSecret),
     })
     await eventually(
-      'the tree is back',
+      'the first secret opens the tree again',
       async () => (await codeOf(withOldSecret.getData('/catenary/users'))) === 'OK',
     )
     expect((await withBothSecrets.getAcl('/catenary')).acl).toHaveLength(1)
@@ -166,8 +172,8 @@ describe('the tree of a cluster with a secret', () => {
     await manager.stop()
   })
 
-  test('changes of users are still seen after a new session', async () => {
-    const znode = { grants: [], record: await newPasswordRecord('x', 4096) }
+  test('the user cache keeps its users without a session, and follows their changes in the next one', async () => {
+    const znode = { grants: [], record: await newPasswordRecord('x', PBKDF2_ITERATIONS_MIN) }
     const operator = openSession(deriveZnodeAuthAndAcl(SECRET))
     const users = new ClusterUserCache(logger)
     const first = openSession(deriveZnodeAuthAndAcl(SECRET))
@@ -178,7 +184,7 @@ describe('the tree of a cluster with a secret', () => {
 
     await operator.ensurePath('/catenary/users')
     await operator.create('/catenary/users/ann', userToJson(znode))
-    await eventually('ann', () => users.find('ann'))
+    await eventually('ann is known', () => users.find('ann'))
     await operator.create('/catenary/users/bob', 'garbage')
     await untilLogged(/users\/bob is not a valid user record/)
 
@@ -188,10 +194,10 @@ describe('the tree of a cluster with a secret', () => {
     const ann = users.find('ann')?.principal
     users.follow(openSession(deriveZnodeAuthAndAcl(SECRET)))
     await operator.setData('/catenary/users/bob', userToJson(znode))
-    await eventually('bob', () => users.find('bob'))
+    await eventually('bob is known', () => users.find('bob'))
     expect(users.find('ann')?.principal).toBe(ann) // a logged-in user stays logged in
 
     await operator.delete('/catenary/users/ann')
-    await eventually('ann has gone', () => users.find('ann') === null)
+    await eventually('ann is removed', () => users.find('ann') === null)
   })
 })

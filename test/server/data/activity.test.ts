@@ -39,7 +39,7 @@ const caller = (fields: Partial<Caller> = {}): Caller => ({
 
 /**
  * Starts a server that counts its requests, and whose clock moves only when the test moves it. `AUTH` logs
- * in as Ann. `counts` takes the window as one second long, so each rate is a plain count.
+ * in as Ann. `counts` returns the rates as if one second had passed, so each rate is a plain count.
  */
 async function startCountingServer() {
   const clock = { ms: 0, nowMs: () => clock.ms, wallMs: Date.now(), wokeAtMs: Number.NEGATIVE_INFINITY }
@@ -69,6 +69,7 @@ async function startCountingServer() {
 describe('the listeners', () => {
   test('count each Redis request once, on both fast paths and in the pipeline', async () => {
     const { redis, counts } = await startCountingServer()
+    // GET has a fast path of its own, and STRLEN takes that of short reads.
     for (const read of ['GET', 'STRLEN', 'DUMP']) await redis.ask(read, 'k')
     expect(await redis.ask('INCR', 'k')).toMatch(/^-ERR/)
     expect(counts().clients).toMatchObject([{ requestsPerSecond: 4, writesPerSecond: 1, errorsPerSecond: 1 }])
@@ -101,7 +102,7 @@ describe('the listeners', () => {
     expect(counts().keys).toMatchObject([{ key: 'k', readsPerSecond: 1 }])
   })
 
-  test('count the strong reads of a key that the replica calls dirty', async () => {
+  test('count the strong reads of a key that the replica reports as dirty', async () => {
     const { server, redis, counts } = await startCountingServer()
     // A sole server is the tail, at which no key is dirty. The fast path would decline a dirty key.
     const withDirtyKey = { isDirty: (key: string) => key === 'k', fastPath: undefined }
@@ -144,7 +145,7 @@ describe('the listeners', () => {
     expect([...server.activity.http.errorsByCode]).toEqual([['503', 1]])
   })
 
-  test('do not let a script make up the code of an error', async () => {
+  test('count the error of a script as ERR, not under the code that the script has chosen', async () => {
     const { server, redis } = await startCountingServer()
     server.activity.redis.errorsByCode.clear()
     await redis.ask('EVAL', "return redis.error_reply('SECRET value')", '0')
@@ -152,7 +153,7 @@ describe('the listeners', () => {
   })
 })
 
-test('connect refuses a name that does not fit into an id', async () => {
+test('connect refuses a client name that contains a space', async () => {
   await expect(connect({ name: 'two words' })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
 })
 
@@ -189,14 +190,14 @@ describe('SLOWLOG', () => {
       .toMatchObject([{ operation: 'get', durationMs: ACTIVITY_LIMITS.slowMs }])
   })
 
-  test('tells WATCH from EXEC', async () => {
+  test('lists WATCH and EXEC under their own names', async () => {
     const { server, clock, redis } = await startCountingServer()
     server.activity.nowMs = () => clock.ms + ACTIVITY_LIMITS.slowMs
     await redis.ask('WATCH', 'k')
     await redis.ask('MULTI')
     await redis.ask('EXEC')
-    const ofKey = server.activity.slowRequests.filter(({ key }) => key === 'k')
-    expect(ofKey.map(({ operation }) => operation)).toEqual(['exec', 'watch'])
+    const requestsForKey = server.activity.slowRequests.filter(({ key }) => key === 'k')
+    expect(requestsForKey.map(({ operation }) => operation)).toEqual(['exec', 'watch'])
   })
 
   test('shows users only their own requests for keys that they may read', async () => {
@@ -204,7 +205,7 @@ describe('SLOWLOG', () => {
     const add = (principal: Principal, key: string) =>
       server.activity.addSlowRequest(caller({ principal }), { operation: 'set', key, durationMs: 60 })
     add(ANN, 'ann/own')
-    add(ANN, 'revoked')
+    add(ANN, 'not-granted')
     add(UNRESTRICTED_PRINCIPAL, 'ann/by-another')
     expect(await redis.ask('SLOWLOG', 'LEN')).toBe(':3\r\n')
     await redis.ask('AUTH', 'ann', 'any')
@@ -228,14 +229,14 @@ describe('a window', () => {
     const rounds = 50_000
     for (let i = 0; i < rounds; i++) {
       window.countRequest(caller({ name: `quiet-${i}` }), 'read', ['hot', `cold-${i}`])
-      window.countRequest(caller({ name: 'hammer' }), 'read', ['hot'])
+      window.countRequest(caller({ name: 'busy-client' }), 'read', ['hot'])
     }
     // Each round counts as a second, and has two reads of the hot key.
     const { clients, keys } = window.rates(rounds)
     expect(keys).toHaveLength(ACTIVITY_LIMITS.rowsMax)
     expect(keys[0]).toMatchObject({ key: 'hot', readsPerSecond: expect.closeTo(2, 0) })
-    expect(keys[0]?.clients[0]?.client.name).toBe('hammer')
-    expect(clients[0]?.client.name).toBe('hammer')
+    expect(keys[0]?.clients[0]?.client.name).toBe('busy-client')
+    expect(clients[0]?.client.name).toBe('busy-client')
   })
 
   test('adds up the connections of a client, and names the busiest', () => {

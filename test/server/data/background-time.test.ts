@@ -28,7 +28,7 @@ const EXPIRED_KEYS = ['a', 'b'].map(asKey)
 function startServerWithSlowExpiry() {
   const environment = environmentWithoutDisk(rethrow)
   let nowMs = 1000
-  /** The chains that did a step of background work, in each iteration of the event loop. */
+  /** Lists, for each iteration of the event loop, the chains that did a step of background work. */
   const chainsByIteration: string[][] = [[]]
   const server = new DataServer(
     {

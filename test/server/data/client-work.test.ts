@@ -9,6 +9,7 @@ import type { ClientToServerMessage, ServerToClientMessage } from '../../../prot
 import { encodeClientPayloads } from '../../../protocol/codec/client-codec.ts'
 import { STRONG_READ_OPTIONS } from '../../../protocol/commands.ts'
 import { asChainId, asEpoch, asIncarnation, asKey, asServerId } from '../../../protocol/ids.ts'
+import { ALL_SLOTS } from '../../../protocol/slots.ts'
 import { DataServer } from '../../../server/data/data-server.ts'
 import { QUEUED_MS_MAX } from '../../../server/data/network/client-input.ts'
 import { CRAQ } from '../../support/protocols.ts'
@@ -43,10 +44,7 @@ const numbers = (count: number) => Array.from({ length: count }, (_, i) => i)
 /** The expected result if each iteration runs one script, in order: `[[0], [1], ...]`. */
 const oneInEach = (count: number) => numbers(count).map((i) => [i])
 
-/**
- * Starts a chain of one server. On its fake clock, each script runs for the maximum time that a
- * script may take.
- */
+/** Starts a chain of one server. Each script advances its fake clock by `SCRIPT_MS`. */
 async function startServer() {
   const clock = { ms: 1000, nowMs: () => clock.ms, wallMs: 0, wokeAtMs: Number.NEGATIVE_INFINITY }
   const iterationEnds: (() => void)[] = []
@@ -89,9 +87,10 @@ async function startServer() {
   server.renewLease(Number.MAX_SAFE_INTEGER)
 
   const members = [{ server: id, incarnation, serving: true, leaving: false }]
-  const configure = (epoch: number, more: object = {}) =>
-    server.learnConfig({ chain, epoch: asEpoch(epoch), members, joining: null, slots: [[0, 16383]], ...more })
-  /** Ends one iteration of the event loop. @returns the scripts that have run in it. */
+  const config = { chain, members, joining: null, slots: ALL_SLOTS }
+  const configure = (epoch: number, overrides: object = {}) =>
+    server.learnConfig({ ...config, epoch: asEpoch(epoch), ...overrides })
+  /** Ends one iteration of the event loop, and returns the scripts that have run in it. */
   const iterate = () => {
     for (const end of iterationEnds.splice(0)) end()
     return ran.splice(0)
@@ -169,7 +168,7 @@ test('writes that a new epoch releases run one at a time, and before newer ones'
   expect(iterateToEnd()).toEqual(oneInEach(30))
 })
 
-test('a client with many waiting requests is not read until they have run', async () => {
+test('the link of a client with many waiting requests is paused until they have run', async () => {
   const { send, iterateToEnd, linkEvents } = await startServer()
   for (const call of numbers(10)) send('a', [writeRequest(call, 64 * 1024)])
   expect(linkEvents).toEqual(['a paused'])
@@ -177,7 +176,7 @@ test('a client with many waiting requests is not read until they have run', asyn
   expect(linkEvents).toEqual(['a paused', 'a resumed'])
 })
 
-test('if a client cannot be held back, its link is broken before its requests fill the memory', async () => {
+test('if a client ignores the pause, its link is closed before its requests fill the memory', async () => {
   const { server, send, iterateToEnd, linkEvents } = await startServer()
   send('a', [writeRequest(0)])
   send('b', [writeRequest(1)])

@@ -11,7 +11,7 @@ const YEAR_MS = 365 * 86_400_000
 /** An outvoted clock is not trusted, so it reports this as the time since which it is trusted. */
 const OUTVOTED = Number.POSITIVE_INFINITY
 
-/** A server that has started at the time 0 with this error of its clock. */
+/** Starts the sensor of a server at the time 0. The server's wall clock is ahead by `errorMs`. */
 function start(errorMs = 0) {
   let others: ClockSample[] = []
   let nowMs = 0
@@ -69,7 +69,7 @@ test('a jump is ignored at once, and reported when a newer sample confirms it', 
   expect(server.sensor.isProvenWrong).toBe(true)
 })
 
-test('a server that is left alone keeps the time of the others until its clock is set', () => {
+test('a server that loses its peers keeps their time until its own clock is set', () => {
   const server = start(YEAR_MS)
   server.sampleClocks({ errorMs: 0, trustedSinceMs: -100 })
   server.sampleClocks()
@@ -78,7 +78,7 @@ test('a server that is left alone keeps the time of the others until its clock i
   expect(server.agreedErrorMs()).toBe(HOUR_MS)
 })
 
-test('a server that wakes up alone does not keep the time from before', () => {
+test('a server whose clock jumps and that then finds no peers, as after a suspend, uses its own clock', () => {
   const server = start()
   server.sampleClocks({ errorMs: 0, trustedSinceMs: 100 })
   server.setClockError(HOUR_MS)

@@ -14,17 +14,17 @@ const usageInMib = ({ file, used, peak }: Record<'file' | 'used' | 'peak', numbe
   peakUsedBytes: peak * MIB,
 })
 
-/** Returns the seconds of one day at which a store is compacted. */
+/** Asks the policy every five seconds for one day, and returns the seconds at which a compaction begins. */
 function compactions(
-  sizeAt: (second: number) => StoreFileUsage,
+  usageAt: (second: number) => StoreFileUsage,
   outcome: 'done' | 'failed' = 'done',
 ): number[] {
   const policy = new CompactionPolicy()
   const seconds: number[] = []
   for (let second = 0; second < SECONDS_PER_DAY; second += 5) {
-    if (!policy.isDue(sizeAt(second), second * 1000)) continue
+    if (!policy.isDue(usageAt(second), second * 1000)) continue
     seconds.push(second)
-    if (outcome === 'done') policy.onCompacted(sizeAt(second))
+    if (outcome === 'done') policy.onCompacted(usageAt(second))
     else policy.onFailed(second * 1000)
   }
   return seconds
@@ -42,7 +42,7 @@ test('a file is compacted ten seconds after the deletions have ended', () => {
   ).toBe(50)
 })
 
-test('a file whose free pages come back through overwrites is compacted ever more rarely', () => {
+test('a file that is mostly unused again after each compaction is compacted at doubling intervals', () => {
   // The first wait is 600 seconds, and it doubles each time. Each begins at the next check, 5 seconds later.
   expect(compactions(() => usageInMib({ file: 200, used: 60, peak: 61 }))).toEqual([
     600, 1805, 4210, 9015, 18_620, 37_825, 76_230,

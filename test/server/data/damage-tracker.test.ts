@@ -47,7 +47,7 @@ test.each([
 
 const C0 = asChainId('c0')
 
-/** Makes the tracker of a server with an open replica that an earlier process has marked. */
+/** Creates the tracker of a server whose replica an earlier process has marked, with the reason 'old'. */
 function restartWithMark() {
   const tellDamaged = vi.fn()
   const damage = { marks: () => [[C0, 'old']], setAside: () => null, clear: () => {} }
@@ -77,7 +77,7 @@ test('the mark is cleared when a rebuild ends', () => {
   expect(tracker.reasonFor(C0)).toBeNull()
 })
 
-test('the mark stays if the last batch of a rebuild meets damage', () => {
+test('the mark stays if the last batch of a rebuild finds new damage', () => {
   const { tracker } = restartWithMark()
   tracker.setAside(C0, 'damaged')
   tracker.report(C0, 'new')

@@ -91,7 +91,7 @@ test('a SET of a hash whose root is lost leaves none of its fields behind', asyn
   expect(await redis.ask('HGET', 'hash2', 'field 2')).toBe('$7\r\nfield 3\r\n')
 })
 
-test('a damaged field fails the reads that need it, and the cleanup of its hash stops nothing else', async () => {
+test('a damaged field fails the reads that need it, and the cleanup of its hash does not block other writes', async () => {
   const { redis, damage, store, server } = await start()
   await redis.ask('HSET', 'hash', ...NAMES_AND_VALUES)
   server.hosted(CHAIN)?.store.catchUp()
@@ -112,7 +112,7 @@ test.each([
   ['abd', 'GET'],
   ['hermes', 'GET'],
 ] as const)(
-  'a member of %s stops at a damaged row in a %s, and keeps its store',
+  'a %s replica stops serving when %s finds a damaged row, and keeps its store',
   async (protocol, command) => {
     const { redis, damage, store, server } = await start(protocol)
     damage('balance')

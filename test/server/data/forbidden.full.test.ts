@@ -25,8 +25,8 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 const cluster = 'forbidden'
 const secret = new ClusterSecret(new Uint8Array(32).fill(1))
 const grants = ['write:users/', 'read:public/'].flatMap((text) => grantFromText(text) ?? [])
-const ann: Principal = { name: 'ann', member: false, grants }
-const password = 'of ann'
+const annPrincipal: Principal = { name: 'ann', member: false, grants }
+const password = 'the password of both users'
 const bobPrincipal = {
   name: 'bob',
   member: false,
@@ -34,12 +34,12 @@ const bobPrincipal = {
 }
 
 let solo: SoloServer
-const open: Client[] = []
+const clients: Client[] = []
 beforeAll(async () => {
   const record = await newPasswordRecord(password)
   const users: UserDirectory = {
     find: (name) => {
-      const principal = [ann, bobPrincipal].find((user) => user.name === name)
+      const principal = [annPrincipal, bobPrincipal].find((user) => user.name === name)
       return principal === undefined ? null : { ...record, principal }
     },
   }
@@ -48,37 +48,37 @@ beforeAll(async () => {
   })
 })
 afterAll(async () => {
-  await Promise.all(open.map((client) => client.close()))
+  await Promise.all(clients.map((client) => client.close()))
   await solo.close()
 })
 
-async function connected(options: Partial<ConnectOptions>): Promise<Client> {
+async function connectWith(options: Partial<ConnectOptions>): Promise<Client> {
   const { host, port } = solo.server.address ?? { host: '', port: 0 }
   const client = await connect({ servers: [`${host}:${port}`], cluster, ...options })
-  open.push(client)
+  clients.push(client)
   return client
 }
 
 test('a user can do what the grants allow, and gets FORBIDDEN otherwise', async () => {
-  const operator = await connected(clusterMemberCredentials(secret))
+  const operator = await connectWith(clusterMemberCredentials(secret))
   await operator.put('public/a', 'for all')
   await operator.put('orders/1', 'not for her')
-  const client = await connected({ user: 'ann', password })
+  const client = await connectWith({ user: 'ann', password })
   await client.put('users/1', 'hers')
   expect((await client.get('users/1'))?.text()).toBe('hers')
   expect((await client.get('public/a'))?.text()).toBe('for all')
   const code = 'FORBIDDEN'
   await expect(client.get('orders/1')).rejects.toMatchObject({ code, outcome: 'definite' })
   await expect(client.put('public/a', 'hers')).rejects.toMatchObject({ code })
-  await expect(client.put('users', 'too short')).rejects.toThrow(/user ann may not write "users"/)
+  await expect(client.put('users', 'outside the prefix')).rejects.toThrow(/user ann may not write "users"/)
   expect((await operator.get('public/a'))?.text()).toBe('for all')
 })
 
-test('a hash or a script needs the role over its keys', async () => {
-  const operator = await connected(clusterMemberCredentials(secret))
+test('a hash or a script needs a grant for its keys', async () => {
+  const operator = await connectWith(clusterMemberCredentials(secret))
   await operator.hash('public/h').set('a', '1')
   await operator.hash('orders/h').set('a', '1')
-  const client = await connected({ user: 'ann', password })
+  const client = await connectWith({ user: 'ann', password })
   const code = 'FORBIDDEN'
   expect(await client.hash('users/h').set('a', '1')).toBe(1)
   expect(String(await client.hash('public/h').get('a'))).toBe('1')
@@ -95,13 +95,13 @@ test('a hash or a script needs the role over its keys', async () => {
 })
 
 test('a waiting watch shows no more changes once its grant is revoked', async () => {
-  const operator = await connected(clusterMemberCredentials(secret))
-  const bob = await connected({ user: 'bob', password })
+  const operator = await connectWith(clusterMemberCredentials(secret))
+  const bob = await connectWith({ user: 'bob', password })
   const changes = bob.watch('orders/')[Symbol.asyncIterator]()
   const next = changes.next()
   next.catch(() => {}) // it may reject before the assertion below awaits it
   await expect
-    .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.waiting.count)
+    .poll(() => replicaIn(solo.server, asChainId('c0'))?.changefeed.requests.count)
     .toBeGreaterThan(0)
   bobPrincipal.grants = []
   await operator.put('orders/2', 'not for him')
@@ -120,18 +120,18 @@ function takeAllRequests(): void {
   } while (scheduler.isBehind)
 }
 
-test('a user with many waiting requests leaves room for others, and frees it all on disconnecting', async () => {
+test('the waiting requests of a user are limited over all connections, and are dropped when these close', async () => {
   const chain = asChainId('c0')
   const after = replicaIn(solo.server, chain)?.log.commit ?? null
   const [prefix, waitMs] = [asKey('public/'), asMillis(60_000)]
   const command = { type: 'changes', prefix, after, limit: 1, waitMs } as const
-  const waiting = () => replicaIn(solo.server, chain)?.changefeed.waiting.count
+  const waiting = () => replicaIn(solo.server, chain)?.changefeed.requests.count
   for (const client of ['client-a', 'client-b']) {
     const messages = Array.from(
       { length: 40_000 },
       (_, call) => ({ type: 'changes', call, chain, command }) as const,
     )
-    solo.server.incoming.onBatch(client, { type: 'client', messages }, ann)
+    solo.server.incoming.onBatch(client, { type: 'client', messages }, annPrincipal)
   }
   takeAllRequests()
   expect(waiting()).toBe(16_384) // the limit for one user, over all connections
@@ -158,7 +158,7 @@ test.each([
     const countTakenWrites = () => replica.log.last + replica.waitingWrites.count
     const takenBefore = countTakenWrites()
     const flood = Array.from({ length: count }, (_, call) => put(call, key, bytes))
-    solo.server.incoming.onBatch('client-a', { type: 'client', messages: flood }, ann)
+    solo.server.incoming.onBatch('client-a', { type: 'client', messages: flood }, annPrincipal)
     takeAllRequests()
     // The server has taken a part of the flood, and refused the rest.
     expect(countTakenWrites() - takenBefore).toBeGreaterThan(0)
@@ -177,7 +177,7 @@ test.each([
   },
 )
 
-describe('connect() reports at once', () => {
+describe('connect() reports', () => {
   const cases: Record<string, { options: Partial<ConnectOptions>; message: RegExp }> = {
     'that a login is required': { options: {}, message: /requires a login: give a user and a password/ },
     'that the password is wrong': {
@@ -188,25 +188,25 @@ describe('connect() reports at once', () => {
   for (const [what, { options, message }] of Object.entries(cases))
     test(what, async () => {
       // The test would time out long before `connect` does.
-      const refused = connected({ ...options, connectTimeoutMs: 1_800_000 })
+      const refused = connectWith({ ...options, connectTimeoutMs: 1_800_000 })
       await expect(refused).rejects.toMatchObject({ code: 'UNAUTHENTICATED' })
       await expect(refused).rejects.toThrow(message)
     })
 
   test('that a password needs a user', async () => {
-    await expect(connected({ password })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
+    await expect(connectWith({ password })).rejects.toMatchObject({ code: 'BAD_ARGUMENT' })
   })
 
   test('that a login over NATS belongs to the broker', async () => {
     const transport = 'nats://127.0.0.1:1'
-    await expect(connected({ user: 'ann', password, transport })).rejects.toThrow(/log in at the broker/)
+    await expect(connectWith({ user: 'ann', password, transport })).rejects.toThrow(/log in at the broker/)
   })
 })
 
-test('messages between replicas and between listeners are accepted only from members of the cluster', () => {
-  const heard: Uint8Array[] = []
-  solo.server.peers.onPeerPayload = (payload) => void heard.push(payload)
-  const tell = (principal: Principal) =>
+test('a pub/sub message between servers is refused from a user, but accepted from a member or without access control', () => {
+  const received: Uint8Array[] = []
+  solo.server.peers.onPeerPayload = (payload) => void received.push(payload)
+  const sendAs = (principal: Principal) =>
     solo.server.incoming.onBatch(
       'n1',
       {
@@ -221,9 +221,9 @@ test('messages between replicas and between listeners are accepted only from mem
       principal,
     )
   expect(solo.server.view.knows(asServerId('n1'))).toBe(true)
-  expect(() => tell(ann)).toThrow(FrameError)
-  expect(heard).toHaveLength(0)
-  tell(CLUSTER_MEMBER_PRINCIPAL)
-  tell(UNRESTRICTED_PRINCIPAL)
-  expect(heard).toHaveLength(2)
+  expect(() => sendAs(annPrincipal)).toThrow(FrameError)
+  expect(received).toHaveLength(0)
+  sendAs(CLUSTER_MEMBER_PRINCIPAL)
+  sendAs(UNRESTRICTED_PRINCIPAL)
+  expect(received).toHaveLength(2)
 })

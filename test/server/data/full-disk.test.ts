@@ -15,7 +15,7 @@ const MIB = 1024 * 1024
 
 type ServerOptions = Parameters<typeof openDataServer>[0]
 
-/** Opens the server n4 in a new data directory. Both are removed when the test ends. */
+/** Opens the server n4 in a new data directory. The server is stopped and deleted after the test. */
 async function openServer(overrides: Partial<Pick<ServerOptions, 'disk' | 'onReport' | 'onStorageFailed'>>) {
   const path = mkdtempSync(join(tmpdir(), 'catenary-full-'))
   const data = openDataDirectory({ path, kind: 'server', id: 'n4' })
@@ -43,7 +43,7 @@ async function openServer(overrides: Partial<Pick<ServerOptions, 'disk' | 'onRep
   return { server, path, incarnation }
 }
 
-test('a server without disk space refuses a chain and is not a spare, and takes the next chain once it has space', async () => {
+test('a server without disk space refuses to join a chain and reports why, and joins once it has space', async () => {
   const reports: ReplicaReport[] = []
   let freeBytes = 10 * MIB
   const { server, incarnation } = await openServer({

@@ -60,7 +60,7 @@ describe('a link', () => {
     expect(link.runTicks(1)).toEqual(new Set(['answers']))
   })
 
-  test('to a far server is never silent', () => {
+  test('to a far server is not silent although its round trip takes 800 ms', () => {
     expect(warmedUpLink(800).sensor.health).toMatchObject({ roundTripMs: 800, shortestMs: 800 })
   })
 
@@ -99,7 +99,7 @@ describe('a link', () => {
     expect(link.sensor.health).toMatchObject({ state: 'answers', roundTripMs: 200, shortestMs: 1 })
   })
 
-  test('has jitter after two spikes, but not after one fault', () => {
+  test('has jitter after two spikes, but not after one', () => {
     const link = warmedUpLink()
     const jitterAfter = (roundTripMs: number) => {
       link.roundTripMs = roundTripMs
@@ -156,11 +156,11 @@ describe('a disk', () => {
     expect(probesIn(600, new DiskSensor(), { isSpare: true })).toBe(2)
   })
 
-  test('is probed once a second while a store is written for long', () => {
+  test('is probed once a second while a store is being written', () => {
     expect(probesIn(30, new DiskSensor(), { isWriting: true })).toBe(3)
   })
 
-  test('ignores a spike, shows lasting slowness, and is probed until it is quick', () => {
+  test('ignores a spike, shows lasting slowness, and is probed until it is fast again', () => {
     const disk = new DiskSensor()
     const endSyncAfter = (ms: number) => disk.onSync()(ms)
 
@@ -192,8 +192,8 @@ describe('a disk', () => {
   })
 })
 
-// The timer's median delay is 35 ms, so it runs 165 ms late. That counts as lag in an idle process, and as
-// load in a busy one.
+// The sensor asks for a median delay of 35 ms, and each timer runs after 200 ms, which is 165 ms late. That
+// counts as lag in an idle process, and as load in a busy one.
 test.each([
   { cpuShare: 0.05, expected: { lagMs: 165, loadMs: 0, isBusy: false } },
   { cpuShare: 0.9, expected: { lagMs: 0, loadMs: 165, isBusy: true } },

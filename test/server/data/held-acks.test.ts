@@ -123,8 +123,8 @@ test('a watch can resume after the write', async () => {
 
 test.each([
   ['a new value', ['v']],
-  ['a key that has come and gone', ['v', null]],
-])('WATCH does not take %s for a later change', async (_, values) => {
+  ['a key that was created and deleted', ['v', null]],
+])('WATCH does not mistake %s for a later change', async (_, values) => {
   const wire = await cluster.connect('n1')
   for (const value of values) await commitAtTailOnly('k', value)
   await wire.ask('WATCH', 'k')
@@ -178,7 +178,7 @@ test.each([
   expect(decodeServerToClientBatch(payload)).toMatchObject([{ result: { values: [{ version: atLeast }] } }])
 })
 
-test('a slot move takes the write along, although the head has not committed it at the start', async () => {
+test('a slot move includes the write, although the head has not committed it at the start', async () => {
   cluster.addChain('c1', ['n3', 'n2'])
   await commitAtTailOnly('k', 'v')
   const slot = slotOfKey(asKey('k'))
@@ -203,10 +203,10 @@ test('the tail answers a native client, whose next reads at the head show its wr
   }
 })
 
-test('a Redis node whose writes are slow begins to listen at its own replica', async () => {
+test('a Redis proxy whose writes are slow begins to listen at its own replica', async () => {
   releaseAcks()
   const wire = await cluster.connect('n2')
-  // Each attempt holds the ack back for 50 ms, which makes the write slow. After some slow writes the node
+  // Each attempt holds the ack back for 50 ms, which makes the write slow. After some slow writes the proxy
   // listens at its replica, and gets its answer without that ack. A busy machine only needs more attempts.
   const isAnsweredEarly = async () => {
     const release = cluster.holdAcks('n1')
@@ -217,8 +217,8 @@ test('a Redis node whose writes are slow begins to listen at its own replica', a
     return isEarly
   }
   await vi.waitUntil(isAnsweredEarly, WAIT_OPTIONS)
-  const listeners = (id: string) =>
+  const listeningSessionsAt = (id: string) =>
     getChainReplica(cluster.node(id).server.hosted(C0))?.earlyAnswers.bySession.size
-  expect(listeners('n2')).toBe(1)
-  expect(listeners('n3')).toBe(0)
+  expect(listeningSessionsAt('n2')).toBe(1)
+  expect(listeningSessionsAt('n3')).toBe(0)
 })

@@ -22,12 +22,12 @@ class FakeLog {
   }
 }
 
-function serverOf(chains: number) {
+function createServer(chainCount: number) {
   const memoryBudget = new LogMemoryBudget(WINDOW_BYTES)
-  const logs = Array.from({ length: chains }, () => new FakeLog())
+  const logs = Array.from({ length: chainCount }, () => new FakeLog())
   const replicas = new Map(logs.map((log, i) => [asChainId(`c${i}`), log]))
   return {
-    /** Lets the first chains write this many bytes each in every tick. @returns what each chain keeps. */
+    /** Lets chain `i` write `bytes[i]` in every tick, and returns the bytes that each chain then keeps. */
     write(ticks: number, bytes: readonly number[]): number[] {
       for (let tick = 0; tick < ticks; tick++) {
         for (const [i, log] of logs.entries()) {
@@ -45,11 +45,11 @@ test('busy chains divide the window by what they write', () => {
   const bytesPerTick = [500, 300, 100, 100]
   const totalPerTick = 1000
   const shares = bytesPerTick.map((bytes) => (WINDOW_BYTES * bytes) / totalPerTick)
-  expect(serverOf(4).write(SETTLING_TICKS, bytesPerTick)).toEqual(shares)
+  expect(createServer(4).write(SETTLING_TICKS, bytesPerTick)).toEqual(shares)
 })
 
 test('a busy chain gets the whole window, and quiet chains keep their reserve', () => {
-  const server = serverOf(4)
+  const server = createServer(4)
   server.write(SETTLING_TICKS, [100, 100, 100, 100])
   // The reserve is a quarter of the window, divided among the four chains.
   const reserve = WINDOW_BYTES / 4 / 4
@@ -58,7 +58,7 @@ test('a busy chain gets the whole window, and quiet chains keep their reserve', 
 
 test('nothing of the last tick is dropped, however large it is', () => {
   const bytes = [WINDOW_BYTES, WINDOW_BYTES]
-  expect(serverOf(2).write(3, bytes)).toEqual(bytes)
+  expect(createServer(2).write(3, bytes)).toEqual(bytes)
 })
 
 /** Returns the bytes of committed entries that a replica keeps in memory. */

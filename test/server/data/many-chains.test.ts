@@ -28,7 +28,7 @@ const MIB = 1024 * 1024
 /** All size limits are 64 times smaller than in real servers. */
 const SCALE = 64
 
-test('24 chains of three servers take 400 of the largest values at once, and no link breaks', async () => {
+test('24 chains of three servers take 400 values of nearly the largest size at once, and no link breaks', async () => {
   const servers = await start({
     servers: 3,
     chains: 24,
@@ -43,7 +43,7 @@ test('24 chains of three servers take 400 of the largest values at once, and no 
       queueBytesMax: TRANSPORT_LIMITS.queueBytesMax / SCALE,
     },
   })
-  const value = new Uint8Array(8_000_000 / SCALE) // two of them fit into the window of a chain
+  const value = new Uint8Array(8_000_000 / SCALE) // below `inFlightBytesMax`, so a chain sends two at a time
   await put(servers, 'first', new Uint8Array(1)) // this write opens the links
   const keys = Array.from({ length: 400 }, (_, i) => `key-${i}`)
   const results = await Promise.all(keys.map((key) => put(servers, key, value)))

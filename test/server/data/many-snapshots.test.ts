@@ -20,9 +20,9 @@ interface Conditions {
   readonly logMs: number
 }
 
-/** One page for each mirror takes four seconds, and a client repeats its request after one. */
+/** The replicas need four seconds to give each mirror one page. A client retries after one second. */
 const SLOW_PAGES: Conditions = { pagesPerSnapshot: 4, pageMs: 300, logMs: RUN_MS_MAX }
-/** All snapshots together take four seconds, which is longer than the log reaches. */
+/** All snapshots together take four seconds, but the log keeps only the last two seconds. */
 const SHORT_LOG: Conditions = { pagesPerSnapshot: 16, pageMs: 20, logMs: 2000 }
 
 function put(client: Driver, key: string, bytes: number): number {
@@ -63,12 +63,12 @@ async function startChain(
 }
 
 const countCopies = (mirrors: readonly { hasCopy(): boolean }[]) =>
-  mirrors.filter((one) => one.hasCopy()).length
+  mirrors.filter((mirror) => mirror.hasCopy()).length
 const ONE_PREFIX = Array.from({ length: MIRRORS }, () => 'flags:')
 const OWN_PREFIXES = Array.from({ length: MIRRORS }, (_, n) => `tenant-${n}:`)
 
 test.each([
-  { when: 'requests wait for longer than an attempt may', conditions: SLOW_PAGES },
+  { when: 'requests wait for longer than the timeout of an attempt', conditions: SLOW_PAGES },
   {
     when: 'pages also wait for the tail, because the prefix is written',
     conditions: SLOW_PAGES,
@@ -106,7 +106,7 @@ test('mirrors that freeze in the middle of their snapshots hold up no other', as
   expect(late.hasCopy()).toBe(true)
 })
 
-test('a mirror of a prefix with lower keys does not wait for the whole fleet', async () => {
+test('a mirror whose prefix sorts before that of a fleet does not wait for the whole fleet', async () => {
   const { chain, openMirror } = await startChain(SLOW_PAGES, ['acl:', 'flags:'])
   const fleet = ONE_PREFIX.map(openMirror)
   const other = openMirror('acl:')

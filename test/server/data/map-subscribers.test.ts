@@ -28,7 +28,7 @@ test('clients that have asked for the map get it once more after a new server, s
   expect(sent).toEqual(clients.slice(1))
 })
 
-test('a client that has asked lately gets the map when a chain has another head', () => {
+test('a client that has asked recently gets the map when a chain gets a new head', () => {
   const sent: string[] = []
   let nowMs = 0
   const view = new ClusterView(REPLICATION_PROTOCOLS.craq, '')

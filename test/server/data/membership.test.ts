@@ -20,11 +20,11 @@ useCountedTime()
  * Creates only the part of a data server that registers at the coordinators and holds the lease. The rest of
  * the server is fake.
  */
-function createMember(coordinators: readonly string[], { sessionTimeoutMs }: { sessionTimeoutMs: number }) {
+function createAgent(coordinators: readonly string[], { sessionTimeoutMs }: { sessionTimeoutMs: number }) {
   const logLines: string[] = []
   const bugs: unknown[] = []
-  const note = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
-  const logger: Logger = { debug: () => {}, info: () => {}, warn: note, error: note }
+  const recordLine = (...words: unknown[]) => void logLines.push(String(words.at(-1)))
+  const logger: Logger = { debug: () => {}, info: () => {}, warn: recordLine, error: recordLine }
   let leases = 0
   const savedState: { options: ClusterOptions | null; learnOptions(options: ClusterOptions): void } = {
     options: null,
@@ -90,7 +90,7 @@ async function startCoordinator(options?: Parameters<typeof Ensemble.start>[1]) 
   return { servers, client }
 }
 
-test('a server whose registration the coordinators refuse says so, and registers once they take it', async () => {
+test('a server whose registration the coordinators refuse logs why, and registers once they accept it', async () => {
   const { servers, client } = await startCoordinator()
   const quota = '/zookeeper/quota/catenary'
   await client.ensurePath(quota)
@@ -98,10 +98,10 @@ test('a server whose registration the coordinators refuse says so, and registers
   await client.create(`${quota}/zookeeper_limits`, 'count=-1,bytes=-1=;countHardLimit=4')
   await client.create(`${quota}/zookeeper_stats`, null)
 
-  const { membership, logLines, bugs, readAndCountLeases } = createMember(servers, { sessionTimeoutMs: 2000 })
+  const { membership, logLines, bugs, readAndCountLeases } = createAgent(servers, { sessionTimeoutMs: 2000 })
   membership.start(asIncarnation(1))
   await eventually(
-    'it says why',
+    'the server logs the refusal',
     () => bugs.length > 0 || logLines.some((line) => /QuotaExceeded/.test(line)),
   )
   expect(bugs).toEqual([])
@@ -114,14 +114,14 @@ test('a server whose registration the coordinators refuse says so, and registers
 
 test('a server that asks for a longer session than it gets keeps its lease', async () => {
   const { servers } = await startCoordinator({ maxSessionTimeoutMs: 1000 })
-  const { membership, readAndCountLeases } = createMember(servers, { sessionTimeoutMs: 3_600_000 })
+  const { membership, readAndCountLeases } = createAgent(servers, { sessionTimeoutMs: 3_600_000 })
   membership.start(asIncarnation(1))
   await eventually('it renews its lease again and again', () => readAndCountLeases() > 3)
 })
 
 test('a server follows a change of the options of its cluster', async () => {
   const { servers, client } = await startCoordinator()
-  const { membership, savedState } = createMember(servers, { sessionTimeoutMs: 2000 })
+  const { membership, savedState } = createAgent(servers, { sessionTimeoutMs: 2000 })
   membership.start(asIncarnation(1))
   await eventually('it knows the options', () => savedState.options !== null)
   expect(savedState.options?.replicationFactor).toBe(CLUSTER.replicationFactor)

@@ -9,7 +9,7 @@ import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 useCountedTime()
 
-/** Both clusters have this name. They differ in their ids: 'solo' is ours, and 'theirs' the other. */
+/** Both clusters have this name. The one under test has the id 'solo', and the other the id 'theirs'. */
 const cluster = 'same-name'
 const C0 = asChainId('c0')
 const protocolErrors: string[] = []
@@ -40,7 +40,7 @@ test('OneCluster: a client of another cluster reads and writes nothing here, and
 
 test('OneCluster: a configuration from a server of another cluster changes nothing', async () => {
   const config = solo.server.view.config(C0)
-  if (config === null) throw new Error('it has no chain')
+  if (config === null) throw new Error('the server does not know c0')
   const newer = { ...config, epoch: asEpoch(config.epoch + 1), members: [] }
   const [payload = new Uint8Array()] = encodePeerPayloads(
     [{ chain: C0, message: { type: 'config', epoch: newer.epoch, config: newer } }],

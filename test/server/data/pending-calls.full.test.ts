@@ -18,7 +18,7 @@ describe('pending requests', () => {
     expect(pending.count).toBe(0)
   })
 
-  test('one that waits for long is not overwritten by newer ones', () => {
+  test('one that waits for a long time is not overwritten by newer ones', () => {
     const pending = new PendingCalls()
     const slow = pending.add('slow', 1)
     for (let call = 0; call < 50_000; call++) {
@@ -28,7 +28,7 @@ describe('pending requests', () => {
     expect(pending.take(slow)?.client).toBe('slow')
   })
 
-  test('a client that has gone is forgotten, wherever its requests are', () => {
+  test('those of a disconnected client are dropped, both from the ring buffer and from its overflow', () => {
     const pending = new PendingCalls()
     const requests = Array.from({ length: 10_000 }, (_, i) => pending.add(i % 2 === 0 ? 'gone' : 'here', i))
     pending.forgetClient('gone')

@@ -15,7 +15,7 @@ import { RedisWire } from '../../support/redis-wire.ts'
 import { startSoloServer, VolatileStore } from '../../support/solo-server.ts'
 
 const REFUSAL = /the members of c0 differ in .* See "Scrubs" in docs/
-/** The scrub lists the key `tied`, because its members are tied. A write of that key decides the tie. */
+/** The scrub lists the key `tied`, because none of its values has a majority. A write of it ends the tie. */
 const LISTED = progressWithTie(asKey('tied'))
 const RANGE = {
   first: asKey('t'),
@@ -122,7 +122,7 @@ describe.each([
   })
 })
 
-test('a range that encloses all keys and internal rows does not stop the writes that decide listed keys', async () => {
+test('a refused range that encloses all keys and internal rows does not block the deletion of a listed key', async () => {
   const refusedRanges = [{ ...RANGE, first: asKey(''), last: asKey('\xff'.repeat(9)) }]
   const url = await listenForHttp((await start({ ...LISTED, refusedRanges })).server)
   expect((await fetch(`${url}/kv/tied`, { method: 'DELETE' })).ok).toBe(true)

@@ -31,7 +31,7 @@ function roomsOf(
   ...stores: StoreSpaceUsage[]
 ) {
   const room = new DiskRoom({ freeBytes, reserveBytes: RESERVE_BYTES }, logBytes, stores)
-  return stores.map((one) => room.forStore(one))
+  return stores.map((usage) => room.forStore(usage))
 }
 
 test.for([

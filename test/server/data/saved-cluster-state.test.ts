@@ -27,7 +27,7 @@ const config = (chain: string, epoch: number): ChainConfig => ({
 
 let directory = ''
 beforeEach(() => {
-  directory = mkdtempSync(join(tmpdir(), 'catenary-memory-'))
+  directory = mkdtempSync(join(tmpdir(), 'catenary-saved-state-'))
 })
 afterEach(() => rmSync(directory, { recursive: true, force: true }))
 
@@ -54,7 +54,7 @@ test('a restarted server remembers the options of its cluster and the newest con
   ])
 })
 
-test('configurations of any length replace each other', async () => {
+test('short and long configurations replace each other', async () => {
   const savedState = new SavedClusterState(nodeStorage, directory)
   const ranges = (count: number) => Array.from({ length: count }, (_, i) => [2 * i, 2 * i] as const)
   // The sizes lie on both sides of a limit: a configuration of up to 49 slot ranges fits into one disk
@@ -67,7 +67,7 @@ test('configurations of any length replace each other', async () => {
   }
 })
 
-test('a configuration with a changed digit is not remembered', async () => {
+test('a saved configuration is ignored if one digit in its file has changed', async () => {
   await save(config('c0', 4))
   const file = join(directory, 'configurations', 'c0.json')
   writeFileSync(file, readFileSync(file, 'utf8').replace('"epoch":4', '"epoch":6'))

@@ -10,7 +10,7 @@ const scanAfter = (after: Key | null): ScanCommand => ({
 })
 
 // The scan that has reached the greatest key goes first, but every fourth page goes to another user.
-test('a user who keeps asking for late pages does not starve another user who begins that prefix', () => {
+test('a user who keeps asking for the last pages of a prefix does not starve a user who asks for its first', () => {
   // The test runs each time slice by hand. A slice is over at once, so it serves one page.
   const slices: (() => void)[] = []
   const scheduler = { queue: (work: () => void) => ({ isOver: true, wake: () => slices.push(work) }) }

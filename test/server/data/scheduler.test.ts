@@ -9,17 +9,17 @@ function createScheduler() {
   const { scheduler, clock, iterate } = handScheduler()
   const ran: string[] = []
   const connection = (name: string, ms: number) => {
-    let left = 0
+    let piecesLeft = 0
     const queue = scheduler.queue(() => {
       do {
-        left--
+        piecesLeft--
         clock.ms += ms
         ran.push(name)
-      } while (left > 0 && !queue.isOver)
-      if (left > 0) queue.wake()
+      } while (piecesLeft > 0 && !queue.isOver)
+      if (piecesLeft > 0) queue.wake()
     })
     const send = (count: number) => {
-      left += count
+      piecesLeft += count
       queue.run()
     }
     return { queue, send }
@@ -69,7 +69,7 @@ test('connections get equal time, whatever their pieces cost', () => {
   expect(Math.abs(50 * count('long') - count('short'))).toBeLessThanOrEqual(60)
 })
 
-test('ever new connections do not starve a busy one', () => {
+test('a stream of new connections does not starve a busy one', () => {
   const { connection, nextIteration } = createScheduler()
   connection('busy', 90).send(3)
   const ran = Array.from({ length: 200 }, () => {
@@ -88,7 +88,7 @@ test('pieces that were added to a queue run in their order, and before the input
   expect(nextIteration()).toEqual(['first', 'second', 'input'])
 })
 
-test('bytes that are left for the end of the iteration count as time', () => {
+test('bytes that a piece leaves to be written at the end of the iteration are charged as time', () => {
   const { scheduler, nextIteration, ran } = createScheduler()
   const queue = scheduler.queue()
   // 8 MiB are charged as 32 ms, which is more than the budget of one iteration.
@@ -100,7 +100,7 @@ test('bytes that are left for the end of the iteration count as time', () => {
   expect(nextIteration()).toEqual(['large'])
 })
 
-test('of many asynchronous tasks only a few go on in each iteration', async () => {
+test('only a few of many paused asynchronous tasks resume in one iteration', async () => {
   const { scheduler, nextIteration } = createScheduler()
   let resumed = 0
   for (let i = 0; i < 100; i++)

@@ -1,14 +1,14 @@
 /**
  * A client that does not return its delegations (rights to cache a key) must not hold up writes again and
- * again. But it may not cost other clients their caches.
+ * again. The server must stop such a client without taking away the caches of other clients.
  *
  * The expected numbers follow from the limits in server/data/clients/slow-holders.ts:
  * - A return is late after 100 ms, unless the setting `lateAfterMs` allows more.
- * - A connection is paused when it has been late three times, and after a pause when it has been late twice.
+ * - A connection is paused (gets no delegations) after three late returns. After a pause, two are enough.
  * - Its first pause takes 5 seconds, and each further one twice as long, up to 80. After 120 seconds without a
  *   pause it is forgiven.
  * - A user is paused for 60 seconds when the overdue time of all connections exceeds five delegations. That
- *   account shrinks by 0.2 seconds in each second.
+ *   sum shrinks by 0.2 seconds in each second.
  */
 
 import { expect, onTestFinished, test } from 'vitest'
@@ -136,7 +136,7 @@ async function startScenario(user: UserName = 'ann') {
   let calls = 0
   let keyCount = 0
 
-  /** Reads a key for a cache. @returns `granted`, or why not. */
+  /** Reads a key and asks for a delegation. Returns `granted`, or the reason of the refusal. */
   const requestDelegation = (name: UserName, client: string, wanted = asKey('other')) => {
     const options = { consistency: { type: 'strong' }, atLeast: NO_SEQ } as const
     const command = { type: 'get', keys: [wanted] } as const
@@ -170,7 +170,7 @@ async function startScenario(user: UserName = 'ann') {
   /** Like `tryRecall`, but the test fails if the client gets no delegation. */
   const recall = (client: string) => tryRecall(client) ?? expect.fail(`${client} got no delegation`)
 
-  /** Ignores one recall in each second. @returns how many writes were held up by that. */
+  /** Ignores one recall in each second, and returns how many writes were held up by that. */
   const ignoreRecalls = (seconds: number, clientOf: (second: number) => string) => {
     let heldCount = 0
     for (let second = 0; second < seconds; second++) {
@@ -181,7 +181,7 @@ async function startScenario(user: UserName = 'ann') {
     return heldCount
   }
 
-  /** Lets a client answer one recall after this time. @returns whether it had a delegation. */
+  /** Lets a client answer one recall after this time. Returns whether the client had a delegation. */
   const returnAfter = (ms: number, client: string) => {
     const giveBack = tryRecall(client)
     advanceMs(ms)
@@ -217,7 +217,7 @@ test('a server that is about to stop grants no more delegations', async () => {
   expect(requestDelegation('ann', 'first')).toBe('not-granted')
 })
 
-test('a distant client keeps its cache only if the setting allows for its distance', async () => {
+test('a distant client keeps its cache only if `lateAfterMs` allows for its distance', async () => {
   const { returnAfter, settings } = await startScenario()
   const grantedCount = (ms: number, client: string) =>
     Array.from({ length: 15 }).filter(() => returnAfter(ms, client)).length
@@ -242,7 +242,7 @@ test.each(['ann', 'default'] as const)(
   'a client of the user %s that is sometimes late is paused for a growing time, until it recovers',
   async (user) => {
     const { requestDelegation, advanceMs, returnAfter, server } = await startScenario(user)
-    /** Answers every tenth recall late until the client is paused. @returns the length of that pause. */
+    /** Answers every tenth recall late until the client is paused. Returns the length of that pause. */
     const nextPauseSeconds = () => {
       for (let n = 1; n <= 10 * LATE_RETURNS_UNTIL_PAUSE; n++) {
         const hadDelegation = returnAfter(n % 10 === 0 ? 250 : 0, 'busy')
@@ -255,7 +255,7 @@ test.each(['ann', 'default'] as const)(
     }
     expect(Array.from({ length: 6 }, nextPauseSeconds)).toEqual([5, 10, 20, 40, 80, 80])
 
-    // One more late return causes no pause. After two prompt minutes, the pauses begin at 5 seconds again.
+    // One more late return causes no pause. Two minutes of prompt returns reset the pause to 5 seconds.
     returnAfter(250, 'busy')
     for (let n = 0; n < 120; n++) {
       expect(returnAfter(0, 'busy')).toBe(true)
@@ -332,7 +332,7 @@ async function startMirrorsAtSlowHead(count: number) {
   return { server, write, delaysMs }
 }
 
-test('a slow head blames none of 1,000 prompt mirrors, and still finds a busy one', async () => {
+test('a slow head blames none of 1,000 prompt mirrors, and still finds a late one', async () => {
   const { server, write, delaysMs } = await startMirrorsAtSlowHead(1000)
   const late = () => server.delegations.listHolders().filter(({ lateCount }) => lateCount > 0)
   // The head needs about 600 ms for all mirrors. That is far beyond 100 ms, but it is not their fault.
@@ -352,13 +352,13 @@ test('a slow head blames none of 1,000 prompt mirrors, and still finds a busy on
 test('a connection that never returns its delegations delays few writes, and only it loses its cache', async () => {
   const { requestDelegation, ignoreRecalls, warnings } = await startScenario()
   // Five pauses begin within 100 seconds. They allow about 3 + 4 * 2 ignored recalls.
-  expect(ignoreRecalls(100, () => 'deaf')).toBeLessThanOrEqual(12)
-  expect(requestDelegation('ann', 'deaf')).toBe('late-connection')
+  expect(ignoreRecalls(100, () => 'unresponsive')).toBeLessThanOrEqual(12)
+  expect(requestDelegation('ann', 'unresponsive')).toBe('late-connection')
   expect(requestDelegation('ann', 'other')).toBe('granted')
   expect(warnings).toEqual([])
 })
 
-test('many clients that die at once, or one after the other in a deployment, cost no other its cache', async () => {
+test('many clients that die at once, or one after the other in a deployment, do not get their user paused', async () => {
   const { requestDelegation, advanceMs, recall, ignoreRecalls, warnings } = await startScenario()
   // 100 clients die at once.
   for (let n = 0; n < 100; n++) recall(`at once ${n}`)
@@ -377,7 +377,7 @@ test('many clients that die at once, or one after the other in a deployment, cos
   expect(warnings).toEqual([])
 })
 
-test('short pauses in a large fleet do not add up against its user', async () => {
+test('short stalls in a large fleet do not add up against its user', async () => {
   const { advanceMs, recall, warnings } = await startScenario()
   for (let n = 0; n < 50; n++) {
     const client = `instance ${n}`
@@ -389,7 +389,7 @@ test('short pauses in a large fleet do not add up against its user', async () =>
   expect(warnings).toEqual([])
 })
 
-test('a user who holds up writes with ever new connections is stopped and reported', async () => {
+test('a user who holds up writes with a new connection each time is stopped and reported', async () => {
   const { requestDelegation, ignoreRecalls, server, warnings } = await startScenario()
   requestDelegation('ann', 'honest')
   expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(IGNORED_UNTIL_USER_PAUSE)
@@ -403,7 +403,7 @@ test('a user who holds up writes with ever new connections is stopped and report
   expect(ignoreRecalls(600, (second) => `newer ${second}`)).toBeLessThanOrEqual(10 * IGNORED_UNTIL_USER_PAUSE)
 })
 
-test('the limit of a user holds with the highest setting, too', async () => {
+test('the limit of a user also holds with the highest `lateAfterMs`', async () => {
   const { ignoreRecalls, settings } = await startScenario()
   settings.lateAfterMs = 3000
   expect(ignoreRecalls(20, (second) => `new ${second}`)).toBeLessThanOrEqual(IGNORED_UNTIL_USER_PAUSE)

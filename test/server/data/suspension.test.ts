@@ -16,11 +16,11 @@ const unexpected = (error: unknown) => {
 /** Returns a server whose machine is suspended just before a chosen reading of its clock. */
 function start() {
   const clock = {
-    readingsUntilSleep: Number.POSITIVE_INFINITY,
+    readingsUntilSuspension: Number.POSITIVE_INFINITY,
     wallMs: 0,
     wokeAtMs: Number.NEGATIVE_INFINITY,
     nowMs: () => {
-      if (--clock.readingsUntilSleep === 0) clock.wokeAtMs = NOW_MS
+      if (--clock.readingsUntilSuspension === 0) clock.wokeAtMs = NOW_MS
       return NOW_MS
     },
   }
@@ -42,7 +42,7 @@ function start() {
   return { clock, server, open, chainsWithLease }
 }
 
-test('every replica gets the lease if the machine does not sleep, also one that opens later', async () => {
+test('every replica gets the lease if the machine is not suspended, also one that opens later', async () => {
   const { server, open, chainsWithLease } = start()
   await open('c0')
   await open('c1')
@@ -53,15 +53,15 @@ test('every replica gets the lease if the machine does not sleep, also one that 
 
 // The server reads its clock when the lease arrives, and again before it gives the lease to each replica.
 test.each([1, 2, 3, 4])(
-  'ReadUnderLease: no replica keeps a lease if the machine sleeps while it is handed out (reading %i)',
+  'ReadUnderLease: a suspension before clock reading %i of a renewal leaves no replica with a lease',
   async (reading) => {
     const { clock, server, open, chainsWithLease } = start()
     await open('c0')
     await open('c1')
-    clock.readingsUntilSleep = reading
+    clock.readingsUntilSuspension = reading
     server.renewLease(LEASE.untilMs, LEASE.requestedAtMs)
     await open('c2')
-    expect(clock.wokeAtMs, 'the machine has slept').toBe(NOW_MS)
+    expect(clock.wokeAtMs, 'the machine was suspended').toBe(NOW_MS)
     expect(server.replicas.statuses).toHaveLength(3)
     expect(chainsWithLease()).toEqual([])
   },

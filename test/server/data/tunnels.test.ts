@@ -42,7 +42,7 @@ async function startEcho(role: 'server' | 'coordinator') {
 
 const errorOf = async (tunnel: Tunnel): Promise<string> => (await once(tunnel, 'error'))[0].message
 
-test('a tunnel carries more bytes than its window in both directions at once, and then its end', async () => {
+test('a tunnel carries more bytes than its window in both directions, and passes on the end of the stream', async () => {
   const open = await startEcho('server')
   const tunnel = open(READER)
   const bytes = randomBytes(5_000_000)
@@ -57,18 +57,18 @@ test('a tunnel leads only to the cluster, and to a coordinator only for an admin
   expect(`${await buffer(open(UNRESTRICTED_PRINCIPAL).end('ruok'))}`).toBe('ruok')
 })
 
-test('a user who is no admin may have 16 tunnels, and other users can still open theirs', async () => {
+test('a user who is not an admin may have 16 tunnels, and other users can still open theirs', async () => {
   const open = await startEcho('server')
   for (let i = 0; i < 16; i++) open(READER)
   expect(await errorOf(open(READER))).toContain('too many tunnels')
   expect(`${await buffer(open({ ...READER, name: 'bob' }).end('hello'))}`).toBe('hello')
 })
 
-test('an end that is not read stops acknowledging, and refuses a sender that goes on', () => {
+test('a tunnel that nobody reads sends no acks, and refuses data beyond its window', () => {
   const send = vi.fn()
   const tunnel = new Tunnel(send)
   const sendPieces = () => {
-    // Each payload is a type byte and 64 KiB of data. Twenty of them exceed the window.
+    // Each payload is a type byte and 64 KiB of data. The window holds only 16 of them.
     for (let i = 0; i < 20; i++) tunnel.onPayload(new Uint8Array(1 + 64 * 1024))
   }
   expect(sendPieces).toThrow(FrameError)

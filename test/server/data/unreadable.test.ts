@@ -9,7 +9,11 @@ import type { Entry } from '../../../protocol/entry.ts'
 import { FrameError } from '../../../protocol/frame.ts'
 import { asChainId, asEpoch, asKey, asMillis, asSeq, asServerId, NO_SEQ } from '../../../protocol/ids.ts'
 import { whyServerNotSynced } from '../../../server/data/status/readiness.ts'
-import { decodeWalRecord } from '../../../storage/chain-log/chain-records.ts'
+import {
+  decodeWalRecord,
+  encodeChainNamePrefix,
+  WAL_RECORD_TYPE,
+} from '../../../storage/chain-log/chain-records.ts'
 import { rawTime } from '../../support/raw-payload.ts'
 import { startSoloServer } from '../../support/solo-server.ts'
 
@@ -31,7 +35,7 @@ function corrupted(bytes: Uint8Array): Uint8Array {
   return new Uint8Array(copy)
 }
 
-test('a server that cannot read its predecessor says of which chain and which entry, and is not ready', async () => {
+test('a server that cannot decode an entry of its predecessor names the chain and the entry as its problem', async () => {
   const solo = await startSoloServer({ head: { server: n0, redisPort: 1 } })
   onTestFinished(() => solo.close())
   const { server } = solo
@@ -61,13 +65,12 @@ test('a server that cannot read its predecessor says of which chain and which en
 })
 
 test('the log returns all readable entries, and reports the others', () => {
-  // A log record of entries (type 1) has the length of the chain's name, the name, and the entries.
   const payload = Buffer.concat([
-    Buffer.from([2]),
-    Buffer.from('c0'),
+    encodeChainNamePrefix(c0),
     corrupted(EntryBatch.of([entry(1), entry(2)]).bytes),
   ])
-  const records = [...decodeWalRecord({ type: 1, payload: new Uint8Array(payload), position: 7 })]
+  const type = WAL_RECORD_TYPE.entries
+  const records = [...decodeWalRecord({ type, payload: new Uint8Array(payload), position: 7 })]
   expect(records.map(({ record }) => record)).toEqual([
     { type: 'entries', entries: [entry(1)] },
     {

@@ -49,18 +49,18 @@ function twoServers() {
   return { seen, work }
 }
 
-test('the work signs of a server under steady load keep no silent connection open', () => {
+test('work signs excuse no silence while the event loop keeps running', () => {
   const { seen, work } = twoServers()
   for (; seen.nowMs < 5000; seen.nowMs += 100) {
     work.advance(1000)
     work.endIteration()
     work.onTick()
   }
-  // One sign is sent every 100 ms. The event loop keeps running, so none of them excuses a silence.
+  // One sign is sent every 100 ms.
   expect(seen).toMatchObject({ signs: 50, excuses: 0 })
 })
 
-test('work signs keep a silent connection open once the event loop has been blocked for a second', () => {
+test('work signs excuse a silence once the event loop has been blocked for a second', () => {
   const { seen, work } = twoServers()
   for (; seen.nowMs < 5000; seen.nowMs += 100) work.advance(1000)
   // One sign is sent every 100 ms. The ten signs of the first second excuse nothing.

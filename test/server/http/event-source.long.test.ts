@@ -1,4 +1,4 @@
-/** Runs the scripts of docs/using/HTTP.md in Chromium, while the server at the page's port fails in many ways. */
+/** Runs the scripts of docs/using/HTTP.md in Chromium, while the page's server fails in many ways. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -34,7 +34,7 @@ afterAll(async () => {
   rmSync(directory, { recursive: true })
 })
 
-/** Serves the store's keys, and an empty page at any other path. With `failure`, each request for keys fails. */
+/** Serves the keys, and an empty page at any other path. With `failure`, each request for keys fails. */
 async function serveKeys(
   port: number,
   { failure, connect = connectToStore }: { failure?: ErrorCode; connect?: () => Promise<Client> } = {},

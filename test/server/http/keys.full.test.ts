@@ -1,4 +1,4 @@
-/** The keys over HTTP, at a store in this process. test/cluster/http.full.test.ts has real nodes. */
+/** Tests the HTTP key API of a store in this process. test/cluster/http.full.test.ts uses real nodes. */
 import { once } from 'node:events'
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs'
 import { type IncomingMessage, request } from 'node:http'
@@ -32,7 +32,7 @@ afterAll(async () => {
 
 type Headers = Record<string, string>
 
-/** Sends the path as it is, on a connection of its own. */
+/** Sends a request on a new connection, without normalizing its path. @returns the unread response. */
 async function open(method: string, path: string, headers: Headers = {}, body?: string | Buffer) {
   const sent = request({ host: '127.0.0.1', port: store.ports.http, method, path, headers, agent: false })
   const [response] = (await once(sent.end(body), 'response')) as [IncomingMessage]
@@ -75,9 +75,9 @@ async function openChangeStream(query: string, id?: string) {
 }
 
 test('keys and values are any bytes, up to their limits', async () => {
-  const all = Buffer.from(Array.from({ length: 256 }, (_, i) => 255 - i))
+  const allBytes = Buffer.from(Array.from({ length: 256 }, (_, i) => 255 - i))
   const cases = [
-    [all, all],
+    [allBytes, allBytes],
     [Buffer.alloc(KEY_BYTES_MAX, 0xfe), Buffer.alloc(VALUE_BYTES_MAX, 7)],
     [Buffer.from('..'), Buffer.alloc(0)],
   ] as const
@@ -187,7 +187,7 @@ test('a body that is too long, or is cut short, stores nothing', async () => {
     socket.end('PUT /kv/whole HTTP/1.1\r\nhost: localhost\r\ncontent-length: 9\r\n\r\nhalf'),
     'close',
   )
-  // The half request would have been stored before this later write.
+  // If the server stored the incomplete body, it would do so before this later write.
   await send('PUT', '/kv/later', {}, '')
   expect(await client.get('whole')).toBeNull()
 })
@@ -231,7 +231,7 @@ test('a bare version and the ETag of another cluster match nothing', async () =>
   expect((await send('DELETE', '/kv/role', { 'if-match': etag })).status).toBe(200)
 })
 
-test('a collection is listed with its size, and its deletion notices a changed member', async () => {
+test('a collection is listed with its size, and a changed member makes its old ETag fail', async () => {
   await client.hash('team').set({ a: '1', b: '2' })
   expect((await send('GET', '/kv/team')).json().error.code).toBe('WRONG_TYPE')
   const [item] = (await send('GET', '/kv?prefix=team')).json().items
@@ -296,7 +296,7 @@ test('a stream resumes after any event, and repeats only an unfinished transacti
   ])
 })
 
-test('the id of a quiet stream moves on with the other writes', async () => {
+test('the event id of a stream advances when keys outside its prefix are written', async () => {
   const { ready, next } = await openChangeStream('prefix=quiet')
   await client.put('loud', '')
   let id = ready['id']
@@ -305,7 +305,7 @@ test('the id of a quiet stream moves on with the other writes', async () => {
   expect(id).not.toBe(ready['id'])
 })
 
-test('a stream that cannot resume says so, and its last id is refused', async () => {
+test('a stream that cannot resume ends with a failure event, whose id is refused', async () => {
   const beyond = (await openChangeStream('')).ready['id']?.replace(/:\d+$/, ':99999999')
   const { event, data, id = '' } = await (await openChangeStream('', beyond)).nextWithData()
   expect(event).toBe('failure')
@@ -341,10 +341,13 @@ test('streams have a quota that does not block other requests, and a closed stre
   await expect.poll(tryOpenStream).toBe(200)
 })
 
-test('answers that nobody reads hold a limited number of bytes', async () => {
+test('unread large answers use up a quota of bytes, which small requests do not need', async () => {
   await client.put('large', Buffer.alloc(VALUE_BYTES_MAX))
   const unread: IncomingMessage[] = []
-  while (unread.length < 64 && unread.at(-1)?.statusCode !== 429) unread.push(await open('GET', '/kv/large'))
+  // Give up at four times the number of answers that fit the limit.
+  const readsMax = 4 * (KEY_API_LIMITS.bytes / VALUE_BYTES_MAX)
+  while (unread.length < readsMax && unread.at(-1)?.statusCode !== 429)
+    unread.push(await open('GET', '/kv/large'))
   expect(unread.at(-1)?.statusCode).toBe(429)
   expect((await send('PUT', '/kv/small', {}, 'value')).status).toBe(200)
   for (const response of unread) response.destroy()
@@ -352,7 +355,7 @@ test('answers that nobody reads hold a limited number of bytes', async () => {
 })
 
 test('an unread listing counts against the limit with the bytes of its values, not those of their JSON', async () => {
-  // JSON needs six bytes for a zero byte. Eight such pages would exceed the limit, and get the status 429.
+  // JSON needs six bytes for a zero byte. If the JSON counted, some of these eight pages would get 429.
   await client.put('zeros', Buffer.alloc(VALUE_BYTES_MAX))
   const pages = await Promise.all(Array.from({ length: 8 }, () => open('GET', '/kv?prefix=zeros')))
   expect(pages.map((page) => page.statusCode)).toEqual(Array(8).fill(200))

@@ -67,7 +67,7 @@ function createLogins() {
   return { users, tickets, onLogin, logins }
 }
 
-/** Starts a server with an http listener. All calls of `get` share one connection, which Ann has used. */
+/** Starts a server with an http listener, and reads `KEY` once. All calls of `get` share one connection. */
 async function start({ chains = 1 } = {}) {
   const parts = { ...(await startServer(chains)), ...createLogins() }
   const { server, client, readLocally, logins } = parts
@@ -151,7 +151,7 @@ describe('a GET of a clean key', () => {
     expect((await get()).status).toBe(404)
   })
 
-  test('counts once in top and in the metrics, and not as a Redis request', async () => {
+  test('counts once in `catenary top` and in the metrics, and not as a Redis request', async () => {
     const { server, get, onLogin } = await start()
     const window = new ActivityWindow(() => 0)
     server.activity.window = window
@@ -172,6 +172,7 @@ describe('a GET of a clean key', () => {
     onTestFinished(() => void Object.assign(KEY_API_LIMITS, { bytes }))
     KEY_API_LIMITS.bytes = 100_000
     const { client, get } = await start()
+    // The first 16 KiB of a call do not count. Both values fit the limit, but only the first fits the quota.
     await client.put(KEY, Buffer.alloc(50_000))
     for (let i = 0; i < 3; i++) expect((await get()).status).toBe(200)
     await client.put(KEY, Buffer.alloc(100_000))

@@ -14,13 +14,13 @@ const secret = new ClusterSecret(Buffer.from('the secret of this cluster'))
 const cluster = '0123456789abcdef'
 const address = { host: 'fd00::1', port: 8001 }
 const fields = { ...newTokenRecord(), cluster, usesTls: true, caPin: 'ab'.repeat(16), address }
-const text = formatJoinToken(secret, fields)
-const token = parseJoinToken(text, '--join')
+const tokenText = formatJoinToken(secret, fields)
+const token = parseJoinToken(tokenText, '--join')
 const application = { host: 'fd00::2', ports: [7001], challenge: 'c', answer: 'a' }
 const coordinators = [{ id: 'coordinator-1', host: 'fd00::1', peerPort: 2881, clientPort: 2181 }]
 const verdict = { clusterId: 'id', secret: 'the secret of this cluster', coordinators }
 
-function accepted(request: string) {
+function authenticateOrThrow(request: string) {
   const join = authenticateJoinRequest(request, { secret, cluster })
   if (join.type === 'refused') throw new Error(join.reason)
   return join
@@ -31,10 +31,10 @@ afterEach(() => void vi.useRealTimers())
 describe('a token', () => {
   test('names its cluster, its CA and a node, in one word that a shell does not change', () => {
     expect(token).toMatchObject(fields)
-    expect(text).toMatch(/^cat1_[\w-]+$/)
+    expect(tokenText).toMatch(/^cat1_[\w-]+$/)
   })
 
-  test('of an earlier build can still be read, because the options of a restart may have it', () => {
+  test('from an earlier build can still be read, because a node may restart with its old --join option', () => {
     const old = parseJoinToken(
       'cat1_ASNFZ4mrze8AayPa0lzc0C6ZOT8tRGf7HLXk79AAMTAuMC4wLjE6ODAwMXX9ohE',
       '--join',
@@ -43,9 +43,9 @@ describe('a token', () => {
   })
 
   test('is refused if it is cut off or has a wrong character anywhere', () => {
-    for (let at = 0; at < text.length; at++) {
-      const mistyped = text.slice(0, at) + (text[at] === 'A' ? 'B' : 'A') + text.slice(at + 1)
-      for (const damaged of [text.slice(0, at), mistyped])
+    for (let at = 0; at < tokenText.length; at++) {
+      const mistyped = tokenText.slice(0, at) + (tokenText[at] === 'A' ? 'B' : 'A') + tokenText.slice(at + 1)
+      for (const damaged of [tokenText.slice(0, at), mistyped])
         expect(() => parseJoinToken(damaged, '--join')).toThrow(/not a token|cut off or mistyped/)
     }
   })
@@ -54,7 +54,7 @@ describe('a token', () => {
 describe('the exchange of a token', () => {
   test('gives the secret to the node that has asked, and not to another holder of the token', () => {
     const request = buildJoinRequest(token, application)
-    const join = accepted(request.text)
+    const join = authenticateOrThrow(request.text)
     expect(join.application).toEqual(application)
     const reply = join.reply(verdict)
     expect(request.readReply(reply)).toEqual(verdict)
@@ -91,7 +91,7 @@ describe('the exchange of a token', () => {
     })
   })
 
-  test('refuses requests and replies that are not ours', () => {
+  test('refuses malformed requests and replies', () => {
     const empty = JSON.stringify({ cluster, id: token.id, expires: token.expires, publicKey: '', sealed: '' })
     for (const junk of ['', 'null', '{}', empty]) {
       expect(authenticateJoinRequest(junk, { secret, cluster })).toEqual({
@@ -112,17 +112,17 @@ describe('the next step of a node', () => {
    * Returns the next step of the node with this number, or undefined if it does nothing.
    *
    * In `ensemble`, `1 2?` means that coordinator 1 votes and coordinator 2 is a learner. Coordinators 8 and 9
-   * belong to no node. `coordinator` is what the node remembers about its own, and `lost` means that it was a
-   * member whose directory is gone.
+   * belong to no node. `coordinator` is the state that the node remembers of its own coordinator. `lost`
+   * means that this coordinator was a member, and that its directory is gone.
    */
-  function nextAction(
+  function nextStep(
     ensemble: string,
     number: number,
     coordinator: LocalNodeInfo['coordinator'] | 'lost',
     { host = `h${number}`, ...more }: Partial<EnsembleView & { host: string }> = {},
   ) {
-    const lines = ensemble.split(' ').map(([n, learns]) => {
-      return `server.${n}=h${n}:2881:3881:${learns ? 'observer' : 'participant'};h${n}:2181`
+    const lines = ensemble.split(' ').map(([n, learnerMark]) => {
+      return `server.${n}=h${n}:2881:3881:${learnerMark ? 'observer' : 'participant'};h${n}:2181`
     })
     const rows = parseEnsembleRows(lines.join(',')) ?? []
     const registered = roster.map((node) => `n${node.number}`)
@@ -215,21 +215,21 @@ describe('the next step of a node', () => {
       step: undefined,
     },
     {
-      rule: 'an observer of no node is not counted',
+      rule: 'a learner without a node is not counted',
       ensemble: '1 2? 9?',
       node: 2,
       coordinator: 'member',
       step: undefined,
     },
     {
-      rule: 'an observer of no node is not promoted',
+      rule: 'a learner without a node is not promoted',
       ensemble: '1 2? 3? 9?',
       node: 3,
       coordinator: 'member',
       step: promote(2, 3),
     },
   ] as const)('$rule', ({ ensemble, node, coordinator, step }) => {
-    expect(nextAction(ensemble, node, coordinator)).toEqual(step)
+    expect(nextStep(ensemble, node, coordinator)).toEqual(step)
   })
 
   test.each([
@@ -290,7 +290,7 @@ describe('the next step of a node', () => {
       step: remove(2),
     },
     {
-      rule: 'a voter of no node stays',
+      rule: 'a voter without a node stays',
       voters: 3,
       ensemble: '1 2 3 9',
       node: 1,
@@ -298,17 +298,17 @@ describe('the next step of a node', () => {
       step: remove(3),
     },
   ] as const)('towards $voters voters: $rule', ({ voters, ensemble, node, coordinator, step }) => {
-    expect(nextAction(ensemble, node, coordinator, wanting(voters))).toEqual(step)
+    expect(nextStep(ensemble, node, coordinator, wanting(voters))).toEqual(step)
   })
 
-  test('removes the coordinator of a node that is down first', () => {
+  test('prefers to remove the coordinator of a node that is down', () => {
     expect(
-      nextAction('1 2 3 4 5', 1, 'member', { ...wanting(3), registered: ['n1', 'n3', 'n4', 'n5'] }),
+      nextStep('1 2 3 4 5', 1, 'member', { ...wanting(3), registered: ['n1', 'n3', 'n4', 'n5'] }),
     ).toEqual(remove(2))
   })
 
-  test('adds no coordinator at the address of another, or while the node is drained', () => {
-    expect(nextAction('1 2', 4, 'none', { host: 'h2' })).toBeUndefined()
-    expect(nextAction('1 2', 4, 'none', { drained: ['n4'] })).toBeUndefined()
+  test('adds no coordinator at the address of another coordinator, or while the node is drained', () => {
+    expect(nextStep('1 2', 4, 'none', { host: 'h2' })).toBeUndefined()
+    expect(nextStep('1 2', 4, 'none', { drained: ['n4'] })).toBeUndefined()
   })
 })

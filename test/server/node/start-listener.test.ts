@@ -23,7 +23,7 @@ test('health checks are answered while the event loop is blocked, and the port i
     '/readyz': 503,
     '/syncedz': 503,
     '/kv/a': 503,
-    '/status': 'no answer',
+    '/status': 'no answer', // our own commands ask for this, and retry after a broken connection
   })
 
   const server = createServer()

@@ -46,7 +46,7 @@ async function start({ signal, maySetAside = true }: StartOptions = {}): Promise
   return checked
 }
 
-/** Starts twice without recording a clean stop, which counts as two crashes. */
+/** Starts twice without recording a clean stop, which counts as two deaths of the server. */
 async function dieTwice(): Promise<void> {
   expect(await start(), 'the first start checks no store').toEqual([])
   expect(await start(), 'the second start checks no store').toEqual([])
@@ -63,7 +63,7 @@ async function rowCounts(): Promise<Record<string, number>> {
   return counts
 }
 
-test('stores are checked only after two deaths in a row, and sound ones stay', async () => {
+test('stores are checked only after two deaths in a row, and undamaged ones are kept', async () => {
   await dieTwice()
   recordCleanStop()
   await dieTwice()
@@ -72,7 +72,7 @@ test('stores are checked only after two deaths in a row, and sound ones stay', a
   expect(await rowCounts()).toEqual({ c0: 1, c1: 1, c2: 1 })
 })
 
-test('only the store at which the child dies is set aside', async () => {
+test('only the store that the child process was reading when it died is set aside', async () => {
   await dieTwice()
   expect(await start({ signal: 'SIGKILL' })).toEqual(CHAINS)
   expect(namesIn('damaged')).toEqual(['c1'])
@@ -88,7 +88,7 @@ test('a file that is cut short is checked at the first start', async () => {
   expect(await rowCounts()).toEqual({ c0: 1, c1: 0, c2: 1 })
 })
 
-test('a protocol that cannot rebuild a member keeps the store', async () => {
+test('a damaged store is marked but kept if it may not be set aside', async () => {
   await dieTwice()
   await start({ signal: 'SIGKILL', maySetAside: false })
   expect(namesIn('damaged')).toEqual(['c1'])
@@ -110,8 +110,8 @@ async function useStore(work: (store: LmdbStore) => unknown): Promise<void> {
   await store.close()
 }
 
-// A damaged key stands in for a page that crashes LMDB: the child's verdict shows whether it has read that
-// row.
+// A damaged key stands in for a page that crashes LMDB. The store is marked as damaged only if the child
+// process reads that row.
 test.each<[string, (store: LmdbStore, i: number) => unknown]>([
   ['read', (store, i) => store.get(keyOf(i))],
   ['scanned', (store, i) => store.scan({ prefix: asKey(''), after: keyOf(i - 1000), limit: 1000 })],
@@ -123,7 +123,7 @@ test.each<[string, (store: LmdbStore, i: number) => unknown]>([
       await store.flush()
     },
   ],
-])('after any number of deaths, only the rows around the key that was %s last are read', async (_, use) => {
+])('the check reads only the rows around the key that was %s last', async (_, use) => {
   await useStore((store) => {
     for (let i = 0; i < 5000; i++) store.putSnapshotItem(itemOf(i))
   })
@@ -137,9 +137,9 @@ test.each<[string, (store: LmdbStore, i: number) => unknown]>([
   await start()
   expect(namesIn('damaged')).toEqual([])
 
-  // This key is near it.
+  // This key is near the damaged key.
   await useStore((store) => use(store, 3900))
-  await start({ signal: 'SIGTERM' }) // a stopped child blames no store
+  await start({ signal: 'SIGTERM' }) // this signal means a normal stop, so c1 is not marked
   expect(namesIn('damaged')).toEqual(['c2'])
   expect(await rowCounts()).toEqual({ c0: 1, c1: 1, c2: 1 + 5000 }) // the damaged store is marked, and kept
 

@@ -192,6 +192,7 @@ describe('permission errors', () => {
 
   test('an unauthenticated client may send only small requests', async () => {
     const wire = await open()
+    // As in Redis, the limits are 10 arguments and 16,384 bytes for each argument.
     wire.send(Buffer.from('*11\r\n'))
     expect(await wire.reply()).toBe('-ERR Protocol error: unauthenticated multibulk length\r\n')
     const other = await open()
@@ -244,11 +245,11 @@ describe('roles over prefixes', () => {
   })
 
   test('PUBSUB shows only the channels that the user may subscribe to', async () => {
-    const [admin, eve, listener] = await Promise.all([openAs('bob'), openAs('eve'), openAs('bob')])
-    await listener.ask('SUBSCRIBE', 'merger')
-    await listener.ask('SUBSCRIBE', 'eve/news')
-    await listener.ask('SSUBSCRIBE', 'merger')
-    await listener.ask('PSUBSCRIBE', 'mer*')
+    const [admin, eve, subscriber] = await Promise.all([openAs('bob'), openAs('eve'), openAs('bob')])
+    await subscriber.ask('SUBSCRIBE', 'merger')
+    await subscriber.ask('SUBSCRIBE', 'eve/news')
+    await subscriber.ask('SSUBSCRIBE', 'merger')
+    await subscriber.ask('PSUBSCRIBE', 'mer*')
     const askAdminAndEve = async (...words: string[]) => ({
       admin: await admin.ask(...words),
       eve: await eve.ask(...words),
@@ -261,14 +262,14 @@ describe('roles over prefixes', () => {
       admin: '*1\r\n$6\r\nmerger\r\n',
       eve: '*0\r\n',
     })
-    const counted = (count: number) => `*2\r\n$6\r\nmerger\r\n:${count}\r\n`
+    const countReply = (count: number) => `*2\r\n$6\r\nmerger\r\n:${count}\r\n`
     for (const subcommand of ['NUMSUB', 'SHARDNUMSUB'])
       expect(await askAdminAndEve('PUBSUB', subcommand, 'merger')).toEqual({
-        admin: counted(1),
-        eve: counted(0),
+        admin: countReply(1),
+        eve: countReply(0),
       })
     expect(await askAdminAndEve('PUBSUB', 'NUMPAT')).toEqual({ admin: ':1\r\n', eve: ':0\r\n' })
-    for (const wire of [admin, eve, listener]) wire.close()
+    for (const wire of [admin, eve, subscriber]) wire.close()
   })
 
   test('a user may subscribe only to the keyspace events of keys that the user may read', async () => {
@@ -295,7 +296,7 @@ describe('roles over prefixes', () => {
     const wire = await openAs('ann')
     for (const channel of ['__keyspace@0__:users/1', '__keyspace@2__:users/1', '__keyspace@1__:orders/1'])
       expect(await wire.ask('SUBSCRIBE', channel), channel).toMatch(/^-NOPERM/)
-    expect(await wire.ask('PSUBSCRIBE', '__keyspace@1__:users/*')).toMatch(/psubscribe/)
+    expect(await wire.ask('PSUBSCRIBE', '__keyspace@1__:users/*')).toMatch(/^\*3\r\n.*\r\npsubscribe/)
     wire.close()
   })
 
@@ -307,6 +308,8 @@ describe('roles over prefixes', () => {
     const list = await wire.ask('ACL', 'LIST')
     expect(list).toContain('user ann on ~users/* resetchannels &users/* -@all +@read +@write\r\n')
     expect(list).toContain('user bob on ~* &* +@all\r\n')
+    // A real user named `default` has a password, so it must not have the flag `nopass`.
+    expect(list).toContain('user default on ~* &* +@all\r\n')
     expect(list).toContain(
       'user eve on ~public/* resetchannels &public/* -@all +@read (~eve/* resetchannels &eve/* -@all +@read +@write)',
     )
@@ -349,12 +352,12 @@ describe('changes reach open connections', () => {
     wire.close()
   })
 
-  test('a user who listens to what is no longer granted, or who is removed, loses the connection', async () => {
-    const [listener, other] = await Promise.all([openAs('ann'), openAs('ann')])
-    await listener.ask('SUBSCRIBE', 'users/news')
+  test('a connection is closed if its subscription is no longer granted, or if its user is removed', async () => {
+    const [subscriber, other] = await Promise.all([openAs('ann'), openAs('ann')])
+    await subscriber.ask('SUBSCRIBE', 'users/news')
     ann.grants = grants('read:elsewhere/')
     notifyChange(ann, 'grants')
-    await listener.untilClosed()
+    await subscriber.untilClosed()
     expect(await other.ask('PING')).toBe('+PONG\r\n')
     notifyChange(ann, 'gone')
     await other.untilClosed()
@@ -374,7 +377,7 @@ test('CLIENT TRACKING reports only keys that the user may read, and only to that
   writer.close()
 })
 
-test('a cache that hears broadcasts is flushed when its rights change', async () => {
+test('a client that tracks with BCAST is told to flush its cache when its rights change', async () => {
   const flush = '>2\r\n$10\r\ninvalidate\r\n_\r\n'
   const reader = await openAs('ann')
   await reader.ask('HELLO', '3')
@@ -391,15 +394,14 @@ test('a cache that hears broadcasts is flushed when its rights change', async ()
 })
 
 test('a user who may read only some keys can cache them with RESP2, too', async () => {
-  ann = userNamed('ann', 'write:users/')
-  const [reader, listener, writer] = [await openAs('ann'), await openAs('ann'), await openAs('bob')]
+  const [reader, subscriber, writer] = [await openAs('ann'), await openAs('ann'), await openAs('bob')]
   // The slice takes the number out of the reply `:<id>` with its line end.
-  const id = (await listener.ask('CLIENT', 'ID')).slice(1, -2)
-  expect(await listener.ask('SUBSCRIBE', '__redis__:invalidate')).toMatch(/subscribe/)
+  const id = (await subscriber.ask('CLIENT', 'ID')).slice(1, -2)
+  expect(await subscriber.ask('SUBSCRIBE', '__redis__:invalidate')).toMatch(/subscribe/)
   expect(await reader.ask('PUBLISH', '__redis__:invalidate', 'users/7')).toMatch(/NOPERM/)
   expect(await reader.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', 'REDIRECT', id)).toBe('+OK\r\n')
   await writer.ask('SET', 'secret/7', '1')
   await writer.ask('SET', 'users/7', '1')
-  expect(await listener.reply()).toMatch(/invalidate\r\n\*1\r\n\$7\r\nusers\/7/)
-  for (const wire of [reader, listener, writer]) wire.close()
+  expect(await subscriber.reply()).toMatch(/invalidate\r\n\*1\r\n\$7\r\nusers\/7/)
+  for (const wire of [reader, subscriber, writer]) wire.close()
 })

@@ -31,7 +31,7 @@ function dial({ listener }: SoloServer): { socket: Socket; closed: Promise<void>
   return { socket, closed: new Promise((resolve) => socket.once('close', () => resolve())) }
 }
 
-/** Returns the answer once `bytes` bytes of it have arrived. */
+/** Waits until at least `bytes` bytes have arrived, and returns all that has arrived. */
 function receive(socket: Socket, bytes: number): Promise<string> {
   return new Promise((resolve) => {
     let text = ''
@@ -48,10 +48,10 @@ async function expectReply(socket: Socket, expected: string): Promise<void> {
 
 test('clients that leave too many replies unread are disconnected, and a client that reads is not', async () => {
   const solo = await start({ bounds: { unreadBytesMax: 6 * MIB } })
-  const good = dial(solo)
+  const reader = dial(solo)
   const value = 'v'.repeat(2 * MIB)
-  good.socket.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n${value}\r\n`)
-  await expectReply(good.socket, '+OK\r\n')
+  reader.socket.write(`*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$${value.length}\r\n${value}\r\n`)
+  await expectReply(reader.socket, '+OK\r\n')
 
   const nonReaders = Array.from({ length: 8 }, () => dial(solo))
   for (const { socket } of nonReaders) {
@@ -62,9 +62,9 @@ test('clients that leave too many replies unread are disconnected, and a client 
   await expect.poll(() => solo.protocolErrors.count).toBeGreaterThan(0)
   expect(solo.listener.memoryLimit.total).toBeLessThanOrEqual(6 * MIB)
 
-  good.socket.write('GET k\r\n')
+  reader.socket.write('GET k\r\n')
   const header = `$${value.length}\r\n`
-  expect((await receive(good.socket, value.length)).slice(0, header.length)).toBe(header)
+  expect((await receive(reader.socket, value.length)).slice(0, header.length)).toBe(header)
 })
 
 test('one address cannot take all connections', async () => {
@@ -109,7 +109,7 @@ describe('connections that never log in', () => {
     await ping(needsNoLogin)
   })
 
-  test('cannot keep out a client that can log in, however many they are', async () => {
+  test('cannot keep out a client that can log in, even if they exceed their limit', async () => {
     const solo = await start({ bounds: { unauthenticated: { countMax: 3, timeoutMs: 600_000 } }, access })
     const loggedIn = dial(solo)
     await login(loggedIn)
@@ -162,7 +162,7 @@ test('one user cannot take the connections of others', async () => {
 /** Encodes one command as text, so that it can be joined and repeated. */
 const request = (...words: string[]) => encodeRequest(words).toString('latin1')
 
-test('a transaction whose replies are too large is refused as a whole: 260 times a value of 8 MiB', async () => {
+test('a transaction whose replies would have more than 2 GiB is refused as a whole', async () => {
   const solo = await start({})
   const { socket } = dial(solo)
   socket.write(request('SET', 'k', 'v'.repeat(8 * MIB)))
@@ -226,7 +226,7 @@ test('a client may send a whole pipeline before it reads the first reply', async
   expect(read).toBe(bytes)
 })
 
-test('CONFIG GET and INFO report the configured limit of connections', async () => {
+test('CONFIG GET and INFO report the configured connection limit', async () => {
   const { socket, closed } = dial(await start({ bounds: { connectionsMax: 6 } }))
   let replies = ''
   socket.on('data', (chunk) => {

@@ -6,6 +6,7 @@ import { CommandPipeline } from '../../../server/redis/connection/pipeline.ts'
 import type { RedisSession } from '../../../server/redis/connection/session.ts'
 import { WritesInFlight } from '../../../server/redis/connection/writes-in-flight.ts'
 import { matchesGlob } from '../../../server/redis/keys/glob.ts'
+import { REDIS_LISTENER_LIMITS } from '../../../server/redis/listener/settings.ts'
 import { RedisProgram } from '../../../server/redis/programs/program.ts'
 import { lookUpCommand } from '../../../server/redis/registry.ts'
 import { splitInlineCommand } from '../../../server/redis/resp/inline-command.ts'
@@ -58,7 +59,7 @@ describe('requests', () => {
     expect(() => reader.next()).toThrow('too big request')
   })
 
-  test('inline requests may have quotes and escapes', () => {
+  test('that are inline may have quotes and escapes', () => {
     expect(splitInlineCommand(String.raw`a "b\x41\n" 'c\'d' ""`)).toEqual(['a', 'bA\n', "c'd", ''])
     expect(splitInlineCommand('a "b')).toBeNull()
   })
@@ -148,9 +149,10 @@ test('the writes of one user leave room for those of others, however many connec
     }
     return count
   }
-  // The user's 100 connections share a limit of 16,384 writes in flight. The first 16 connections use it up,
-  // and each of the other 84 may still send one write.
-  expect(countAcceptedWrites('mallory', 100)).toBe(16_384 + 84)
+  // The first connections use up the user's limit, and each of the others may still send one write.
+  const { writesMax, writesOfUserMax } = REDIS_LISTENER_LIMITS
+  const otherConnections = 100 - writesOfUserMax / writesMax
+  expect(countAcceptedWrites('mallory', 100)).toBe(writesOfUserMax + otherConnections)
   // Another user's connection still gets the full limit of one connection.
-  expect(countAcceptedWrites('ann', 1)).toBe(1024)
+  expect(countAcceptedWrites('ann', 1)).toBe(writesMax)
 })

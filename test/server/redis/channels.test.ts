@@ -54,7 +54,7 @@ describe('channels', () => {
     publisher.close()
   })
 
-  test('what another server publishes is heard here', async () => {
+  test('a message from another server reaches a local subscriber', async () => {
     const subscriber = await open()
     await subscriber.ask('SUBSCRIBE', '\xffnews')
     solo.listener.channels.onMessage(
@@ -120,9 +120,10 @@ describe('keyspace events', () => {
     await expectEvents('h', ['hset', 'expire', 'persist', 'hdel', 'hdel', 'del', 'hset', 'expire', 'expired'])
   })
 
-  test('each command on a sorted set causes its own event', async () => {
+  test('commands on a sorted set cause the events zadd, zincr, zpopmin and del', async () => {
     await writer.ask('ZADD', 'z', '1', 'a', '2', 'b')
     await writer.ask('ZINCRBY', 'z', '1', 'b')
+    // An option may be repeated, so INCR must be found at any position.
     await writer.ask('ZADD', 'z', 'XX', 'XX', 'XX', 'XX', 'XX', 'INCR', '1', 'b')
     await writer.ask('ZPOPMIN', 'z')
     await writer.ask('DEL', 'z')
@@ -174,7 +175,7 @@ describe('messages of scripts', () => {
     for (const wire of [subscriber, publisher]) wire.close()
   })
 
-  test('are not published if the script has had no effect', async () => {
+  test('are not published if the script is stopped or refused, or its transaction is aborted', async () => {
     const [subscriber, publisher, other] = await Promise.all([open(), open(), open()])
     await subscriber.ask('SUBSCRIBE', 'topic')
 
@@ -227,7 +228,7 @@ test('a write that replaces an expired key does not hide its expiry', async () =
     ['APPEND', 'brief', 'v'],
   ]) {
     await writer.ask('SET', 'brief', 'v', 'PX', '1')
-    // The key expires by the wall clock. A read of it could announce the expiry, so wait for the clock.
+    // The key expires by the wall clock. Do not poll the key, because a read could cause the expiry event.
     const expiredAtMs = Date.now() + 2
     await vi.waitUntil(() => Date.now() > expiredAtMs, { interval: 1, timeout: 60_000 })
     await writer.ask(...write)

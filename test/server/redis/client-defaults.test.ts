@@ -29,7 +29,7 @@ async function openAs(initial: Principal | null): Promise<RedisWire> {
 test.each([
   { names: ['app'], name: 'app' },
   { names: ['app', 'default'], name: 'default' },
-])('with the users $names, the name default means $name', async ({ names, name }) => {
+])('with the users $names, a login as "default" is checked as $name', async ({ names, name }) => {
   const check = vi.fn()
   const users = { list: () => names.map((each) => userWith(each, 'write:')) }
   await createRedisAuthenticator({ users, logins: { check }, certificates: null } as never).login(
@@ -57,7 +57,7 @@ test.each([
   expect(await wire.ask('FLUSHALL')).toMatch(expected.all)
 })
 
-test('a setting opens the commands and channels of the sentinel, and nothing else', async () => {
+test('--open-sentinel allows the commands and channels of the sentinel without a login, and no others', async () => {
   const wire = await openAs(null)
   const { listener } = solo as SoloServer
   for (const request of [

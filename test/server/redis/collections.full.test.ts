@@ -4,11 +4,12 @@
  */
 import { afterAll, beforeAll, expect, test } from 'vitest'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
+import { wordsOf } from '../../support/moving-cluster.ts'
 import {
+  elementsOf,
   encodeRequest,
   type RealRedis,
   RedisWire,
-  replyEnd,
   startRealRedis,
 } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
@@ -37,14 +38,16 @@ const CHOICES: Readonly<Record<string, readonly string[]>> = {
   S: ['-1', '0', '1', '1.5', '2', '3', '1e3', '-inf', 'inf', 'x'],
   /** An index or a count. */
   I: ['-100', '-3', '-2', '-1', '0', '1', '2', '3', '100'],
+  /** A count that is not negative. */
   N: ['0', '1', '2', '3', '100'],
-  /** A bound of a score range, and a bound of a lexicographic range. */
+  /** A bound of a score range. */
   B: ['-inf', '+inf', '0', '(0', '1', '(1', '2', '(2', '3'],
+  /** A bound of a lexicographic range. */
   L: ['-', '+', '[', '[a', '(a', '[b', '(b', '(c', '\xff'],
 }
 
 /** Request templates. `a|b` means a or b. The part after a `?` is included half of the time. */
-const FORMS = [
+const TEMPLATES = [
   'DEL K',
   'TYPE K',
   'EXISTS K K',
@@ -134,7 +137,7 @@ const FORMS = [
 /** These commands return members in no defined order. */
 const UNORDERED = /^(HGETALL|HKEYS|HVALS|HSCAN|SMEMBERS|SPOP|SRANDMEMBER|SSCAN|SINTER|SUNION|SDIFF|ZSCAN)$/
 
-/** Picks a key. Mostly it has the command's type, and its name begins with the same letter as the command. */
+/** Picks a key. Mostly its name has the command's first letter, so that it tends to have the right type. */
 function randomKey(rng: Rng, command: string): string {
   const type = 'HSZL'.includes(command[0] ?? '') && rng.chance(0.7) ? command[0] : rng.pick([...'HSZL'])
   return `{t}${type}${rng.below(2)}`
@@ -142,7 +145,7 @@ function randomKey(rng: Rng, command: string): string {
 
 function randomRequest(rng: Rng): string[] {
   const words: string[] = []
-  for (const token of rng.pick(FORMS).split(' ')) {
+  for (const token of rng.pick(TEMPLATES).split(' ')) {
     if (token.startsWith('?') && rng.chance(0.5)) continue
     const word = rng.pick(token.replace('?', '').split('|'))
     words.push(word === 'K' ? randomKey(rng, words[0] ?? '') : rng.pick(CHOICES[word] ?? [word]))
@@ -154,25 +157,14 @@ function randomRequest(rng: Rng): string[] {
 function randomRequests(rng: Rng): string[][] {
   const requests: string[][] = []
   while (requests.length < REQUESTS) {
-    const some = Array.from({ length: rng.scale(1, 100) }, () => randomRequest(rng))
-    requests.push(...(rng.chance(0.3) ? [['MULTI'], ...some, ['EXEC']] : some))
+    const batch = Array.from({ length: rng.scale(1, 100) }, () => randomRequest(rng))
+    requests.push(...(rng.chance(0.3) ? [['MULTI'], ...batch, ['EXEC']] : batch))
   }
   return requests
 }
 
 function normalizeReply([name = '']: readonly string[], reply: string): string {
   return UNORDERED.test(name) ? reply.split('\r\n').sort().join(' ') : reply
-}
-
-/** Splits the reply to EXEC into the replies of the transaction's commands. */
-function repliesIn(reply: string): string[] {
-  const replies: string[] = []
-  for (let at = reply.indexOf('\r\n') + 2; at < reply.length; ) {
-    const end = replyEnd(reply, at)
-    replies.push(reply.slice(at, end))
-    at = end
-  }
-  return replies
 }
 
 /** Sends the requests to an emptied server. @returns a line for each request and its reply. */
@@ -189,14 +181,14 @@ async function answers(port: number, requests: readonly string[][], protocol: st
     const reply = await wire.reply()
     if (reply === '+QUEUED\r\n') queued.push(request)
     else if (request[0] !== 'EXEC') note(request, reply)
-    else for (const [i, each] of repliesIn(reply).entries()) note(queued[i] ?? request, each)
+    else for (const [i, each] of elementsOf(reply).entries()) note(queued[i] ?? request, each)
     if (request[0] === 'EXEC') queued.length = 0
   }
   wire.close()
   return replies
 }
 
-test(`${ROUNDS} times ${REQUESTS} random commands get the same replies as from Redis`, {
+test(`${ROUNDS} rounds of ${REQUESTS} random commands get the same replies as from Redis`, {
   timeout: 300_000 + 5_000 * ROUNDS,
 }, async () => {
   for (let seed = 1; seed <= ROUNDS; seed++) {
@@ -221,12 +213,10 @@ test(`${ROUNDS} times ${REQUESTS} random commands get the same replies as from R
 test('commands on the highest members of large sorted sets get the same replies as from Redis', async () => {
   const rng = new Rng(1)
   const requests: string[][] = []
-  /**
-   * The scores of three sets: all different, only three distinct values, and a mix of equal and different.
-   */
+  // The scores of the three sets are all different, have only three values, and are mostly equal.
   const scoresOf: ((i: number) => number)[] = [(i) => i * 1.5 - 2000, (i) => i % 3, (i) => Math.max(i, 2900)]
-  for (const [set, scoreOf] of scoresOf.entries()) {
-    const key = `large${set}`
+  for (const [index, scoreOf] of scoresOf.entries()) {
+    const key = `large${index}`
     const members = Array.from({ length: 3000 }, (_, i) => [String(scoreOf(i)), `m${i}`])
     requests.push(['ZADD', key, ...members.flat()])
     for (let i = 0; i < 40; i++) {
@@ -260,14 +250,12 @@ test('ZREMRANGEBYLEX deletes nothing outside its range, even if the scores diffe
   wire.close()
 })
 
-const membersIn = (reply: string) => Array.from(reply.matchAll(/\$\d+\r\n([^\r]*)/g), ([, word = '']) => word)
-
-test('a random member is drawn fairly', async () => {
+test('SRANDMEMBER draws each member at least half as often as expected', async () => {
   const wire = await RedisWire.open(solo.listener.port)
   await wire.ask('SADD', 'few', 'a', 'b', 'c', 'd', 'e')
   const counts = new Map<string, number>()
   for (let i = 0; i < 1000; i++) {
-    const [name = ''] = membersIn(await wire.ask('SRANDMEMBER', 'few'))
+    const [name = ''] = wordsOf(await wire.ask('SRANDMEMBER', 'few'))
     counts.set(name, (counts.get(name) ?? 0) + 1)
   }
   expect(counts.size).toBe(5)
@@ -281,7 +269,7 @@ test('several random members are all different, and SPOP removes them', async ()
   await wire.ask('SADD', 'many', ...Array.from({ length: 1000 }, (_, i) => `m${i}`))
   for (const command of ['SRANDMEMBER', 'SPOP'])
     for (const count of [30, 300]) {
-      const drawn = membersIn(await wire.ask(command, 'many', String(count)))
+      const drawn = wordsOf(await wire.ask(command, 'many', String(count)))
       expect(new Set(drawn).size, `${command} ${count}`).toBe(count)
     }
   expect(await wire.ask('SCARD', 'many')).toBe(`:${1000 - 30 - 300}\r\n`)

@@ -1,4 +1,4 @@
-/** Checks the table of commands in docs/using/REDIS-COMMANDS.md against their definitions. `REWRITE=1` writes it anew. */
+/** Checks the table of commands in docs/using/REDIS-COMMANDS.md. `REWRITE=1` generates the table again. */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { REDIS_COMMANDS_BY_NAME } from '../../../server/redis/registry.ts'

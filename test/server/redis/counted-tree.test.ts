@@ -10,8 +10,8 @@ import { compareByScore } from '../../../server/redis/collections/sorted/sorted-
 import { TreeNode } from '../../../server/redis/collections/sorted/tree-node.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
-const ROUNDS = Number(process.env['ROUNDS'] ?? 15)
-const STEPS_PER_ROUND = 60
+const RUNS = Number(process.env['ROUNDS'] ?? 15)
+const STEPS_PER_RUN = 60
 
 const isLess = (a: ScoredMember, b: ScoredMember) =>
   a.score < b.score || (a.score === b.score && a.name < b.name)
@@ -86,12 +86,11 @@ function randomLimits(rng: Rng): TreeNodeSizeLimits {
 }
 
 function createMemberGenerator(rng: Rng): () => ScoredMember {
-  // The scores of a run are all equal, a few with the extremes among them, or many different ones.
+  // The scores of a run are all equal, or are a few that include the infinities, or are many different ones.
   const scores = rng.pick([[0], [-Infinity, -1.5, 0, 1, Infinity], Array.from({ length: 500 }, (_, i) => i)])
   const prefixes = rng.pick([[''], ['', '\xff', 'a\0', 'x'.repeat(300)]])
   return () => ({
-    // Without its last digit, the number is one of 100 suffixes. One of them is empty, so empty names
-    // occur.
+    // Without its last digit, the number is one of 100 suffixes. One suffix is empty, so empty names occur.
     name: rng.pick(prefixes) + String(rng.below(1000)).slice(0, -1),
     score: rng.pick(scores),
   })
@@ -176,11 +175,11 @@ class RandomRun {
   }
 }
 
-test(`the tree is like a sorted array, in ${ROUNDS} random runs`, { timeout: 300_000 + 500 * ROUNDS }, () => {
-  for (let seed = 1; seed <= ROUNDS; seed++) {
+test(`the tree agrees with a sorted array in ${RUNS} random runs`, { timeout: 300_000 + 500 * RUNS }, () => {
+  for (let seed = 1; seed <= RUNS; seed++) {
     const run = new RandomRun(seed)
     run.fill()
-    for (let step = 0; step < STEPS_PER_ROUND; step++) {
+    for (let step = 0; step < STEPS_PER_RUN; step++) {
       run.changeAndCommit()
       run.expectSameMembers()
       run.expectSameLookups()
@@ -199,7 +198,7 @@ test('the tree frees its nodes when members are removed', () => {
   persisted.commit()
   expect(persisted.tree.top.height).toBeGreaterThan(2)
 
-  // Keep every 50th member. The nodes that become nearly empty must be merged.
+  // Keep every 50th member. Without merging, each of these 100 members would keep a leaf of its own.
   for (const member of members) if (member.score % 50 !== 0) persisted.tree.remove(member)
   persisted.commit()
   expect(persisted.checkAndListMembers()).toHaveLength(100)

@@ -8,25 +8,25 @@ import { RedisWire, startRealRedis } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 let solo: SoloServer
-const open: { disconnect(): void }[] = []
+const clients: { disconnect(): void }[] = []
 
 beforeAll(async () => {
   solo = await startSoloServer({ proxies: true, chains: 2 })
 })
 
 afterAll(async () => {
-  for (const client of open) client.disconnect()
+  for (const client of clients) client.disconnect()
   await solo?.close()
   expect(solo.bugs).toEqual([])
 })
 
 function connect(database: number): Redis {
   const client = new Redis(`redis://127.0.0.1:${solo.listener.port}/${database}`)
-  open.push(client)
+  clients.push(client)
   return client
 }
 
-async function scanned(client: Redis): Promise<string[]> {
+async function scanAll(client: Redis): Promise<string[]> {
   const found: string[] = []
   let cursor = '0'
   do {
@@ -59,13 +59,13 @@ test('each database has its own value of a key', async () => {
 
 test('DBSIZE, KEYS, SCAN and RANDOMKEY see only their own database', async () => {
   const { zero, one, sizes } = await fillThreeDatabases()
-  // In the store, this key sorts behind the keys of the other databases.
+  // In the store, this key sorts after the keys of the other databases.
   await zero.set('zoo', 'x')
   await one.del('k3')
   expect(await sizes()).toEqual({ zero: NAMES.length + 1, one: NAMES.length - 1, two: NAMES.length })
   expect((await zero.keys('*')).sort()).toEqual([...NAMES, 'zoo'])
-  expect(await scanned(zero)).toEqual([...NAMES, 'zoo'])
-  expect(await scanned(one)).toEqual(NAMES.filter((name) => name !== 'k3'))
+  expect(await scanAll(zero)).toEqual([...NAMES, 'zoo'])
+  expect(await scanAll(one)).toEqual(NAMES.filter((name) => name !== 'k3'))
   expect((await one.keys('k1?')).sort()).toEqual(['k10', 'k11'])
   expect(await one.randomkey()).toMatch(/^k\d+$/)
 })
@@ -94,14 +94,14 @@ test('FLUSHDB empties one database, and FLUSHALL all of them', async () => {
 })
 
 test('keyspace events name the database of their key', async () => {
-  const [listener, one] = [connect(0), connect(1)]
-  const heard: string[] = []
-  listener.on('pmessage', (_, channel, message) => heard.push(`${channel} ${message}`))
-  await listener.psubscribe('__key*@1__:*')
+  const [subscriber, one] = [connect(0), connect(1)]
+  const events: string[] = []
+  subscriber.on('pmessage', (_, channel, message) => events.push(`${channel} ${message}`))
+  await subscriber.psubscribe('__key*@1__:*')
   await vi.waitFor(async () => {
     await one.set('a', 'x')
-    expect(heard).toContain('__keyspace@1__:a set')
-    expect(heard).toContain('__keyevent@1__:set a')
+    expect(events).toContain('__keyspace@1__:a set')
+    expect(events).toContain('__keyevent@1__:set a')
   }, 60_000)
 })
 

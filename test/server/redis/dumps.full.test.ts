@@ -1,4 +1,4 @@
-/** DUMP and RESTORE between this listener and Redis, in both directions. */
+/** Tests DUMP and RESTORE between Catenary and Redis, in both directions. */
 import { execFile } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { promisify } from 'node:util'
@@ -39,7 +39,7 @@ const READS: Readonly<Record<string, readonly string[]>> = {
   zset: ['ZRANGE', '0', '-1', 'WITHSCORES'],
 }
 
-/** Everything that a key holds, in an order that does not depend on the server. */
+/** Returns everything that a key holds, in an order that does not depend on the server. */
 async function contentsOf(client: Redis, key: string): Promise<readonly string[]> {
   const type = (await client.type(key)) as string
   const [command = '', ...options] = READS[type] ?? []
@@ -68,7 +68,7 @@ const TEXTS: readonly (() => string | Buffer)[] = [
   () => randomBytes(30),
   () => randomBytes(300),
 ]
-const randomText = () => (TEXTS[rng.below(TEXTS.length)] ?? String)()
+const randomText = () => rng.pick(TEXTS)()
 const randomTexts = (count: number) => Array.from({ length: count }, randomText)
 const SCORES = ['0', '1.5', '-3', '1e300', '0.1', '-inf', '+inf', '9007199254740993']
 
@@ -85,41 +85,41 @@ function creationCommands(count: number): (readonly (string | Buffer)[])[] {
   ]
 }
 
-async function expectSameAfterMove(from: Redis, to: Redis, key: string): Promise<void> {
+async function expectSameAfterCopy(from: Redis, to: Redis, key: string): Promise<void> {
   expect(await to.restore(key, 0, await dumpOf(from, key), 'REPLACE')).toBe('OK')
   expect(await contentsOf(to, key), key).toEqual(await contentsOf(from, key))
 }
 
-describe('keys move', () => {
-  for (const [way, ends] of [
-    ['from Redis to here', () => [redis, catenary]],
-    ['from here to Redis', () => [catenary, redis]],
+describe('DUMP and RESTORE copy keys', () => {
+  for (const [direction, clients] of [
+    ['from Redis to Catenary', () => [redis, catenary]],
+    ['from Catenary to Redis', () => [catenary, redis]],
   ] as const) {
-    test(`${way}: all types, small and large, with random contents`, async () => {
-      const [from, to] = ends() as [Redis, Redis]
+    test(`${direction}: all types, small and large, with random contents`, async () => {
+      const [from, to] = clients() as [Redis, Redis]
       for (const count of [1, 3, 20, 100, 700, 5000]) {
         for (const [command = '', key = '', ...args] of creationCommands(count)) {
           await from.del(String(key))
           await from.call(String(command), key, ...args)
-          await expectSameAfterMove(from, to, String(key))
+          await expectSameAfterCopy(from, to, String(key))
         }
       }
     })
 
-    test(`${way}: strings, also empty and large ones`, async () => {
-      const [from, to] = ends() as [Redis, Redis]
+    test(`${direction}: strings, also empty and large ones`, async () => {
+      const [from, to] = clients() as [Redis, Redis]
       const large = [randomBytes(100_000), 'x'.repeat(8 * 1024 * 1024), 'abc'.repeat(10_000)]
       for (const value of ['', ...randomTexts(200), ...large]) {
         await from.set('string', value)
-        await expectSameAfterMove(from, to, 'string')
+        await expectSameAfterCopy(from, to, 'string')
       }
     })
   }
 
   test('with large items in lists', async () => {
     await redis.rpush('large', 'a', 'x'.repeat(100_000), randomBytes(90_000), 'b')
-    await expectSameAfterMove(redis, catenary, 'large')
-    await expectSameAfterMove(catenary, redis, 'large')
+    await expectSameAfterCopy(redis, catenary, 'large')
+    await expectSameAfterCopy(catenary, redis, 'large')
   })
 })
 
@@ -174,8 +174,8 @@ const ZIPLIST_HEADER_BYTES = 10
 const letter = (character: string) => character.charCodeAt(0)
 
 /** Completes a payload with version and checksum. */
-function withFooter(dumped: Buffer | readonly number[], version = 10): Buffer {
-  const payload = Buffer.concat([Buffer.from(dumped), Buffer.from([version, 0])])
+function withFooter(body: Buffer | readonly number[], version = 10): Buffer {
+  const payload = Buffer.concat([Buffer.from(body), Buffer.from([version, 0])])
   return Buffer.concat([payload, new Crc64().add(payload).bytes])
 }
 
@@ -189,17 +189,17 @@ const rdbString = (content: string | readonly number[]): number[] => {
 function ziplist(entries: readonly (readonly number[])[]): number[] {
   let previousLength = 0
   let lastOffset = ZIPLIST_HEADER_BYTES
-  const dumped: number[] = []
+  const body: number[] = []
   for (const entry of entries) {
-    lastOffset = ZIPLIST_HEADER_BYTES + dumped.length
-    dumped.push(previousLength, ...entry)
+    lastOffset = ZIPLIST_HEADER_BYTES + body.length
+    body.push(previousLength, ...entry)
     previousLength = entry.length + 1
   }
-  const head = Buffer.alloc(ZIPLIST_HEADER_BYTES)
-  head.writeUInt32LE(ZIPLIST_HEADER_BYTES + dumped.length + 1, 0)
-  head.writeUInt32LE(lastOffset, 4)
-  head.writeUInt16LE(entries.length, 8)
-  return [...head, ...dumped, 0xff]
+  const header = Buffer.alloc(ZIPLIST_HEADER_BYTES)
+  header.writeUInt32LE(ZIPLIST_HEADER_BYTES + body.length + 1, 0)
+  header.writeUInt32LE(lastOffset, 4)
+  header.writeUInt16LE(entries.length, 8)
+  return [...header, ...body, 0xff]
 }
 
 const ENTRY_A = [1, letter('a')] // the string "a"
@@ -253,9 +253,9 @@ const OLD_FORMS: Readonly<Record<string, readonly number[]>> = {
 }
 
 describe('payloads', () => {
-  for (const [name, dumped] of Object.entries(OLD_FORMS)) {
-    test(`${name} is read as by Redis`, async () => {
-      for (const client of [redis, catenary]) await client.restore('old', 0, withFooter(dumped, 6), 'REPLACE')
+  for (const [name, body] of Object.entries(OLD_FORMS)) {
+    test(`${name} is restored with the same contents as in Redis`, async () => {
+      for (const client of [redis, catenary]) await client.restore('old', 0, withFooter(body, 6), 'REPLACE')
       expect(await contentsOf(catenary, 'old')).toEqual(await contentsOf(redis, 'old'))
     })
   }
@@ -303,26 +303,26 @@ describe('payloads', () => {
   describe('that are small, but costly to decode', () => {
     const megabyte = 2 ** 20
     // LZF data: one literal byte, then three-byte back references that each expand to 264 bytes.
-    const repeated = Array.from({ length: Math.ceil(megabyte / 264) }, () => [0xe0, 0xff, 0]).flat()
-    const unpacked = 1 + 264 * (repeated.length / 3)
-    const length = (n: number) => [0x80, n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255]
+    const references = Array.from({ length: Math.ceil(megabyte / 264) }, () => [0xe0, 0xff, 0]).flat()
+    const expandedBytes = 1 + 264 * (references.length / 3)
+    const rdbLength = (n: number) => [0x80, n >>> 24, (n >>> 16) & 255, (n >>> 8) & 255, n & 255]
     const compressed = [
       LZF_STRING,
-      ...length(repeated.length + 2),
-      ...length(unpacked),
+      ...rdbLength(references.length + 2),
+      ...rdbLength(expandedBytes),
       0,
       letter('a'),
-      ...repeated,
+      ...references,
     ]
     const listOfMegabytes = (count: number) =>
       Buffer.concat([
-        Buffer.from([RDB_TYPE.list, ...length(count)]),
+        Buffer.from([RDB_TYPE.list, ...rdbLength(count)]),
         ...Array(count).fill(Buffer.from(compressed)),
       ])
 
     test('a list that expands too far is refused', async () => {
       // A short list of this kind is valid, so the long one is refused for its size alone.
-      expect(decodedSize(withFooter(listOfMegabytes(3)))).toBe(3 * (unpacked + 1))
+      expect(decodedSize(withFooter(listOfMegabytes(3)))).toBe(3 * (expandedBytes + 1))
       await expect(catenary.restore('bomb', 0, withFooter(listOfMegabytes(17)))).rejects.toThrow(
         'too large to be restored',
       )
@@ -336,7 +336,7 @@ describe('payloads', () => {
 
     test('a list with thousands of empty parts is refused', async () => {
       const parts = Array.from({ length: 5000 }, () => rdbString(ziplist([]))).flat()
-      const empty = [RDB_TYPE.quicklist, ...length(5001), ...parts, ...rdbString(ziplist([ENTRY_A]))]
+      const empty = [RDB_TYPE.quicklist, ...rdbLength(5001), ...parts, ...rdbString(ziplist([ENTRY_A]))]
       await expect(catenary.restore('bomb', 0, withFooter(empty))).rejects.toThrow('ERR Bad data format')
     })
   })
@@ -359,18 +359,16 @@ describe('payloads', () => {
 
   test('the version of a payload decides what its type means', async () => {
     // Type 22 is a hash with expiry times only in Valkey, whose version is 80. Version 81 is unknown.
-    const dumped = [22, 1, ...rdbString('a'), ...rdbString('1'), ...Array(8).fill(0xff)]
-    await expect(catenary.restore('dialect', 0, withFooter(dumped, 14))).rejects.toThrow(
-      'ERR Bad data format',
-    )
-    await expect(catenary.restore('dialect', 0, withFooter(dumped, 81))).rejects.toThrow(
+    const body = [22, 1, ...rdbString('a'), ...rdbString('1'), ...Array(8).fill(0xff)]
+    await expect(catenary.restore('dialect', 0, withFooter(body, 14))).rejects.toThrow('ERR Bad data format')
+    await expect(catenary.restore('dialect', 0, withFooter(body, 81))).rejects.toThrow(
       'version or checksum are wrong',
     )
-    await catenary.restore('dialect', 0, withFooter(dumped, 80))
+    await catenary.restore('dialect', 0, withFooter(body, 80))
     expect(await contentsOf(catenary, 'dialect')).toEqual(['hash', 'a=1'])
   })
 
-  test('a payload with random changes never decodes to more than 100 times its size', async () => {
+  test('none of 2,000 randomly changed payloads decodes to 100 times its size', async () => {
     for (const command of creationCommands(40))
       await redis.call(...(command.map(String) as [string, ...string[]]))
     await redis.xgroup('CREATE', 'stream', 'group', '0', 'MKSTREAM')
@@ -378,13 +376,13 @@ describe('payloads', () => {
     const keys = ['list', 'set', 'integers', 'hash', 'zset', 'stream', 'string']
     // The last ten bytes are the version and the checksum, which are added again after the changes.
     const payloads = await Promise.all(keys.map(async (key) => (await dumpOf(redis, key)).subarray(0, -10)))
-    payloads.push(...Object.values(OLD_FORMS).map((dumped) => Buffer.from(dumped)))
+    payloads.push(...Object.values(OLD_FORMS).map((body) => Buffer.from(body)))
     let growth = 0
     for (let round = 0; round < 2000; round++) {
-      const dumped = Buffer.from(payloads[round % payloads.length] ?? [])
+      const body = Buffer.from(payloads[round % payloads.length] ?? [])
       for (let changes = 1 + rng.below(3); changes > 0; changes--)
-        dumped[rng.below(dumped.length)] = rng.below(256)
-      growth = Math.max(growth, decodedSize(withFooter(dumped)) / dumped.length)
+        body[rng.below(body.length)] = rng.below(256)
+      growth = Math.max(growth, decodedSize(withFooter(body)) / body.length)
     }
     // Some changed payloads are still decoded. LZF alone can expand 3 bytes to 264, which is a factor of 88.
     expect(growth).toBeGreaterThan(0)

@@ -1,6 +1,7 @@
 /**
- * Runs the examples at the beginning of docs/using/REDIS.md. Each writes all the time, while faults hit its own
- * node, which is also the first of its list, and while the other nodes restart. The times are printed.
+ * Runs the examples at the beginning of docs/using/REDIS.md. Each client writes all the time, while faults
+ * hit its own node (its master, and the first node of its list), or while the other nodes restart. The time
+ * until it writes again is printed.
  */
 import { spawn } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
@@ -66,7 +67,7 @@ const sentinelClients = (nodes: ThreeNodes, first: string) => ({
 const withLongTimeouts = (words: readonly string[]) =>
   words.map((word) => word.replace(/(?<=timeout(?:=|: ))\d+/gi, (time) => `${30 * Number(time)}`))
 
-/** Runs a program that resolves `catenary.test` to these addresses, in this order. */
+/** Wraps a command, so that its process resolves `catenary.test` to these addresses, in this order. */
 function withDnsName(hosts: readonly string[], words: readonly string[]): string[] {
   const file = join(root, 'a', 'hosts')
   writeFileSync(file, hosts.map((host) => `${host} catenary.test\n`).join(''))
@@ -74,8 +75,8 @@ function withDnsName(hosts: readonly string[], words: readonly string[]): string
 }
 
 /**
- * Opens a connection that uses data, which keeps this address at its master. The writers do not suffice for
- * that, because they hang up if an answer takes two seconds.
+ * Opens a connection that has read a key, so that the sentinels keep naming the same master to our address.
+ * The writers do not suffice for that, because they hang up if an answer takes two seconds.
  *
  * @returns that master.
  */
@@ -90,8 +91,8 @@ class Writer {
   readonly #lines: string[] = []
   readonly stop: () => void
 
-  constructor([program = '', ...words]: readonly string[]) {
-    const child = spawn(program, words, {
+  constructor([executable = '', ...words]: readonly string[]) {
+    const child = spawn(executable, words, {
       env: { ...process.env, PASSWORD: passwordOf('app') },
       stdio: ['ignore', 'pipe', 'ignore'],
     })
@@ -126,12 +127,13 @@ test(
       const own = await stayAtMaster(nodes)
       const others = NODE_NAMES.filter((name) => name !== own)
       const hosts = [own, ...others].map((name) => nodes.hostOf(name))
-      const byName = { 'DNS name': withDnsName(hosts, nodeCommand(nodes.example('**One DNS name', own))) }
-      const programs = {
+      const dnsClient = { 'DNS name': withDnsName(hosts, nodeCommand(nodes.example('**One DNS name', own))) }
+      // A DNS name does not help if the node is frozen or cut off, because it still accepts connections.
+      const commands = {
         ...sentinelClients(nodes, own),
-        ...((fault === 'kill' || fault === 'unplug') && byName),
+        ...((fault === 'kill' || fault === 'unplug') && dnsClient),
       }
-      const writers = Object.entries(programs).map(([name, words]) => ({ name, writer: new Writer(words) }))
+      const writers = Object.entries(commands).map(([name, words]) => ({ name, writer: new Writer(words) }))
       for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
       await sleep(300)
 
@@ -144,9 +146,9 @@ test(
         )
 
       // The node returns, and the clients go on at their new master.
-      const next = await stayAtMaster(nodes, others[0])
+      const newMaster = await stayAtMaster(nodes, others[0])
       await heal()
-      expect(await nodes.master(), 'the return of a node moves no client').toBe(next)
+      expect(await nodes.master(), 'the return of a node moves no client').toBe(newMaster)
       for (const { writer } of writers) {
         await writer.msUntilWriteAfter(Date.now())
         writer.stop()
@@ -164,8 +166,8 @@ test(
     const [subscriber, publisher] = [await nodes.connect(own), await nodes.connect(own)]
     await subscriber.ask('SUBSCRIBE', 'news')
     const others = NODE_NAMES.filter((name) => name !== own)
-    const programs = Object.entries(sentinelClients(nodes, others[0] ?? ''))
-    const writers = programs.map(([name, words]) => ({ name, writer: new Writer(withLongTimeouts(words)) }))
+    const commands = Object.entries(sentinelClients(nodes, others[0] ?? ''))
+    const writers = commands.map(([name, words]) => ({ name, writer: new Writer(withLongTimeouts(words)) }))
     for (const { writer } of writers) await writer.msUntilWriteAfter(Date.now())
     for (const name of [...others, ...others]) {
       const heal = await nodes.hit(name, 'kill')

@@ -70,15 +70,15 @@ test('a pipeline of 50 SINTERCARD scans at most 130,000 members in one iteration
 
 test('PUBLISH counts a subscriber whose pattern is the last of thousands, and messages keep their order', async () => {
   const { solo, wire } = await start()
-  const listener = await RedisWire.open(solo.listener.port)
-  onTestFinished(() => listener.close())
+  const subscriber = await RedisWire.open(solo.listener.port)
+  onTestFinished(() => subscriber.close())
   const patterns = [...numbers(2000).map((i) => `*${i}x*`), 'n*']
-  listener.send(encodeRequest(['PSUBSCRIBE', ...patterns]))
-  for (const _ of patterns) await listener.reply()
+  subscriber.send(encodeRequest(['PSUBSCRIBE', ...patterns]))
+  for (const _ of patterns) await subscriber.reply()
   wire.send(Buffer.concat(['one', 'two'].map((word) => encodeRequest(['PUBLISH', 'n'.repeat(200), word]))))
   expect([await wire.reply(), await wire.reply()]).toEqual([':1\r\n', ':1\r\n'])
-  expect(await listener.reply()).toContain('one')
-  expect(await listener.reply()).toContain('two')
+  expect(await subscriber.reply()).toContain('one')
+  expect(await subscriber.reply()).toContain('two')
 })
 
 test('a refused SUBSCRIBE subscribes to nothing', async () => {
@@ -88,7 +88,7 @@ test('a refused SUBSCRIBE subscribes to nothing', async () => {
 })
 
 /** Creates subscribers of one channel. Sending a message to each of them takes a millisecond. */
-function subscribers(count: number) {
+function createSubscribers(count: number) {
   const { scheduler, clock, iterate } = handScheduler()
   const channels = loneBroker(scheduler)
   const delivered: string[] = []
@@ -113,7 +113,7 @@ function subscribers(count: number) {
 }
 
 test('messages of other servers reach many subscribers in several iterations, in their order', () => {
-  const { receiveFromPeer, iterate, delivered } = subscribers(100)
+  const { receiveFromPeer, iterate, delivered } = createSubscribers(100)
   for (const word of ['one', 'two']) receiveFromPeer(Buffer.from(word))
   iterate()
   // Three time slices of 5 ms run in this iteration, within its budget of 20 ms.
@@ -123,7 +123,7 @@ test('messages of other servers reach many subscribers in several iterations, in
 })
 
 test('subscribers are disconnected if messages for them have to be dropped', () => {
-  const { channels, disconnectReasons } = subscribers(3)
+  const { channels, disconnectReasons } = createSubscribers(3)
   const payload = encodePubSubMessageForServers('channels', 'news', new Uint8Array(8 * 1024 * 1024))
   // The 16th message of 8 MiB takes the queue over its limit of 128 MiB.
   for (const _ of numbers(15)) channels.onMessage(payload)

@@ -17,7 +17,7 @@ import { RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const FAULT = new RangeError('a fault for this test')
-const FAILED = 'because of a fault in this server'
+const FAULT_REPLY_TEXT = 'because of a fault in this server'
 
 let solo: SoloServer
 let wire: RedisWire
@@ -35,8 +35,8 @@ afterAll(async () => {
 /** Makes a command throw this error. KEYS answers asynchronously, so it rejects instead. */
 function breakCommand(name: string, error: Error = FAULT): void {
   const command = REDIS_COMMANDS_BY_NAME.get(name) as Required<SessionCommand>
-  for (const way of (['run', 'serve'] as const).filter((way) => command[way] !== undefined))
-    vi.spyOn(command, way).mockImplementation(() => {
+  for (const method of (['run', 'serve'] as const).filter((method) => command[method] !== undefined))
+    vi.spyOn(command, method).mockImplementation(() => {
       if (name === 'keys') return Promise.reject(error)
       throw error
     })
@@ -45,23 +45,23 @@ function breakCommand(name: string, error: Error = FAULT): void {
 const SCRIPT = "redis.call('set', KEYS[1], 'new') redis.pcall('strlen', KEYS[1]) return 1"
 
 test.each([
-  { place: 'a write', broken: 'append', requests: [['APPEND', 'k', 'x']] },
-  { place: 'a read', broken: 'strlen', requests: [['STRLEN', 'k']] },
-  { place: 'a command of a script', broken: 'strlen', requests: [['EVAL', SCRIPT, '1', 'k']] },
+  { where: 'a write', broken: 'append', requests: [['APPEND', 'k', 'x']] },
+  { where: 'a read', broken: 'strlen', requests: [['STRLEN', 'k']] },
+  { where: 'a command of a script', broken: 'strlen', requests: [['EVAL', SCRIPT, '1', 'k']] },
   {
-    place: 'a command of a transaction',
+    where: 'a command of a transaction',
     broken: 'append',
     requests: [['MULTI'], ['SET', 'k', 'new'], ['APPEND', 'k', 'x'], ['EXEC']],
   },
-  { place: 'a command of the listener', broken: 'echo', requests: [['ECHO', 'x']] },
-  { place: 'an asynchronous command', broken: 'keys', requests: [['KEYS', '*']] },
-])('an exception in $place is an error for its caller, and changes nothing', async ({ broken, requests }) => {
+  { where: 'a command of the listener', broken: 'echo', requests: [['ECHO', 'x']] },
+  { where: 'an asynchronous command', broken: 'keys', requests: [['KEYS', '*']] },
+])('an exception in $where is an error for its caller, and changes nothing', async ({ broken, requests }) => {
   await wire.ask('SET', 'k', 'old')
   const bugsBefore = solo.bugs.length
   breakCommand(broken)
   let reply = ''
   for (const request of requests) reply = await wire.ask(...request)
-  expect(reply).toContain(FAILED)
+  expect(reply).toContain(FAULT_REPLY_TEXT)
   expect(await wire.ask('GET', 'k')).toBe('$3\r\nold\r\n')
   expect(solo.bugs.slice(bugsBefore)).toEqual([FAULT])
 })
@@ -81,7 +81,7 @@ test.each([
   expect(solo.bugs.slice(bugsBefore)).toEqual([FAULT])
 })
 
-const EMPTY: ProgramStoreView = {
+const EMPTY_STORE: ProgramStoreView = {
   newest: () => null,
   newestFrom: () => [],
   seq: asSeq(1),
@@ -92,12 +92,12 @@ const EMPTY: ProgramStoreView = {
  * Runs Redis requests as one atomic batch (program). @returns the number of its writes, and its error if it
  * was refused.
  */
-function run(requests: readonly string[][], state = EMPTY) {
+function run(requests: readonly string[][], state = EMPTY_STORE) {
   const programServices = new SharedProgramServices(nodeRedisListenerEnvironment, () => {})
-  const given = requests
+  const commands = requests
     .map((words) => RespRequestArguments.of(words))
     .map((args) => ({ command: lookUpCommand(args), args }))
-  const program = new RedisProgram(given, {
+  const program = new RedisProgram(commands, {
     protocol: 2,
     principal: null,
     listener: { programServices, proxies: false },
@@ -111,7 +111,7 @@ test('an error of the store is not caught inside a script, so that it ends the s
   const failing = () => {
     throw new Error('the disk has failed')
   }
-  expect(() => run([['EVAL', SCRIPT, '1', 'k']], { ...EMPTY, newest: failing })).toThrow(
+  expect(() => run([['EVAL', SCRIPT, '1', 'k']], { ...EMPTY_STORE, newest: failing })).toThrow(
     'the disk has failed',
   )
 })

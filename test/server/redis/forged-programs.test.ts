@@ -42,7 +42,7 @@ test('the arguments of a request cannot overlap', () => {
   expect(refusalOf([request])).toContain('begins inside another one')
 })
 
-test('a request cannot put a prefix before its keys that belongs to no database', () => {
+test('a request is refused if its key prefix belongs to no database', () => {
   const request = RespRequestArguments.of(['GET', DECLARED_KEY])
   request.databasePrefix = 'a'.repeat(100)
   expect(refusalOf([request])).toContain('no such database')
@@ -83,13 +83,13 @@ describe('a script that reads an undeclared key', () => {
   })
 })
 
-test('a program with more requests than any transaction is refused', () => {
+test('a program with more requests than a transaction may have is refused', () => {
   const { queuedMax } = REDIS_LISTENER_LIMITS
   const requests = Array(queuedMax + 1).fill(RespRequestArguments.of(['PING']))
   expect(refusalOf(requests)).toContain(`more than ${queuedMax} requests`)
 })
 
-test('a program with more arguments than any transaction is refused', () => {
+test('a program with more arguments than a transaction may have is refused', () => {
   const request = RespRequestArguments.of(['PING'])
   const end = 'PING'.length
   while (request.count < 2 * REDIS_LISTENER_LIMITS.argumentsMax) request.add(end, end) // an empty argument

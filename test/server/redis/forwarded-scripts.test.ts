@@ -24,7 +24,7 @@ test.each(['EVAL', 'EVAL_RO'])('a script that came with %s can be called by its 
 test.each([
   ['SCRIPT', 'LOAD', 'return 7 -- loaded'],
   ['EVAL', 'return 7 -- evaluated', '1', 'k'],
-])('a transaction can call the script that it has brought with %s', async (...request) => {
+])('a transaction can call a script by its hash after it has sent the script with %s', async (...request) => {
   const source = request.find((word) => word.startsWith('return')) ?? ''
   const wire = await cluster.connect('n3')
   for (const words of [['MULTI'], request, ['EVALSHA', sha1(source), '1', 'k']]) await wire.ask(...words)

@@ -35,7 +35,7 @@ function subscribeUntilRefused(channels: PubSubChannels, session: RedisSession):
 }
 
 describe('a pattern that needs much backtracking', () => {
-  test.each(['a', '?'])('is not matched in quadratic time: 1,000 times %s', (element) => {
+  test.each(['a', '?'])('is matched in linear time, if it repeats %s 1,000 times', (element) => {
     const [pattern, text] = [`*${element.repeat(1000)}b`, 'a'.repeat(4000)]
     const charCodeAt = vi.spyOn(String.prototype, 'charCodeAt')
     const matches = matchesGlob(pattern, text)
@@ -94,7 +94,7 @@ describe('subscriptions', () => {
     expect(comparisons).toBeLessThanOrEqual(2 * count)
   })
 
-  test('keyspace events are wanted for as long as somebody listens to them', () => {
+  test('keyspace events are wanted for as long as they have a subscriber', () => {
     const channels = loneBroker()
     const [ann, bob] = [sessionOf('ann'), sessionOf('bob')]
     for (const session of [ann, bob]) channels.subscribe(session, 'patterns', '__key*')

@@ -1,4 +1,4 @@
-/** Large hashes and other collections, and the commands that are refused, at one server. */
+/** Tests large hashes and other collections, and the commands that are refused, at one server. */
 import { afterAll, beforeAll, beforeEach, expect, test, vi } from 'vitest'
 import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
@@ -47,7 +47,7 @@ test.each([
   { cause: 'SET', request: ['SET', 'h', 'plain'], reply: '+OK', typeAfter: 'string' },
   { cause: 'an expiry in the past', request: ['PEXPIREAT', 'h', '1'], reply: ':1', typeAfter: 'none' },
   { cause: 'RENAME onto it', request: ['RENAME', '{h}x', 'h'], reply: '+OK', typeAfter: 'string' },
-])('$cause ends a hash at once, and its fields are deleted later', async ({ request, reply, typeAfter }) => {
+])('$cause removes a hash at once, and its fields later', async ({ request, reply, typeAfter }) => {
   await createLargeHash('h')
   await wire.ask('SET', '{h}x', '1')
   expect(await wire.ask('DBSIZE')).toBe(':2\r\n')
@@ -90,7 +90,7 @@ test('a command that fails halfway changes nothing', async () => {
   expect(await wire.ask('HGET', 'h', 'new')).toBe('$-1\r\n')
 })
 
-test('a command that fails halfway in a script changes nothing, and keeps the earlier writes', async () => {
+test('a command that fails halfway in a script changes nothing, and earlier writes are kept', async () => {
   await wire.ask('HSET', 'h', 'old', '1')
   const source = `redis.call('HSET', KEYS[1], 'a', 1)
     redis.pcall('HSET', KEYS[1], 'b', 1, ARGV[1], 2)
@@ -110,7 +110,7 @@ test('one command can delete all members of a large sorted set', async () => {
   expect(await wire.ask('ZRANGE', 'z', '0', '-1')).toBe('*1\r\n$2\r\nm1\r\n')
 })
 
-test('commands that wait are refused, so that a library for queues fails when it starts', async () => {
+test('blocking commands are refused, so that a queue library fails when it starts', async () => {
   expect(await wire.ask('BLPOP', 'queue', '0')).toMatch(/^-ERR 'blpop' is not supported: .* blocking queue/)
   expect(await wire.ask('BZPOPMIN', 'queue', '0')).toMatch(/^-ERR 'bzpopmin' is not supported/)
 })

@@ -1,9 +1,9 @@
 /**
  * A connection with CLIENT TRACKING gets the invalidations of its writes and watches in the order of Redis.
  *
- * Semicolons separate requests, and also replies. As in RESP3, `+OK` is a status, `:2` an integer and `_` null.
- * `invalidate b` is the pushed invalidation of the key b, and `invalidate _` is that of all keys. The feed is
- * the stream of committed changes from which a server learns what to invalidate.
+ * Semicolons separate requests, and also replies. As in RESP3, `+OK` is a status, `:2` an integer and `_`
+ * null. `invalidate b` is the pushed invalidation of the key b, and `invalidate _` is that of all keys. The
+ * feed is the stream of committed changes from which a server learns what to invalidate.
  */
 import { Socket } from 'node:net'
 import { createClient, WatchError } from 'redis'
@@ -14,7 +14,7 @@ import { MovingCluster, WAIT_OPTIONS, wordsOf } from '../../support/moving-clust
 import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 
 const SET_UNDECLARED = 'EVAL return(redis.call("SET","b","2"))'
-const LOST = { type: 'failure', code: 'CONNECTION_LOST', message: 'lost' } as const
+const CONNECTION_LOST = { type: 'failure', code: 'CONNECTION_LOST', message: 'lost' } as const
 
 let cluster: MovingCluster
 let other: RedisWire
@@ -42,9 +42,9 @@ const textOf = (bytes: string) => wordsOf(bytes).join(' ')
 /** Sends a pipeline, and returns all that arrives before the reply to a PING at its end. */
 async function send(wire: RedisWire, requests: string): Promise<string> {
   wire.send(Buffer.concat(`${requests}; PING`.split('; ').map((one) => encodeRequest(one.trim().split(' ')))))
-  const heard: string[] = []
-  while (heard.at(-1) !== '+PONG' && !wire.closed) heard.push(textOf(await wire.reply()))
-  return heard.slice(0, -1).join('; ')
+  const received: string[] = []
+  while (received.at(-1) !== '+PONG' && !wire.closed) received.push(textOf(await wire.reply()))
+  return received.slice(0, -1).join('; ')
 }
 
 /** Opens a connection that has cached `a` and `b`. No timer of the server invalidates anything. */
@@ -59,7 +59,7 @@ async function openTrackingClient(id: string, mode = '', protocol = 3): Promise<
   return wire
 }
 
-/** Keeps all changes from the tracking of a server, as a feed does that is far behind. */
+/** Hides all changes from the tracking of a server, as if its feed were far behind. */
 const stopFeed = (id: string) => vi.spyOn(proxyOf(id).tracking, 'onChanges').mockReturnValue()
 
 /** Returns a function that waits until the feed has reported this many changes from now on. */
@@ -122,7 +122,7 @@ describe.each([
   })
 })
 
-test('WATCH leaves a current copy alone, and an aborted EXEC invalidates it in spite of NOLOOP', async () => {
+test('WATCH does not invalidate an unchanged key, and an aborted EXEC invalidates in spite of NOLOOP', async () => {
   const wire = await openTrackingClient('n2', 'NOLOOP')
   stopFeed('n2')
   expect(await send(wire, 'WATCH b')).toBe('+OK')
@@ -135,10 +135,10 @@ test.each([
   ['DEL b a', 'b'],
   [`${SET_UNDECLARED} 1 c`, '_'],
   ['FLUSHALL', '_'],
-])('an uncertain %s and its invalidation leave in one write to the socket', async (request, key) => {
-  interceptResults('n2', (done) => () => done(LOST))
+])('the UNCERTAIN reply to %s and its invalidation are sent in one socket write', async (request, key) => {
+  interceptResults('n2', (done) => () => done(CONNECTION_LOST))
   const wire = await openTrackingClient('n2')
-  vi.spyOn(proxyOf('n2').store, 'write').mockImplementation((_chain, _command, done) => done(LOST))
+  vi.spyOn(proxyOf('n2').store, 'write').mockImplementation((_chain, _command, done) => done(CONNECTION_LOST))
   stopFeed('n2')
   const written = recordSocketWrites()
   await wire.ask(...request.split(' '))
@@ -216,11 +216,11 @@ test('a key that changes between the parts of an MGET is invalidated after the w
   expect(await send(wire, 'MGET c d')).toBe('_ _; invalidate c')
 })
 
-test('a redirected invalidation leaves before the reply, and again after one with the older value', async () => {
+test('a redirected invalidation is sent before the reply, and again after a reply with an old value', async () => {
   const target = await cluster.connect('n1')
-  const id = (await target.ask('CLIENT', 'ID')).slice(1, -2)
+  const clientId = (await target.ask('CLIENT', 'ID')).slice(1, -2)
   await target.ask('SUBSCRIBE', '__redis__:invalidate')
-  const wire = await openTrackingClient('n1', `REDIRECT ${id}`, 2)
+  const wire = await openTrackingClient('n1', `REDIRECT ${clientId}`, 2)
   await target.ask('PING')
   stopFeed('n1')
   const written = recordSocketWrites()

@@ -15,10 +15,16 @@ import { RedisHead } from '../../support/redis-head.ts'
 
 const SEEDS = Number(process.env['SEEDS'] ?? 5)
 const STEPS = 120
-/** A longer list grows by only one item at a time. */
+/** A list with more items than this grows by only one item at a time. */
 const LONG_LIST_ITEMS = 2500
-/** The lengths of items in each run. They lead to chunks of 64 down to 4 items, and to items of their own. */
-const LENGTHS = [[1], [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 200], [40, 60], [1, 1, 1, 700], [600, 600, 2100]]
+/** The item lengths of each seed. They give chunks of 64 down to 4 items, and separately stored items. */
+const ITEM_LENGTHS = [
+  [1],
+  [0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 200],
+  [40, 60],
+  [1, 1, 1, 700],
+  [600, 600, 2100],
+]
 
 type Lists = Record<string, string[]>
 
@@ -81,7 +87,7 @@ function setOrPush(operands: Operands): Step {
 function insert({ key, list, isLeft, wanted, newItem }: Operands): Step {
   const request = ['LINSERT', key, isLeft ? 'BEFORE' : 'AFTER', wanted, newItem]
   const at = list.indexOf(wanted)
-  // Redis replies 0 if the key is missing, and -1 if the item is.
+  // Redis replies 0 if the key is missing, and -1 if the item is missing.
   if (at < 0) return { request, reply: list.length === 0 ? 0 : -1 }
   list.splice(isLeft ? at : at + 1, 0, newItem)
   return { request, reply: list.length }
@@ -163,7 +169,7 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
   const rng = new Rng(seed + 1)
   const head = new RedisHead({ backgroundItemsMax: 100 })
   const lists: Lists = { a: [], b: [] }
-  const lengths = LENGTHS[seed % LENGTHS.length] ?? []
+  const lengths = ITEM_LENGTHS[seed % ITEM_LENGTHS.length] ?? []
   // Many items are equal, so that searches find them. The padding looks like RESP syntax.
   const randomItem = () => String(rng.below(rng.pick([2, 1000]))).padEnd(rng.pick(lengths), '\r\n$-')
 
@@ -191,8 +197,8 @@ test.each(Array.from({ length: SEEDS }, (_, seed) => seed))('lists behave like a
 
 const numbers = (count: number) => Array.from({ length: count }, (_, i) => `${i}`)
 
-/** Returns what watchers are shown from an entry on: the value of each item, or null for a removal. */
-const shownFrom = ({ entries }: RedisHead, from: number) =>
+/** Returns what watchers are shown from the entry `from` on: each item's value, or null for a removal. */
+const shownToWatchers = ({ entries }: RedisHead, from: number) =>
   entries
     .slice(from)
     .flatMap(({ writes }) => writesForChangefeed(writes))
@@ -211,7 +217,7 @@ test('watchers are shown only the pushed item when a list moves into chunks', ()
   head.commit()
 
   expect(head.keysIn(RESERVED_KEYS_START), 'the list has chunks').not.toEqual([])
-  expect(shownFrom(head, from)).toEqual(['z'.repeat(3000)])
+  expect(shownToWatchers(head, from)).toEqual(['z'.repeat(3000)])
 })
 
 test('a trim of 40,000 items writes little at once, and watchers are shown each item once', () => {
@@ -225,7 +231,7 @@ test('a trim of 40,000 items writes little at once, and watchers are shown each 
   expect(head.entries[from]?.writes.length).toBeLessThan(300)
 
   head.finishBackgroundWork()
-  expect(shownFrom(head, from)).toEqual(Array(40_000).fill(null))
+  expect(shownToWatchers(head, from)).toEqual(Array(40_000).fill(null))
   // The remaining items lie in one chunk, or across two.
   expect(head.keysIn(RESERVED_KEYS_START).length).toBeLessThanOrEqual(2)
 })

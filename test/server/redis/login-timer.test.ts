@@ -10,9 +10,7 @@ import { startSoloServer } from '../../support/solo-server.ts'
 
 const ANN: Principal = { name: 'ann', member: false, grants: [] }
 
-/**
- * Sends AUTH to a server whose login timer fires during the check of the password, which ends with `result`.
- */
+/** Sends AUTH to a server whose login timer fires during the password check. That check gives `result`. */
 async function logInSlowly(result: LoginResult): Promise<RedisWire> {
   const login = vi.fn<() => Promise<LoginResult>>()
   const solo = await startSoloServer({ access: { ...UNRESTRICTED_AUTHENTICATOR, initial: null, login } })
@@ -42,7 +40,7 @@ async function logInSlowly(result: LoginResult): Promise<RedisWire> {
   return wire
 }
 
-test('the correct password that came in time is accepted, however long its check takes', async () => {
+test('a correct password is accepted although the login timer fires during its check', async () => {
   const wire = await logInSlowly(ANN)
   expect(await wire.reply()).toBe('+OK\r\n')
   expect(await wire.ask('ACL', 'WHOAMI')).toContain('ann')

@@ -19,9 +19,7 @@ afterAll(async () => {
 })
 
 const PIPELINE_LENGTH = 20
-/**
- * This is longer than the time that the scheduler gives to all clients in one iteration of the event loop.
- */
+/** One request takes longer than the scheduler gives to all clients in one iteration of the event loop. */
 const REQUEST_MS = 50
 
 test('a pipeline of slow requests does not block another client', async () => {

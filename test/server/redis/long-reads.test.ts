@@ -70,18 +70,18 @@ function cutIntoPieces(): void {
  */
 async function changeAll(piece: number): Promise<void> {
   // The stride of 97 spreads the 40 members over the whole collection.
-  const some = numbers(40).map((each) => `${(Number(each) * 97 + piece) % MEMBERS}`)
+  const existing = numbers(40).map((each) => `${(Number(each) * 97 + piece) % MEMBERS}`)
   const fresh = numbers(40, MEMBERS * piece)
-  await other.ask('SREM', '{k}set', ...some)
+  await other.ask('SREM', '{k}set', ...existing)
   await other.ask('SADD', '{k}set', ...fresh)
-  await other.ask('HSET', '{k}hash', ...pairs([...some, ...fresh], 'new'))
-  await other.ask('HDEL', '{k}hash', ...some.slice(20))
+  await other.ask('HSET', '{k}hash', ...pairs([...existing, ...fresh], 'new'))
+  await other.ask('HDEL', '{k}hash', ...existing.slice(20))
   await other.ask('LSET', '{k}list', '-500', `${piece}`)
   await other.ask('RPOP', '{k}list', '70')
   await other.ask('LPUSH', '{k}list', ...fresh)
 }
 
-/** Stands for a reply in a comparison, so that a failure does not print thousands of members. */
+/** Summarizes a reply, so that a failure does not print thousands of members. */
 const digest = (reply: string) => `${reply.length} bytes with the SHA-1 ${sha1(reply)}`
 
 const READS = [
@@ -115,7 +115,7 @@ test('a read answers as of its start, although its collection is deleted and mad
   expect(wordsOf(await wire.ask('SMEMBERS', '{k}set'))).toEqual(['new'])
 })
 
-test('a read sees a write that an equal read, which began earlier and still runs, does not see', async () => {
+test('a read sees a new write, although an identical read from before that write still runs', async () => {
   cutIntoPieces()
   let later = ''
   afterPiece = async (piece) => {
@@ -128,7 +128,7 @@ test('a read sees a write that an equal read, which began earlier and still runs
   expect(later.includes('later')).toBe(true)
 })
 
-test('a read gets TRYAGAIN if its old values need too much memory, and the next one works', async () => {
+test('a read gets TRYAGAIN if its old values need too much memory, and the next read works', async () => {
   // These values have 1.2 MB together, which is more than `longReadBytesMax`.
   const largeFields = numbers(300)
   await wire.ask('HSET', '{k}hash', ...pairs(largeFields, 'v'.repeat(4000)))

@@ -25,7 +25,7 @@ const keysOf = (count: number, bytes = 0) =>
 const KEYS = keysOf(1500)
 const PAIRS = KEYS.flatMap((key) => [key, 'v'])
 
-test('each multi-key command accepts 1,500 keys', async () => {
+test('MSETNX, MSET, MGET, EXISTS, EVAL, DEL and UNLINK accept 1,500 keys', async () => {
   for (const remove of ['DEL', 'UNLINK']) {
     expect(await wire.ask('MSETNX', ...PAIRS)).toBe(':1\r\n')
     expect(await wire.ask('MSET', ...PAIRS)).toBe('+OK\r\n')
@@ -43,7 +43,7 @@ test('a transaction can use and watch 1,500 keys', async () => {
   expect(await wire.ask('EXEC')).toBe(`*1500\r\n${':1\r\n'.repeat(1500)}`)
 })
 
-test('keys of more than 4 MiB are refused together, and nothing changes', async () => {
+test('a command whose keys have more than 4 MiB together is refused, and changes nothing', async () => {
   const bytesMax = 4 * 1024 * 1024
   const tooMany = keysOf(bytesMax / KEY_BYTES_MAX + 1, KEY_BYTES_MAX)
   await wire.ask('SET', 'stays', '1')

@@ -27,13 +27,17 @@ async function startOneChain(): Promise<RedisWire> {
   return cluster.connect('n1')
 }
 
-async function subscriber(id: string, kind: 'proxy' | 'cluster' = 'proxy'): Promise<RedisWire> {
+async function openSubscriber(id: string, kind: 'proxy' | 'cluster' = 'proxy'): Promise<RedisWire> {
   const wire = await cluster.connect(id, kind)
   await wire.ask('SUBSCRIBE', SET_EVENTS_CHANNEL)
   return wire
 }
 
-async function trackingClient(id: string, kind: 'proxy' | 'cluster', ...mode: string[]): Promise<RedisWire> {
+async function openTrackingClient(
+  id: string,
+  kind: 'proxy' | 'cluster',
+  ...mode: string[]
+): Promise<RedisWire> {
   const wire = await cluster.connect(id, kind)
   await wire.ask('HELLO', '3')
   if (kind === 'cluster') await wire.ask('READONLY')
@@ -47,11 +51,11 @@ async function trackingClient(id: string, kind: 'proxy' | 'cluster', ...mode: st
 const nextWord = async (wire: RedisWire) => wordsOf(await wire.reply()).at(-1)
 
 /**
- * Advances the listeners' clocks by a second at a time until `happens` resolves. Each step calls `meanwhile`.
+ * Advances the listeners' clocks by a second at a time until `outcome` resolves. Each step calls `meanwhile`.
  */
-async function advanceTimeUntil(happens: Promise<unknown>, meanwhile = () => {}): Promise<void> {
+async function advanceTimeUntil(outcome: Promise<unknown>, meanwhile = () => {}): Promise<void> {
   let hasHappened = false
-  void happens.then(() => {
+  void outcome.then(() => {
     hasHappened = true
   })
   const step = () => {
@@ -66,7 +70,7 @@ async function advanceTimeUntil(happens: Promise<unknown>, meanwhile = () => {})
 describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
   test('reports every change in order while slots move, and chains come and go', async () => {
     const writer = await startTwoChains()
-    const [events, cache] = [await subscriber(id), await trackingClient(id, 'proxy')]
+    const [events, cache] = [await openSubscriber(id), await openTrackingClient(id, 'proxy')]
     const expectChangeReported = async (key: string) => {
       await cache.ask('GET', key)
       expect(await writer.ask('SET', key, 'v')).toBe('+OK\r\n')
@@ -90,9 +94,9 @@ describe.each(['n1', 'n2', 'n3'])('the proxy of %s', (id) => {
   })
 })
 
-test('the subscriber of a proxy hears everything while its server leaves the chain and joins it again', async () => {
+test('the subscriber of a proxy misses no event while its server leaves the chain and joins it again', async () => {
   const writer = await startOneChain()
-  const events = await subscriber('n2')
+  const events = await openSubscriber('n2')
   cluster.dropMember('c0', 'n2')
   await writer.ask('SET', 'away', 'v')
   await cluster.addMember('c0', 'n2')
@@ -102,7 +106,7 @@ test('the subscriber of a proxy hears everything while its server leaves the cha
 
 test('a server that leaves its chain disconnects subscribers and flushes caches, and reports again later', async () => {
   const writer = await startOneChain()
-  const [events, cache] = [await subscriber('n2', 'cluster'), await trackingClient('n2', 'cluster')]
+  const [events, cache] = [await openSubscriber('n2', 'cluster'), await openTrackingClient('n2', 'cluster')]
   await cache.ask('GET', LOW_SLOT_KEY)
   cluster.dropMember('c0', 'n2')
   await events.untilClosed()
@@ -110,25 +114,25 @@ test('a server that leaves its chain disconnects subscribers and flushes caches,
 
   // n2 is outside the chain now, so this subscriber misses all writes until n2 rejoins. It must then be
   // disconnected.
-  const early = await subscriber('n2', 'cluster')
+  const earlySubscriber = await openSubscriber('n2', 'cluster')
   await cluster.addMember('c0', 'n2')
-  await early.untilClosed()
-  const newSubscriber = await subscriber('n2', 'cluster')
+  await earlySubscriber.untilClosed()
+  const newSubscriber = await openSubscriber('n2', 'cluster')
   await writer.ask('SET', 'back', 'v')
   expect(await nextWord(newSubscriber)).toBe('back')
 })
 
-test('a master whose slots leave disconnects subscribers of events and flushes caches', async () => {
+test('a master that gives slots up disconnects subscribers of events and flushes caches', async () => {
   await startTwoChains()
-  const [events, cache] = [await subscriber('n1', 'cluster'), await trackingClient('n1', 'cluster')]
-  const plain = await cluster.connect('n1', 'cluster')
-  await plain.ask('SUBSCRIBE', 'news')
+  const [events, cache] = [await openSubscriber('n1', 'cluster'), await openTrackingClient('n1', 'cluster')]
+  const newsSubscriber = await cluster.connect('n1', 'cluster')
+  await newsSubscriber.ask('SUBSCRIBE', 'news')
   await cache.ask('GET', LOW_SLOT_KEY)
   await cluster.move('c0', 'c1', [[0, 4000]])
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
   // A subscriber of an ordinary channel has missed nothing, and stays connected.
-  expect(await plain.ask('PING')).toContain('pong')
+  expect(await newsSubscriber.ask('PING')).toContain('pong')
 })
 
 test.each(['proxy', 'cluster'] as const)(
@@ -137,13 +141,13 @@ test.each(['proxy', 'cluster'] as const)(
     await startOneChain()
     const redirectTarget = await cluster.connect('n2', kind)
     // Strip the `:` and the line end from the integer reply.
-    const id = (await redirectTarget.ask('CLIENT', 'ID')).slice(1, -2)
+    const clientId = (await redirectTarget.ask('CLIENT', 'ID')).slice(1, -2)
     await redirectTarget.ask('SUBSCRIBE', '__redis__:invalidate')
-    await (await cluster.connect('n2', kind)).ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id)
+    await (await cluster.connect('n2', kind)).ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', clientId)
     const caches: RedisWire[] = []
     for (const mode of [[], ['BCAST'], ['OPTIN'], ['OPTOUT']])
-      caches.push(await trackingClient('n2', kind, ...mode))
-    const events = await subscriber('n2', kind)
+      caches.push(await openTrackingClient('n2', kind, ...mode))
+    const events = await openSubscriber('n2', kind)
 
     cluster.cutOff('n2')
     const invalidated = Promise.all([redirectTarget, ...caches].map((wire) => wire.reply()))
@@ -167,7 +171,7 @@ test.each(['proxy', 'cluster'] as const)(
 
 test('a proxy whose feed of changes stalls flushes caches, although its server is connected', async () => {
   const writer = await startOneChain()
-  const cache = await trackingClient('n3', 'proxy')
+  const cache = await openTrackingClient('n3', 'proxy')
   await cache.ask('GET', 'lagging')
   cluster.node('n3').listeners.proxy.store.changes = () => {}
   const invalidated = cache.reply()
@@ -179,7 +183,7 @@ test('a proxy whose feed of changes stalls flushes caches, although its server i
 
 test('a lost position flushes caches and disconnects subscribers, and the feed begins again', async () => {
   const writer = await startOneChain()
-  const [events, cache] = [await subscriber('n3'), await trackingClient('n3', 'proxy')]
+  const [events, cache] = [await openSubscriber('n3'), await openTrackingClient('n3', 'proxy')]
   const { store } = cluster.node('n3').listeners.proxy
   vi.spyOn(store, 'changes').mockImplementationOnce((_, __, done) =>
     done({ type: 'failure', code: 'POSITION_LOST', message: 'the log is gone' }),
@@ -187,7 +191,7 @@ test('a lost position flushes caches and disconnects subscribers, and the feed b
   await writer.ask('SET', LOW_SLOT_KEY, 'v')
   await events.untilClosed()
   expect(await cache.reply()).toBe(FLUSH)
-  const newSubscriber = await subscriber('n3')
+  const newSubscriber = await openSubscriber('n3')
   await writer.ask('SET', HIGH_SLOT_KEY, 'v')
   expect(await nextWord(newSubscriber)).toBe(HIGH_SLOT_KEY)
 })
@@ -195,7 +199,7 @@ test('a lost position flushes caches and disconnects subscribers, and the feed b
 test('a broadcast that overtakes the reply of a read is repeated after that reply', async () => {
   const writer = await startOneChain()
   await writer.ask('SET', LOW_SLOT_KEY, 'old')
-  const cache = await trackingClient('n3', 'proxy', 'BCAST')
+  const cache = await openTrackingClient('n3', 'proxy', 'BCAST')
   const { store } = cluster.node('n3').listeners.proxy
   const read = store.read.bind(store)
   const held = new Promise<() => void>((resolve) => {
@@ -211,9 +215,9 @@ test('a broadcast that overtakes the reply of a read is repeated after that repl
   expect([await nextWord(cache), await nextWord(cache)]).toEqual(['old', LOW_SLOT_KEY])
 })
 
-test('a cluster client is told the full name of a key that a proxy takes for one of database 1', async () => {
+test('the invalidation for a cluster client has the whole key, even if it has a database prefix', async () => {
   const writer = await startOneChain()
-  const cache = await trackingClient('n1', 'cluster')
+  const cache = await openTrackingClient('n1', 'cluster')
   await cache.ask('GET', 'redis-db-1/k')
   await writer.ask('SET', 'redis-db-1/k', 'v')
   expect(await nextWord(cache)).toBe('redis-db-1/k')
@@ -221,8 +225,8 @@ test('a cluster client is told the full name of a key that a proxy takes for one
 
 test('PUBSUB counts a subscriber only at the port to which it is connected', async () => {
   await startTwoChains()
-  const listener = await cluster.connect('n2', 'cluster')
-  for (const command of ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']) await listener.ask(command, 'news')
+  const subscriber = await cluster.connect('n2', 'cluster')
+  for (const command of ['SUBSCRIBE', 'PSUBSCRIBE', 'SSUBSCRIBE']) await subscriber.ask(command, 'news')
   const pubSubAt = async (wire: RedisWire) => ({
     subscribers: wordsOf(await wire.ask('PUBSUB', 'NUMSUB', 'news')),
     shardSubscribers: wordsOf(await wire.ask('PUBSUB', 'SHARDNUMSUB', 'news')),

@@ -142,10 +142,10 @@ test('a packed hash accepts the largest value, and refuses a larger one', () => 
 
 test.each(['HSET k NAME 1', 'SADD k NAME', 'RPUSH k NAME', 'ZADD k 1 NAME'])(
   'MEMORY USAGE grows with the members of %s',
-  (form) => {
+  (template) => {
     const head = new RedisHead()
     const usageWith = (memberCount: number) => {
-      const adds = names(memberCount).map((name) => words(form.replace('NAME', name.padEnd(9, '.'))))
+      const adds = names(memberCount).map((name) => words(template.replace('NAME', name.padEnd(9, '.'))))
       head.send(['DEL', 'k'], ...adds)
       return head.send(words('MEMORY USAGE k'))[0] as number
     }

@@ -128,6 +128,7 @@ describe('pipelines', () => {
   /**
    * Sends a pipeline on a new connection. `inFlightCount` is how many requests had reached the head when the
    * first one finished. A read that follows a write may go to the head too, and then counts.
+   * @param failure - replaces every result of the head.
    */
   async function tracePipeline(requests: readonly string[][], failure?: Failure) {
     const wire = await RedisWire.open(solo.listener.port)
@@ -199,7 +200,7 @@ describe('pipelines', () => {
     wire.close()
   })
 
-  test('WriteOrder: after MOVED, later requests for that slot get MOVED too, even if it has arrived', async () => {
+  test('WriteOrder: after MOVED, later requests for that slot get MOVED too, even if the slot is back', async () => {
     const routeSpy = vi.spyOn(RedisListenerCore.prototype, 'routeFor')
     routeSpy.mockImplementationOnce(() => {
       throw new ReplyError('MOVED 1 h:1')
@@ -278,13 +279,13 @@ describe('pipelines', () => {
     return wire.reply()
   }
 
-  test('a client that asks for much and reads nothing costs little, and delays no other', async () => {
+  test('a client that requests 500 MiB and reads nothing holds under 20 MiB, and blocks no other', async () => {
     const greedy = await RedisWire.open(solo.listener.port)
     const other = await RedisWire.open(solo.listener.port)
     await other.ask('SET', 'big', 'x'.repeat(MIB))
     const unsentBytes = () => [...solo.listener.sessions].reduce((sum, { heldBytes }) => sum + heldBytes, 0)
 
-    // The client asks for 500 MiB. The server's buffer fills when that of the kernel is full.
+    // The server's buffer begins to fill when the kernel's buffer is full.
     greedy.pause()
     for (let i = 0; i < 500; i++) greedy.send(encodeRequest(['GET', 'big']))
     await expect.poll(unsentBytes).toBeGreaterThan(0)
@@ -369,11 +370,11 @@ test('CLIENT REPLY suppresses the same replies as in Redis, in a pipeline and on
 })
 
 test('a time to live is counted by the head, whatever the clock of the listener says', async () => {
-  const slow = await startSoloServer({ proxies: true })
+  const lagging = await startSoloServer({ proxies: true })
   const startMs = Date.now()
   // By this clock, a time to live of 60 s would have ended a minute ago.
-  slow.listener.wallMs = () => Date.now() - 120_000
-  const wire = await RedisWire.open(slow.listener.port)
+  lagging.listener.wallMs = () => Date.now() - 120_000
+  const wire = await RedisWire.open(lagging.listener.port)
   const requests = [
     ['SET', 'a', '1', 'EX', '60'],
     ['SETEX', 'b', '60', '1'],
@@ -389,15 +390,15 @@ test('a time to live is counted by the head, whatever the clock of the listener 
     ['EXEC'],
   ]
   for (const request of requests) expect(await wire.ask(...request)).not.toMatch(/^-/)
-  slow.listener.wallMs = Date.now
+  lagging.listener.wallMs = Date.now
   for (const key of ['a', 'b', 'c', 'd', 'e', 'f']) {
     const leftMs = Number((await wire.ask('PTTL', key)).slice(1))
-    // A clock of the server may be up to a second old.
+    // The time that the head has used may be up to a second old.
     expect(leftMs, key).toBeGreaterThan(59_000 - (Date.now() - startMs))
     expect(leftMs, key).toBeLessThanOrEqual(60_000)
   }
   wire.close()
-  await slow.close()
+  await lagging.close()
 })
 
 // Each text leaves the key `hc` with the value 3. The first text ends in an incomplete request.

@@ -15,7 +15,7 @@ import { programServices } from '../../support/program-host.ts'
 import { encodeRequest, RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
-const MEMBERS = 3000
+const MEMBER_COUNT = 3000
 /** A part of the error for a request that exceeds its limit of work. */
 const TOO_MUCH = 'too much at once'
 
@@ -24,8 +24,8 @@ let wire: RedisWire
 const repeatWords = (count: number, ...words: string[]) => Array<string[]>(count).fill(words).flat()
 
 /**
- * Sends requests, given as arrays because they have too many arguments for a function call. @returns the last
- * reply.
+ * Sends all requests at once.
+ * @returns the last reply.
  */
 async function sendPipeline(requests: readonly (readonly string[])[]): Promise<string> {
   wire.send(Buffer.concat(requests.map(encodeRequest)))
@@ -36,7 +36,7 @@ async function sendPipeline(requests: readonly (readonly string[])[]): Promise<s
 beforeAll(async () => {
   solo = await startSoloServer()
   wire = await RedisWire.open(solo.listener.port)
-  const members = Array.from({ length: MEMBERS }, (_, i) => `${i}`)
+  const members = Array.from({ length: MEMBER_COUNT }, (_, i) => `${i}`)
   await wire.ask('SADD', '{k}set', ...members)
   await wire.ask('ZADD', '{k}zset', ...members.flatMap((each) => [each, each]))
   await wire.ask('HSET', '{k}hash', 'field', 'v'.repeat(1024 * 1024))
@@ -52,7 +52,7 @@ afterAll(async () => {
 
 test('an intersection counts its lookups in all sets', async () => {
   const sets = (count: number) => repeatWords(count, '{k}set')
-  expect(await wire.ask('SINTERCARD', '3', ...sets(3))).toBe(`:${MEMBERS}\r\n`)
+  expect(await wire.ask('SINTERCARD', '3', ...sets(3))).toBe(`:${MEMBER_COUNT}\r\n`)
   expect(await wire.ask('SINTERCARD', '1000', ...sets(1000))).toContain(TOO_MUCH)
 })
 
@@ -74,7 +74,7 @@ test('a script cannot go on after it has read too much, and leaves no trace', as
   expect(await wire.ask('EXISTS', '{k}trace')).toBe(':0\r\n')
 })
 
-test('a reply within a script has a bound', async () => {
+test('the size of a reply within a script is limited', async () => {
   // The reply would have nine values of 4 MiB.
   const keys = repeatWords(9, 'KEYS[1]').join()
   expect(await wire.ask('EVAL', `return #redis.pcall('MGET', ${keys})`, '1', '{k}value')).toContain(
@@ -133,7 +133,7 @@ test.each([
     request: ['EVAL', "return #redis.error_reply('a' .. string.rep('\\n', 100000) .. 'b').err", '0'],
     reply: /^:\d+/,
   },
-])('a long text in the place of $what does not take quadratic time', async ({ request, reply }) => {
+])('a long text in place of $what does not take quadratic time', async ({ request, reply }) => {
   // The steps of a regular expression cannot be counted, so this test measures CPU time, which other
   // processes do not add to. A linear scan takes milliseconds, and a quadratic one takes billions of steps.
   const cpuMicrosecondsMax = 2_000_000
@@ -168,13 +168,13 @@ test('many calls of a long script are refused in a transaction, but run in a pip
 test('a scan on a very slow disk gets TRYAGAIN, unless other replicas run the same program', () => {
   let nowMs = 0
   const timers = { ...programServices.environment.timers, nowMs: () => nowMs }
-  const timed = new SharedProgramServices({ ...programServices.environment, timers })
-  const scanSlowly = (more: Partial<ProgramStoreView>) => () => {
+  const services = new SharedProgramServices({ ...programServices.environment, timers })
+  const scanSlowly = (overrides: Partial<ProgramStoreView>) => () => {
     const keyspace = new ProgramKeyspace(
-      { newestFrom: () => [], ...more } as ProgramStoreView,
+      { newestFrom: () => [], ...overrides } as ProgramStoreView,
       0,
       null,
-      timed,
+      services,
     )
     for (let i = 0; i < 1000; i++) {
       keyspace.itemsFrom(asKey('k'), null, 1)
@@ -185,12 +185,12 @@ test('a scan on a very slow disk gets TRYAGAIN, unless other replicas run the sa
   expect(scanSlowly({ isRepeated: true })).not.toThrow()
 })
 
-test('the replies that the listener itself makes for a transaction have a bound', async () => {
-  const long = 'v'.repeat(REDIS_LISTENER_LIMITS.outputBytesMax)
+test('a transaction stops when the replies that the listener itself makes are too large', async () => {
+  const hugeReply = 'v'.repeat(REDIS_LISTENER_LIMITS.outputBytesMax)
   // Fake a huge reply to PING. With the real COMMAND reply of about 20 KB, the test would need thousands of
   // requests.
   vi.spyOn(REDIS_COMMANDS_BY_NAME.get('ping') as Required<SessionCommand>, 'serve').mockImplementation(
-    (_, __, reply) => reply.text(long),
+    (_, __, reply) => reply.text(hugeReply),
   )
   try {
     const requests = ['CLIENT REPLY OFF', 'MULTI', 'PING', 'CLIENT SETNAME late', 'EXEC', 'CLIENT REPLY ON']
@@ -203,12 +203,13 @@ test('the replies that the listener itself makes for a transaction have a bound'
   }
 })
 
-test('long prefixes of CLIENT TRACKING are refused before they are compared with each other', async () => {
+test('CLIENT TRACKING refuses very long prefixes', async () => {
+  // It would be slow to compare these prefixes with each other.
   const prefixes = Array.from({ length: 100 }, (_, i) => ['PREFIX', `${'p'.repeat(50_000)}${i}.`])
   expect(await wire.ask('CLIENT', 'TRACKING', 'ON', 'BCAST', ...prefixes.flat())).toContain('have at most')
 })
 
-test('a program with a key that is too long is refused before its keys are compared', async () => {
-  const long = Array.from({ length: 1100 }, (_, i) => `{k}${i}`.padEnd(5000, '.'))
-  expect(await wire.ask('SUNION', ...long)).toContain('5000 bytes')
+test('a program with many keys that are too long is refused for the length of a key', async () => {
+  const longKeys = Array.from({ length: 1100 }, (_, i) => `{k}${i}`.padEnd(5000, '.'))
+  expect(await wire.ask('SUNION', ...longKeys)).toContain('5000 bytes')
 })

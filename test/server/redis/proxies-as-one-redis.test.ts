@@ -30,7 +30,7 @@ const askForWords = async (wire: RedisWire, ...request: string[]) => wordsOf(awa
 
 const proxyOf = (id: string) => cluster.node(id).listeners.proxy
 
-/** Lets the other servers see a server in this state. */
+/** Makes every server see the server `id` in this state, and all others as ready. */
 function fakePresence(id: string, presence: 'ready' | 'silent' | 'gone'): void {
   for (const other of IDS)
     vi.spyOn(cluster.node(other).server.health, 'presenceOf').mockImplementation((server) =>
@@ -78,7 +78,7 @@ describe('subscribers', () => {
 
     // Isolate n3, and publish there in three ways.
     const { server } = cluster.node('n3')
-    const sent = vi.spyOn(server.peers, 'sendBroadcast').mockImplementation(() => {})
+    const sendBroadcast = vi.spyOn(server.peers, 'sendBroadcast').mockImplementation(() => {})
     const published = vi.spyOn(proxyOf('n3').channels, 'publish')
     for (const request of [['MULTI'], ['PUBLISH', 'news', 'queued']]) await transaction.ask(...request)
     const replies = [
@@ -93,10 +93,11 @@ describe('subscribers', () => {
     await subscriber.untilClosed()
     server.peers.broadcast?.onTick(10_000)
 
-    const [plain, written, queued] = await Promise.all(replies)
-    for (const reply of [plain, queued]) expect(reply).toMatch(/^-(UNCERTAIN|TRYAGAIN)/)
-    expect(written).toMatch(/^-UNCERTAIN the keys are written/)
-    sent.mockRestore()
+    const [plainReply, scriptReply, execReply] = await Promise.all(replies)
+    for (const reply of [plainReply, execReply]) expect(reply).toMatch(/^-(UNCERTAIN|TRYAGAIN)/)
+    expect(scriptReply).toMatch(/^-UNCERTAIN the keys are written/)
+    sendBroadcast.mockRestore()
+    // A connection that subscribes only to a channel of Sentinel stays open.
     expect(await sentinel.ask('PING')).toContain('pong')
   })
 
@@ -166,7 +167,7 @@ describe('clients', () => {
     const onRequest = vi.spyOn(peerRequests, 'onRequest')
     await atN1.ask('CLIENT', 'KILL', 'TYPE', 'normal')
     await atN2.untilClosed()
-    const killRequest = onRequest.mock.lastCall ?? expect.unreachable('n2 has got no request')
+    const killRequest = onRequest.mock.lastCall ?? expect.unreachable('n2 has received no request')
     const later = await cluster.connect('n2')
     await later.ask('PING')
 
@@ -198,7 +199,15 @@ describe('scripts', () => {
     expect(await atN3.ask('EVALSHA', sha1('return 1'), '0')).toMatch(/^-NOSCRIPT/)
   })
 
-  test('a script lists keys, with its own changes', async () => {
+  test('a transaction runs two scripts that only another server knows', async () => {
+    const sources = ['return 1', 'return 2']
+    for (const source of sources) await atN2.ask('EVAL', source, '0')
+    await atN3.ask('MULTI')
+    for (const source of sources) await atN3.ask('EVALSHA', sha1(source), '1', 'k')
+    expect(await atN3.ask('EXEC')).toBe('*2\r\n:1\r\n:2\r\n')
+  })
+
+  test('KEYS, DBSIZE and SCAN in a script see the changes of that script', async () => {
     await atN1.ask('MSET', 'limit:1', 'x', 'limit:2', 'x', 'other', 'x')
     await atN1.ask('HSET', 'limit:3', ...Array.from({ length: 400 }, (_, i) => `${i}`))
     const source = `redis.call('del', 'limit:1') redis.call('set', 'limit:4', 'x')
@@ -239,7 +248,7 @@ describe('sentinels', () => {
   }
 
   /** Makes all servers ready for long enough to get clients, whether or not their reports have arrived. */
-  const settleServers = () => {
+  const makeAllServersEligible = () => {
     fakePresence('n2', 'ready')
     cluster.skip(10_000)
   }
@@ -255,7 +264,7 @@ describe('sentinels', () => {
   })
 
   test('they spread the clients over the servers', () => {
-    settleServers()
+    makeAllServersEligible()
     const masters = mastersOfAddresses(300)
     // An even share would be 100 of the 300 addresses.
     for (const id of IDS) expect(masters.filter((master) => master === id).length).toBeGreaterThan(70)
@@ -266,7 +275,7 @@ describe('sentinels', () => {
   })
 
   test('only the clients of a silent server get another master', () => {
-    settleServers()
+    makeAllServersEligible()
     const before = mastersOfAddresses(300)
     expect(before).toContain('n2')
     fakePresence('n2', 'silent')
@@ -291,7 +300,7 @@ describe('sentinels', () => {
     expect(await atN1.ask('SENTINEL', 'MASTER', 'other')).toContain("its name is 'mymaster'")
   })
 
-  test('they list every ready server as a replica, at a port that says it is one', async () => {
+  test('they list every ready server as a replica, at a port that reports the role of a replica', async () => {
     fakePresence('n3', 'silent')
     const fields = await askForWords(atN1, 'SENTINEL', 'REPLICAS', 'mymaster')
     const ports = fields.filter((_, i) => fields[i - 1] === 'port').map(Number)
@@ -305,7 +314,7 @@ describe('sentinels', () => {
     replica.close()
   })
 
-  test('the master of a client address is the server that it uses first, until that server fails', async () => {
+  test('the first server that a client address uses is its master, until that server fails', async () => {
     // `first` is the initial master of this test's address. The other two servers follow.
     const first = await masterAt(atN1)
     const [second = '', third = ''] = IDS.filter((id) => id !== first)

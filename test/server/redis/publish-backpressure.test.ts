@@ -7,17 +7,17 @@ import { TRANSPORT_LIMITS } from '../../../protocol/transport.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const MESSAGE_BYTES = 8 * 1024 * 1024
-/** So many messages would fill the queue of a link twice. A full queue breaks the link. */
+/** This many messages would fill the queue of a link twice. A full queue breaks the link. */
 const MESSAGE_COUNT = (2 * TRANSPORT_LIMITS.queueBytesMax) / MESSAGE_BYTES
 
 let solo: SoloServer
 const sockets: Socket[] = []
 /** A server that accepts connections, and reads nothing from them. */
-const busy = createServer((socket) => void sockets.push(socket.pause()))
+const stalledServer = createServer((socket) => void sockets.push(socket.pause()))
 
 beforeAll(async () => {
   solo = await startSoloServer({ native: { cluster: 'links', onProtocolError: () => {} } })
-  await new Promise<void>((resolve) => busy.listen(0, '127.0.0.1', resolve))
+  await new Promise<void>((resolve) => stalledServer.listen(0, '127.0.0.1', resolve))
   solo.server.learnServer({
     server: asServerId('n2'),
     incarnation: asIncarnation(1),
@@ -25,7 +25,7 @@ beforeAll(async () => {
     holds: {},
     draining: false,
     host: '127.0.0.1',
-    port: (busy.address() as AddressInfo).port,
+    port: (stalledServer.address() as AddressInfo).port,
     httpPort: 1,
     redisPort: 1,
     zone: '',
@@ -34,7 +34,7 @@ beforeAll(async () => {
 
 afterAll(async () => {
   for (const socket of sockets) socket.destroy()
-  busy.close()
+  stalledServer.close()
   await solo?.close()
 })
 

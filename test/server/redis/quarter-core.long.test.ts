@@ -1,6 +1,6 @@
 /**
- * Three nodes with a quarter of a core each, which have served no request yet. Requests of the sizes that
- * docs/using/REDIS-COMMANDS.md promises must work there, and no request may change the chain.
+ * Tests three newly started nodes with a quarter of a core each. Requests of the sizes that
+ * docs/using/REDIS-COMMANDS.md promises must work there, and no request may change the chain's configuration.
  */
 import { expect, onTestFinished, test } from 'vitest'
 import { openCpuQuotaGroups } from '../../../workbench/compare/cpu-quota.ts'
@@ -16,7 +16,7 @@ const LARGE_HASH_FIELDS = 103_000
 const FIELDS_PER_HSET = LARGE_HASH_FIELDS / 10
 /** The password of the user `nobody`, who has no grants. */
 const NOBODY_PASSWORD = 'no grants'
-const STREAM_MS = 2000
+const FLOOD_MS = 2000
 
 type Request = readonly string[]
 
@@ -24,7 +24,7 @@ const generateArguments = (count: number, of: (i: number) => string | string[], 
   Array.from({ length: count }, (_, i) => of(from + i)).flat()
 const member = (i: number) => `m${i}`
 const pair = (i: number) => [member(i), `${i}`]
-const scored = (i: number) => [`${i}`, member(i)]
+const scoredMember = (i: number) => [`${i}`, member(i)]
 
 async function startSlowNodes(): Promise<ThreeNodes> {
   const nodes = await ThreeNodes.start()
@@ -74,7 +74,7 @@ const LARGEST_REQUESTS: readonly (readonly Request[])[] = [
   [['DEL', 'h', 's', 'z', 'l', 'copy']],
   [['HSET', 'h', ...generateArguments(19_000, pair)]],
   [['SADD', 's', ...generateArguments(13_000, member)]],
-  [['ZADD', 'z', ...generateArguments(17_000, scored)]],
+  [['ZADD', 'z', ...generateArguments(17_000, scoredMember)]],
   [['RPUSH', 'l', ...generateArguments(32_000, member)]],
   ...['h', 's', 'z', 'l'].flatMap((key) => [[['COPY', key, 'copy', 'REPLACE']], [['RENAME', 'copy', key]]]),
   [
@@ -87,7 +87,7 @@ const LARGEST_REQUESTS: readonly (readonly Request[])[] = [
 ]
 
 test(
-  'the largest requests work, also a long read beside a writer',
+  'the largest requests work, and so does a long read of a hash that is being written',
   async () => {
     const nodes = await startSlowNodes()
     const before = await nodes.chainAt('a')
@@ -111,14 +111,14 @@ test(
 
 const LONG_VALUE = 'v'.repeat(4 * 1024 * 1024)
 
-interface Stream {
+interface Flood {
   readonly user: 'admin' | 'nobody'
   readonly connectionCount: number
   readonly requests: readonly Request[]
 }
 
-/** Requests that hold the event loop, each in another way. */
-const STREAMS: readonly Stream[] = [
+/** Each flood keeps the event loop busy in a different way. */
+const FLOODS: readonly Flood[] = [
   { user: 'nobody', connectionCount: 1, requests: [['EVAL', 'while true do end', '0']] },
   {
     user: 'nobody',
@@ -150,7 +150,7 @@ const STREAMS: readonly Stream[] = [
     connectionCount: 2,
     requests: [
       ['DEL', 'z'],
-      ['ZADD', 'z', ...generateArguments(17_000, scored)],
+      ['ZADD', 'z', ...generateArguments(17_000, scoredMember)],
       ['ZUNION', '2', 'z', 'z'],
     ],
   },
@@ -162,12 +162,12 @@ const STREAMS: readonly Stream[] = [
   },
 ]
 
-/** Repeats the stream's requests at one node for `STREAM_MS`. */
-async function runStream(nodes: ThreeNodes, name: string, { user, connectionCount, requests }: Stream) {
+/** Repeats the flood's requests at one node for `FLOOD_MS`. */
+async function runFlood(nodes: ThreeNodes, name: string, { user, connectionCount, requests }: Flood) {
   const connect = () => (user === 'admin' ? nodes.connect(name) : nodes.connect(name, user, NOBODY_PASSWORD))
   const wires: RedisWire[] = []
   while (wires.length < connectionCount) wires.push(await connect())
-  const endMs = performance.now() + STREAM_MS
+  const endMs = performance.now() + FLOOD_MS
   await Promise.all(
     wires.map(async (wire) => {
       while (performance.now() < endMs && !wire.closed) await sendPipeline(wire, requests)
@@ -176,14 +176,14 @@ async function runStream(nodes: ThreeNodes, name: string, { user, connectionCoun
 }
 
 test(
-  'no stream of requests changes the chain, but a busy member that freezes leaves it',
+  'floods of requests remove no member from the chain, but a busy member that freezes is removed',
   async () => {
     const nodes = await startSlowNodes()
     const before = await nodes.chainAt('a')
 
-    for (const [i, stream] of STREAMS.entries()) {
-      await runStream(nodes, NODE_NAMES[i % NODE_NAMES.length] ?? '', stream)
-      expect(await nodes.chainAt('a'), `stream ${i}\n${nodes.warnings}`).toEqual(before)
+    for (const [i, flood] of FLOODS.entries()) {
+      await runFlood(nodes, NODE_NAMES[i % NODE_NAMES.length] ?? '', flood)
+      expect(await nodes.chainAt('a'), `flood ${i}\n${nodes.warnings}`).toEqual(before)
     }
 
     const busy = await nodes.connect('b', 'nobody', NOBODY_PASSWORD)

@@ -34,7 +34,7 @@ const withRoundedTimes = (line: string, reply: string): string =>
     : reply
 
 /** Returns the replies to all requests, each labelled with the request's number and text. */
-async function answers(port: number, protocol: string): Promise<string[]> {
+async function repliesAt(port: number, protocol: string): Promise<string[]> {
   const wire = await RedisWire.open(port)
   await wire.ask('FLUSHALL')
   await wire.ask('HELLO', protocol)
@@ -50,7 +50,7 @@ async function answers(port: number, protocol: string): Promise<string[]> {
 describe('replies equal those of Redis 7', () => {
   for (const protocol of ['2', '3']) {
     test(`${REQUESTS.length} requests over RESP${protocol}, reply for reply`, async () => {
-      expect(await answers(solo.listener.port, protocol)).toEqual(await answers(real.port, protocol))
+      expect(await repliesAt(solo.listener.port, protocol)).toEqual(await repliesAt(real.port, protocol))
     })
   }
 })

@@ -8,7 +8,7 @@ import { RedisWire } from '../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../support/solo-server.ts'
 
 const KEYS = Array.from({ length: 300 }, (_, i) => `application:production:user:${i}`)
-const PAGE_KEYS = 7
+const KEYS_PER_PAGE = 7
 const servers: SoloServer[] = []
 
 afterEach(async () => {
@@ -25,7 +25,7 @@ async function startReplica(chains = 1): Promise<RedisWire> {
 }
 
 async function scanPage(wire: RedisWire, cursor: string): Promise<{ next: string; keys: string[] }> {
-  const reply = await wire.ask('SCAN', cursor, 'COUNT', `${PAGE_KEYS}`)
+  const reply = await wire.ask('SCAN', cursor, 'COUNT', `${KEYS_PER_PAGE}`)
   const [next = 'none', ...keys] = wordsOf(reply)
   expect(next, reply).toMatch(/^\d+$/)
   // Some client libraries store the cursor as a JavaScript number.
@@ -41,7 +41,7 @@ test.each([1, 3])(
     let cursor = '0'
     let pageCount = 0
     do {
-      // Two servers alternate, until the third takes over in the middle of the scan.
+      // Two replicas alternate, until the third takes over in the middle of the scan.
       const wire = replicas[pageCount < 20 ? pageCount % 2 : 2] as RedisWire
       const { next, keys } = await scanPage(wire, cursor)
       seen.push(...keys)
@@ -52,16 +52,16 @@ test.each([1, 3])(
     } while (cursor !== '0')
     expect(seen.sort()).toEqual([...KEYS].sort())
     // Nearly all pages are full.
-    expect(pageCount).toBeLessThan(1.15 * (KEYS.length / PAGE_KEYS))
+    expect(pageCount).toBeLessThan(1.15 * (KEYS.length / KEYS_PER_PAGE))
   },
 )
 
 test('keys that are deleted while they are scanned hide no others', async () => {
   const replicas = [await startReplica(), await startReplica()]
-  const everywhere = async (...words: string[]) => {
+  const askAllReplicas = async (...words: string[]) => {
     for (const wire of replicas) await wire.ask(...words)
   }
-  const order = [...KEYS].sort()
+  const sortedKeys = [...KEYS].sort()
   const seenOrDeleted = new Set<string>()
   let cursor = '0'
   let pageCount = 0
@@ -69,15 +69,15 @@ test('keys that are deleted while they are scanned hide no others', async () => 
     const { next, keys } = await scanPage(replicas[pageCount % 2] as RedisWire, cursor)
     for (const key of keys) seenOrDeleted.add(key)
     // Delete the returned keys, and sometimes also the key that would come next.
-    if (keys.length > 0) await everywhere('DEL', ...keys)
-    const following = order[order.indexOf(keys.at(-1) ?? '') + 1]
+    if (keys.length > 0) await askAllReplicas('DEL', ...keys)
+    const following = sortedKeys[sortedKeys.indexOf(keys.at(-1) ?? '') + 1]
     if (pageCount % 5 === 0 && following !== undefined) {
-      await everywhere('DEL', following)
+      await askAllReplicas('DEL', following)
       seenOrDeleted.add(following)
     }
     cursor = next
     pageCount++
   } while (cursor !== '0' && pageCount < 1000)
   expect(cursor).toBe('0')
-  expect([...seenOrDeleted].sort()).toEqual(order)
+  expect([...seenOrDeleted].sort()).toEqual(sortedKeys)
 })

@@ -1,6 +1,6 @@
 /**
  * Tests commands that cover all keys, such as SCAN, while slots move. The server n1 is in the chain c0, n2 is
- * in both chains, and n3 is in none.
+ * in both chains, and n3 is in none. At the cluster ports, n1 is the master of c0, and n2 is that of c1.
  */
 import { afterEach, beforeEach, expect, test, vi } from 'vitest'
 import { asChainId, asKey } from '../../../protocol/ids.ts'
@@ -9,8 +9,8 @@ import { RespRequestArguments } from '../../../server/redis/resp/request-reader.
 import { MovingCluster, wordsOf } from '../../support/moving-cluster.ts'
 import { encodeRequest, type RedisWire } from '../../support/redis-wire.ts'
 
-const namesOf = (count: number) => Array.from({ length: count }, (_, i) => `key:${i}`).sort()
-const KEYS = namesOf(200)
+const sortedKeys = (count: number) => Array.from({ length: count }, (_, i) => `key:${i}`).sort()
+const KEYS = sortedKeys(200)
 /** Ends a scan that would never finish. */
 const PAGES_MAX = 100
 const SERVERS = ['n1', 'n2', 'n3']
@@ -34,17 +34,17 @@ async function setKeys(keys: readonly string[]): Promise<void> {
   for (const _ of keys) expect(await wire.reply()).toBe('+OK\r\n')
 }
 
-/** Scans to the end, and calls `between` after each page. */
-async function scan(wire: RedisWire, between: (page: number) => unknown = () => {}): Promise<string[]> {
-  const shown: string[] = []
+/** Scans to the end, and calls `afterPage` after each page but the last. */
+async function scan(wire: RedisWire, afterPage: (page: number) => unknown = () => {}): Promise<string[]> {
+  const found: string[] = []
   let cursor = '0'
   for (let page = 0; page < PAGES_MAX; page++) {
     const [next = '', ...keys] = wordsOf(await wire.ask('SCAN', cursor, 'COUNT', '30'))
     if (next.startsWith('-')) throw new Error(next)
-    shown.push(...keys)
-    if (next === '0') return shown
+    found.push(...keys)
+    if (next === '0') return found
     cursor = next
-    await between(page)
+    await afterPage(page)
   }
   return expect.unreachable(`the scan has not ended after ${PAGES_MAX} pages`)
 }
@@ -60,7 +60,7 @@ async function expectAllKeys(wire: RedisWire): Promise<void> {
   expect(KEYS).toContain(wordsOf(await wire.ask('RANDOMKEY'))[0])
 }
 
-test('every proxy has all keys after a move, also to a new chain and from a removed one', async () => {
+test('every proxy lists all keys after a move, also to a new chain and from a removed one', async () => {
   const wires = await Promise.all(SERVERS.map((id) => cluster.connect(id)))
   await cluster.move('c1', 'c0', [[8192, 12_000]])
   for (const wire of wires) await expectAllKeys(wire)
@@ -72,7 +72,7 @@ test('every proxy has all keys after a move, also to a new chain and from a remo
   for (const wire of wires) expect(await wire.ask('DBSIZE')).toBe(':0\r\n')
 })
 
-test('a proxy that does not hear of a move from the coordinators has all keys', async () => {
+test('a proxy that does not hear of a move from the coordinators lists all keys', async () => {
   cluster.uninformed.add('n3')
   await cluster.move('c1', 'c0', [[8192, 12_000]])
   await expectAllKeys(await cluster.connect('n3'))
@@ -86,11 +86,11 @@ test('a proxy does not count the old replica of a chain that it has left', async
 
 test.each(SERVERS)('a cursor at the proxy of %s stays valid across moves in both directions', async (id) => {
   const move = vi.spyOn(cluster, 'move')
-  const between = async (page: number) => {
+  const afterPage = async (page: number) => {
     if (page === 1) await cluster.move('c0', 'c1', [[0, 4000]])
     if (page === 4) await cluster.move('c1', 'c0', [[8192, 16_000]])
   }
-  expect(await scan(await cluster.connect(id), between)).toEqual(KEYS)
+  expect(await scan(await cluster.connect(id), afterPage)).toEqual(KEYS)
   expect(move).toHaveBeenCalledTimes(2)
 })
 
@@ -105,7 +105,7 @@ test('the cursor of one proxy works at another one after a move', async () => {
 })
 
 test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs', async (command) => {
-  await setKeys(namesOf(1200))
+  await setKeys(sortedKeys(1200))
   const move = vi.spyOn(cluster, 'move')
   const { store } = cluster.node('n2').listeners.proxy
   const write = store.write.bind(store)
@@ -121,33 +121,33 @@ test.each(['FLUSHALL', 'FLUSHDB'])('%s deletes the keys that move while it runs'
 })
 
 test('each master counts its own keys at once after a move', async () => {
-  const [first, second] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
+  const [atN1, atN2] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
   await cluster.move('c1', 'c0', [[8192, 12_000]])
   const left = KEYS.filter((key) => slotOfKey(asKey(key)) > 12_000).length
-  expect(await second.ask('DBSIZE')).toEqual(`:${left}\r\n`)
-  expect(await first.ask('DBSIZE')).toEqual(`:${KEYS.length - left}\r\n`)
-  expect(await second.ask('INFO', 'keyspace')).toContain(`db0:keys=${left},`)
+  expect(await atN2.ask('DBSIZE')).toEqual(`:${left}\r\n`)
+  expect(await atN1.ask('DBSIZE')).toEqual(`:${KEYS.length - left}\r\n`)
+  expect(await atN2.ask('INFO', 'keyspace')).toContain(`db0:keys=${left},`)
   const moved = KEYS.find((key) => slotOfKey(asKey(key)) >= 8192 && slotOfKey(asKey(key)) <= 12_000) ?? ''
   const slot = String(slotOfKey(asKey(moved)))
-  expect(wordsOf(await first.ask('CLUSTER', 'GETKEYSINSLOT', slot, '9'))).toEqual([moved])
-  expect(await second.ask('CLUSTER', 'COUNTKEYSINSLOT', slot)).toBe(':0\r\n')
+  expect(wordsOf(await atN1.ask('CLUSTER', 'GETKEYSINSLOT', slot, '9'))).toEqual([moved])
+  expect(await atN2.ask('CLUSTER', 'COUNTKEYSINSLOT', slot)).toBe(':0\r\n')
 })
 
 test('the scan of a master survives a move within its server', async () => {
-  const second = await cluster.connect('n2', 'cluster')
-  const ofSecond = KEYS.filter((key) => slotOfKey(asKey(key)) >= 8192)
+  const atN2 = await cluster.connect('n2', 'cluster')
+  const keysOfC1 = KEYS.filter((key) => slotOfKey(asKey(key)) >= 8192)
   const moveWithinN2 = async (page: number) => {
     if (page === 0) await cluster.move('c1', 'c0', [[8192, 12_000]])
   }
-  expect(await scan(second, moveWithinN2)).toEqual(ofSecond)
+  expect(await scan(atN2, moveWithinN2)).toEqual(keysOfC1)
 })
 
 test('the scan of a master fails if slots leave its server', async () => {
-  const first = await cluster.connect('n1', 'cluster')
+  const atN1 = await cluster.connect('n1', 'cluster')
   const moveAwayFromN1 = async (page: number) => {
     if (page === 0) await cluster.move('c0', 'c1', [[0, 4000]])
   }
-  await expect(scan(first, moveAwayFromN1)).rejects.toThrow(
+  await expect(scan(atN1, moveAwayFromN1)).rejects.toThrow(
     new Error('-ERR some slots have left this server during the scan; begin it again'),
   )
 })
@@ -165,13 +165,13 @@ test('RANDOMKEY tells its client to try again if slots leave the master while it
   expect(KEYS).toContain(wordsOf(await wire.ask('RANDOMKEY'))[0])
 })
 
-test('a cursor of another shard is refused, and works once the server leads that chain', async () => {
-  const [first, second] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
-  const [cursor = '', ...shown] = wordsOf(await first.ask('SCAN', '0'))
-  expect(await second.ask('SCAN', cursor)).toMatch(/^-ERR invalid cursor: it belongs to another shard/)
+test('a cursor of another shard is refused, and works once the server is the master of that chain', async () => {
+  const [atN1, atN2] = [await cluster.connect('n1', 'cluster'), await cluster.connect('n2', 'cluster')]
+  const [cursor = '', ...found] = wordsOf(await atN1.ask('SCAN', '0'))
+  expect(await atN2.ask('SCAN', cursor)).toMatch(/^-ERR invalid cursor: it belongs to another shard/)
   cluster.dropMember('c0', 'n1')
-  const [, ...rest] = wordsOf(await second.ask('SCAN', cursor, 'COUNT', '500'))
-  expect([...shown, ...rest]).toEqual(KEYS.filter((key) => slotOfKey(asKey(key)) < 8192))
+  const [, ...rest] = wordsOf(await atN2.ask('SCAN', cursor, 'COUNT', '500'))
+  expect([...found, ...rest]).toEqual(KEYS.filter((key) => slotOfKey(asKey(key)) < 8192))
 })
 
 test('INFO keyspace shows each database of a proxy', async () => {
@@ -185,16 +185,16 @@ test('INFO keyspace shows each database of a proxy', async () => {
 })
 
 test('KEYS ends when its client no longer waits for the answer', async () => {
-  // With so many keys, a KEYS that ran to its end would need more than one read.
-  await setKeys(namesOf(2200))
+  // With this many keys, a KEYS that ran to its end would need more than one read.
+  await setKeys(sortedKeys(2200))
   const listener = cluster.node('n2').listeners.cluster
   const wire = await cluster.connect('n2', 'cluster')
   await wire.ask('PING')
   const [session] = listener.sessions
-  const keys = listener.commands.get('keys')
-  if (session === undefined || keys?.serve === undefined) throw new Error('KEYS is not served')
+  const command = listener.commands.get('keys')
+  if (session === undefined || command?.serve === undefined) throw new Error('KEYS is not served')
   const read = vi.spyOn(listener.store, 'read')
-  const answered = keys.serve(session, RespRequestArguments.of(['KEYS', '*']), listener.reply, true)
+  const answered = command.serve(session, RespRequestArguments.of(['KEYS', '*']), listener.reply, true)
   session.kill()
   await answered
   expect(read).toHaveBeenCalledTimes(1)
@@ -216,16 +216,17 @@ test('a page skips a bounded number of the keys that a move has copied, and the 
         resolve,
       ),
     )
-  const whenCopied = async () => {
+  const whenCopied = vi.fn(async () => {
     expect(await pageAfter('{')).toMatchObject({
       keys: [],
       more: true,
       skippedTo: expect.stringContaining('{a}'),
     })
-    const [, ...shown] = wordsOf(
+    const [, ...found] = wordsOf(
       await (await cluster.connect('n1', 'cluster')).ask('SCAN', '0', 'COUNT', '200'),
     )
-    expect(shown.at(-1)).toBe('{b}')
-  }
+    expect(found.at(-1)).toBe('{b}')
+  })
   await cluster.move('c1', 'c0', [[movingSlot, movingSlot]], whenCopied)
+  expect(whenCopied).toHaveBeenCalledOnce()
 })

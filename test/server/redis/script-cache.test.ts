@@ -1,6 +1,6 @@
 /**
- * Tests the script cache, in which a server finds scripts by their hash. EVAL adds a script with `addEvaluated`,
- * and SCRIPT LOAD adds one with `load`.
+ * Tests the script cache, in which a server finds scripts by their hash. EVAL adds a script with
+ * `addEvaluated`, and SCRIPT LOAD adds one with `load`.
  */
 import { expect, test } from 'vitest'
 import { ScriptCache } from '../../../server/redis/programs/script-cache.ts'

@@ -17,7 +17,7 @@ const DELETE_MATCHING_SCRIPT = `local at, count = 0, 0
 let cluster: MovingCluster
 let wire: RedisWire
 
-// The first chain owns the keys `b` and `c`, and the second owns `a` and `d`. This proxy is in the first.
+// The first chain owns the keys `b` and `c`, and the second owns `a` and `d`. `wire` talks to n1.
 beforeEach(async () => {
   cluster = await MovingCluster.start(
     [
@@ -87,7 +87,7 @@ test('a split MSET gets TRYAGAIN if its first part fails, and UNCERTAIN if a lat
   expect(await other.ask('MGET', 'a', 'b')).toBe('*2\r\n$-1\r\n$1\r\n2\r\n')
 })
 
-test('all parts of a write happen, although its client hangs up at once', async () => {
+test('all parts of a split write happen, although its client hangs up at once', async () => {
   for (const key of ['a', 'b']) await wire.ask('SET', key, 'v')
   const release = cluster.holdAcks('n1')
   const { proxy } = cluster.node('n1').listeners
@@ -101,7 +101,7 @@ test('all parts of a write happen, although its client hangs up at once', async 
   await expect.poll(() => wire.ask('GET', 'a'), WAIT_OPTIONS).toBe('$-1\r\n')
 })
 
-test('a caching client is told of the keys of every part', async () => {
+test('a caching client gets invalidations for the keys of every part of a split read', async () => {
   await wire.ask('HELLO', '3')
   await wire.ask('CLIENT', 'TRACKING', 'ON')
   await wire.ask('MGET', 'a', 'b')
@@ -171,7 +171,7 @@ test('a script that deletes 30,000 keys is refused and counted, until a setting 
   expect(await deleteMatching(`${CACHE_PREFIX}**`)).toBe(':30000\r\n')
 })
 
-test('INFO ALL counts large numbered databases, and a plain INFO then repeats that', async () => {
+test('INFO ALL counts large numbered databases, and a plain INFO then repeats these counts', async () => {
   await fill('{a}', 1500)
   await wire.ask('SELECT', '3')
   await fill('{b}', 2000)

@@ -1,6 +1,6 @@
 /**
- * Short runs of the fast path of Redis reads, at a real listener. stories.test.ts runs them, and some mutants
- * of workbench/sim/broken must fail them.
+ * Tests the fast path of Redis reads at a real listener. A short read is a small read-only command, such as
+ * GET or HGET. test/mutants/stories.test.ts runs these stories, and some mutants must fail them.
  */
 import assert from 'node:assert/strict'
 import { asKey } from '../../../protocol/ids.ts'
@@ -87,15 +87,16 @@ export const SHORT_READ_STORIES = {
     withWire(async (wire, { listener }) => {
       const invalidation = '>2 $10 invalidate *1 $1 k'
       const writer = await RedisWire.open(listener.port)
-      listener.changes.listeners.length = 0
+      // Disconnect the change feed, so that it cannot be the source of an invalidation.
+      listener.changes.consumers.length = 0
       await pipelined(wire, 'HELLO 3', 'CLIENT TRACKING ON', 'GET k')
       assert.deepEqual(await pipelined(wire, 'SET k 1', 'PING'), ['+OK', invalidation])
-      await wire.reply()
+      await wire.reply() // the reply to PING, which follows the invalidation
       for (const requests of [['WATCH k'], ['MULTI', 'EXEC']]) {
         await wire.ask('GET', 'k')
         await writer.ask('INCR', 'k')
         assert.equal((await pipelined(wire, ...requests)).at(-1), invalidation)
-        await wire.reply()
+        await wire.reply() // the reply to the last request, which follows the invalidation
       }
       writer.close()
     }),
@@ -114,15 +115,16 @@ export const SHORT_READ_STORIES = {
     )
   },
 
-  'a GET is the same wherever its bytes are cut, and is counted once': () =>
+  'a GET that arrives in two parts gets the same reply, and is counted once': () =>
     withWire(async (wire, { listener, server }) => {
       const keys = [1, 9, 10, 99, 100, 999, 1000].map((length) => 'k'.repeat(length))
       for (const key of keys) await wire.ask('SET', key, `${key.length}`)
       let count = 0
       for (const key of keys) {
         const bytes = encodeRequest(['GET', key])
+        // Cut before the request, in the command's header, in the key's header, and in the last line end.
         for (const cut of [0, 5, 14, 15, 17, bytes.length - 2, bytes.length - 1]) {
-          // The answer to the first request shows that the server has seen the first part of the second.
+          // The reply to the first request shows that the server has seen the first part of the second.
           wire.send(Buffer.concat([bytes, bytes.subarray(0, cut)]))
           const first = await wire.reply()
           wire.send(bytes.subarray(cut))
@@ -133,10 +135,9 @@ export const SHORT_READ_STORIES = {
       }
       await wire.ask('PING')
       const { requests, replicas } = server.status()
-      const timed = requests.find(({ operation }) => operation === 'get')?.count
-      assert.deepEqual(
-        [listener.statistics.hits, replicas[0]?.counters.localReads, timed],
-        [count, count, count],
-      )
+      const timedGets = requests.find(({ operation }) => operation === 'get')?.count
+      assert.equal(listener.statistics.hits, count)
+      assert.equal(replicas[0]?.counters.localReads, count)
+      assert.equal(timedGets, count)
     }),
 }

@@ -20,7 +20,7 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { LoneHead } from '../../support/lone-head.ts'
 import { programServices, runProgram } from '../../support/program-host.ts'
 
-const ROUNDS = Number(process.env['ROUNDS'] ?? 1)
+const SEEDS = Number(process.env['ROUNDS'] ?? 1)
 const FAR_FUTURE_MS = 9e12
 const NULL_REPLY = '$-1'
 const CLIENT_CONTEXT = {
@@ -32,8 +32,8 @@ const CLIENT_CONTEXT = {
 type Request = readonly (string | number)[]
 
 class Head extends LoneHead {
-  /** The members of the key `z`, as a watcher knows them. */
-  readonly mirror = new Map<string, number>()
+  /** The scores of the members of the key `z`, as a watcher knows them. */
+  readonly seenScores = new Map<string, number>()
 
   constructor({ backgroundItemsMax = 1024 } = {}) {
     super({ programRunner: runProgram, limits: { backgroundItemsMax } })
@@ -51,32 +51,31 @@ class Head extends LoneHead {
     this.commit()
     const answer = programAnswerFromResult(this.replies.pop() as WriteResult)
     if (answer.type !== 'replies') return expect.unreachable(JSON.stringify(answer))
-    // Drop the empty text after the last line end, and the length headers. `:1` is an integer, and `$-1`
-    // null.
+    // Drop the empty text after the last line end, and the length headers. Integers (`:1`) and nulls stay.
     return answer.replies
       .flatMap((reply) => decodeLatin1(reply).split('\r\n').slice(0, -1))
       .filter((line) => !/^[*$]\d/.test(line))
   }
 
-  /** Brings the mirror up to date. @returns the new changes: `+name` is a write, `-name` a deletion. */
+  /** Updates `seenScores`. @returns the new changes: `+name` is a write, `-name` a deletion. */
   takeChanges(): string[] {
     const shown = this.entries.splice(0).flatMap(({ writes }) => writesForChangefeed(writes))
     return shown.map(({ key, value }) => {
       const part = decodeCollectionPartKey(key)
-      if (key === 'z' && value === null) this.mirror.clear()
-      if (part?.key === 'z' && value === null) this.mirror.delete(part.member)
-      else if (part?.key === 'z' && value !== null) this.mirror.set(part.member, Number(decodeLatin1(value)))
+      if (key === 'z' && value === null) this.seenScores.clear()
+      if (part?.key === 'z' && value === null) this.seenScores.delete(part.member)
+      else if (part?.key === 'z' && value !== null)
+        this.seenScores.set(part.member, Number(decodeLatin1(value)))
       return `${value === null ? '-' : '+'}${part?.member ?? key}`
     })
   }
 
   /** The number of rows that collections use besides their roots. A packed set uses none. */
-  get parts(): number {
+  get partCount(): number {
     return this.store.scan({ prefix: RESERVED_KEYS_START, after: null, limit: Infinity }).length
   }
 
-  /** Lets all background work finish. */
-  settle(): void {
+  finishBackgroundWork(): void {
     let lastSeq: number
     do {
       lastSeq = this.replica.log.last
@@ -87,13 +86,13 @@ class Head extends LoneHead {
   /** Checks that the store has the nodes and score parts of `z`, and nothing else. */
   expectNoLeak(): void {
     const root = decodeCollectionRoot(this.store.get(asKey('z'))?.value ?? new Uint8Array())
-    if (root === null || root.isPacked) return expect(this.parts).toBe(0)
+    if (root === null || root.isPacked) return expect(this.partCount).toBe(0)
     let nodes = 0
     const members = iterateSortedSetMembers(root, (suffix) => {
       nodes++
       return this.store.get(asKey(collectionPartKeyPrefix(asKey('z'), root.born) + suffix))?.value ?? null
     })
-    expect([...members].length + nodes).toBe(this.parts)
+    expect([...members].length + nodes).toBe(this.partCount)
   }
 }
 
@@ -156,10 +155,10 @@ function expectReadsToMatch(head: Head, model: Model, rng: Rng, label: string): 
   expect(scanAllNames(head).join()).toBe([...model.keys()].sort().join())
 }
 
-test(`commands agree with a model while trims are unfinished, up to seed ${ROUNDS}`, {
-  timeout: 300_000 + 20_000 * ROUNDS,
+test(`commands agree with a model while trims are unfinished, up to seed ${SEEDS}`, {
+  timeout: 300_000 + 20_000 * SEEDS,
 }, () => {
-  for (let seed = 1; seed <= ROUNDS; seed++) {
+  for (let seed = 1; seed <= SEEDS; seed++) {
     const rng = new Rng(seed)
     const head = new Head({ backgroundItemsMax: 8 })
     const model: Model = new Map()
@@ -171,9 +170,9 @@ test(`commands agree with a model while trims are unfinished, up to seed ${ROUND
       expectReadsToMatch(head, model, rng, `seed ${seed}`)
     }
 
-    head.settle()
+    head.finishBackgroundWork()
     head.takeChanges()
-    expect(head.mirror, `seed ${seed}`).toEqual(model)
+    expect(head.seenScores, `seed ${seed}`).toEqual(model)
     head.expectNoLeak()
   }
 })
@@ -202,13 +201,13 @@ test('a large trim is a small entry, and keeps the members that are added again'
   expect(head.transact(['ZCARD', 'copy'])).toEqual([':12'])
   expect(head.transact(['PEXPIRETIME', 'copy'])).toEqual([`:${FAR_FUTURE_MS}`])
   expect(head.transact(['DEL', 'copy'])).toEqual([':1'])
-  expect(head.parts, 'the background work is not done yet').toBeGreaterThan(10_000)
+  expect(head.partCount, 'the background work is not done yet').toBeGreaterThan(10_000)
 
-  head.settle()
+  head.finishBackgroundWork()
   head.takeChanges()
-  expect(head.mirror.size).toBe(12)
-  expect(head.mirror.get('m10000')).toBe(10_000)
-  expect(head.mirror.get('m15000')).toBe(1)
+  expect(head.seenScores.size).toBe(12)
+  expect(head.seenScores.get('m10000')).toBe(10_000)
+  expect(head.seenScores.get('m15000')).toBe(1)
   head.expectNoLeak()
 })
 
@@ -218,10 +217,10 @@ test('watchers are shown each changed member in order, and nothing for a split',
   // into parts.
   head.transact(['ZADD', 'z', 2, 'b', 1, 'a'], ['ZADD', 'z', ...scoredMembers(126, 10)])
   expect(head.takeChanges().slice(0, 3)).toEqual(['+b', '+a', '+m10'])
-  expect(head.parts).toBe(0)
+  expect(head.partCount).toBe(0)
   head.transact(['ZADD', 'z', 3, 'a', 4, 'c', 5, 'b'])
   expect(head.takeChanges()).toEqual(['+a', '+c', '+b'])
-  expect(head.parts).toBeGreaterThan(129)
+  expect(head.partCount).toBeGreaterThan(129)
   head.transact(['ZPOPMAX', 'z', 2], ['ZPOPMIN', 'z', 2])
   expect(head.takeChanges()).toEqual(['-m135', '-m134', '-a', '-c'])
 })
@@ -232,10 +231,10 @@ test('a scan returns each member once, while the set grows out of its root or sh
   const permanentNamesFoundDuring = (change: Request) =>
     scanAllNames(head, () => void head.transact(change)).filter((name) => permanentNames.includes(name))
   head.transact(['ZADD', 'z', ...scoredMembers(120)])
-  expect(head.parts).toBe(0)
+  expect(head.partCount).toBe(0)
 
   expect(permanentNamesFoundDuring(['ZADD', 'z', ...scoredMembers(2000, 120)])).toEqual(permanentNames)
-  expect(head.parts).toBeGreaterThan(2000)
+  expect(head.partCount).toBeGreaterThan(2000)
 
   expect(permanentNamesFoundDuring(['ZREMRANGEBYRANK', 'z', 120, -1])).toEqual(permanentNames)
   expect(head.transact(['ZCARD', 'z'])).toEqual([':120'])

@@ -17,18 +17,18 @@ class Client extends RedisClientState {
   readonly remote = ''
   readonly closed = false
   readonly isReplicaPort = false
-  readonly heard = new ReplyWriter()
+  readonly received = new ReplyWriter()
 
   giveUp(): void {}
 
   sendBurst(): void {}
 
   sendMessage(write: (reply: ReplyWriter) => void): void {
-    write(this.heard)
+    write(this.received)
   }
 }
 
-test('a second read of a key does not hide a change from the reply of the first', () => {
+test('a key is invalidated for a change between two reads, even if the change is reported after both', () => {
   const changes: Pick<ChangeFollower, 'begin' | 'hasPassed'> = {
     begin: () => {},
     hasPassed: () => false,
@@ -48,5 +48,5 @@ test('a second read of a key does not hide a change from the reply of the first'
   tracking.recordRead(client, [key], 6) // it reads the key again (EXISTS) after that change
   tracking.onChanges([{ change: { key, seq: 6 } } as ChangeFeedItem])
 
-  expect(Buffer.from(client.heard.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)
+  expect(Buffer.from(client.received.written).toString()).toMatch(/invalidate\r\n\*1\r\n\$4\r\nlist\r\n$/)
 })

@@ -19,7 +19,7 @@ afterAll(async () => {
   expect(solo.bugs).toEqual([])
 })
 
-test('node-redis keeps what it has read, until somebody changes it', async () => {
+test('node-redis caches what it has read, until another client changes it', async () => {
   const url = `redis://127.0.0.1:${solo.listener.port}`
   const other = await createClient({ url }).connect()
   const client = createClient({
@@ -28,16 +28,16 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
     clientSideCache: { ttl: 0, maxEntries: 0, evictPolicy: 'LRU' },
   })
   await client.connect()
-  const commands = () => solo.listener.statistics.commands
+  const commandCount = () => solo.listener.statistics.commands
 
   await other.set('cached', '1')
   await vi.waitFor(async () => {
     // The server needs a moment to start following the changes. After that, the second read comes from the
     // client's cache.
     expect(await client.get('cached')).toBe('1')
-    const before = commands()
+    const before = commandCount()
     expect(await client.get('cached')).toBe('1')
-    expect(commands()).toBe(before)
+    expect(commandCount()).toBe(before)
   }, WAIT_OPTIONS)
 
   for (let i = 2; i < 50; i++) {
@@ -53,7 +53,7 @@ test('node-redis keeps what it has read, until somebody changes it', async () =>
   other.destroy()
 })
 
-const CACHING = ['CLIENT', 'CACHING', 'YES']
+const CACHING_YES = ['CLIENT', 'CACHING', 'YES']
 /** This key is written last, so its invalidation shows that all others have arrived. */
 const LAST_KEY = 'user:end'
 
@@ -77,7 +77,7 @@ async function invalidationsWith(port: number, protocol: string, ...options: str
 
   await writer.ask('SET', 'user:1', 'a')
   for (const key of ['user:1', 'user:2', LAST_KEY]) {
-    if (options.includes('OPTIN') && key !== 'user:2') await reader.ask(...CACHING)
+    if (options.includes('OPTIN') && key !== 'user:2') await reader.ask(...CACHING_YES)
     await reader.ask('GET', key)
   }
   for (const key of ['user:1', 'user:2', 'other', 'user:1', LAST_KEY]) await writer.ask('SET', key, 'b')
@@ -106,8 +106,8 @@ describe('the same messages as from Redis 7', () => {
 })
 
 /**
- * A client sends these requests, and then the keys `changed` are set. Returns the keys that are invalidated
- * for the client.
+ * Returns which of the keys `a` and `b` are invalidated for a client that sends these requests, after which
+ * another client sets the keys `changed`.
  */
 async function keysInvalidatedAfter(
   port: number,
@@ -120,7 +120,7 @@ async function keysInvalidatedAfter(
   await reader.ask('HELLO', '3')
   await reader.ask('CLIENT', 'TRACKING', 'ON', mode)
 
-  const last = [...(mode === 'OPTIN' ? [CACHING] : []), ['GET', LAST_KEY], ['ECHO', 'all sent']]
+  const last = [...(mode === 'OPTIN' ? [CACHING_YES] : []), ['GET', LAST_KEY], ['ECHO', 'all sent']]
   reader.send(Buffer.concat([...requests, ...last].map((request) => encodeRequest(request))))
   const incoming: string[] = []
   while (!incoming.at(-1)?.includes('all sent')) incoming.push(await reader.reply())
@@ -135,12 +135,12 @@ async function keysInvalidatedAfter(
 }
 
 const parseRequests = (text: string) => text.split(', ').map((request) => request.split(' '))
-const READ_FIRST = 'return(redis.call("GET",KEYS[1]))'
+const GET_SCRIPT = 'return(redis.call("GET",KEYS[1]))'
 
-describe('every way to read is tracked, as by Redis 7', () => {
+describe('reads in transactions, scripts and pipelines are tracked as in Redis 7', () => {
   test.each([
     {
-      title: 'as rueidis reads',
+      title: 'the requests of the Go client rueidis',
       mode: 'OPTIN',
       requests: 'CLIENT CACHING YES, MULTI, PTTL a, GET a, EXEC, GET b',
     },
@@ -157,8 +157,8 @@ describe('every way to read is tracked, as by Redis 7', () => {
       requests: 'MULTI, GET a, SET a 3, EXEC',
       changed: [],
     },
-    { title: 'a script', requests: `EVAL ${READ_FIRST} 1 a` },
-    { title: 'a script that only reads', requests: `EVAL_RO ${READ_FIRST} 1 a` },
+    { title: 'a script', requests: `EVAL ${GET_SCRIPT} 1 a` },
+    { title: 'a script that only reads', requests: `EVAL_RO ${GET_SCRIPT} 1 a` },
     { title: 'a read after a write', requests: 'SET b 3, GET a' },
   ])('$title: only the key a is invalidated', async ({ mode = 'OPTOUT', requests, changed = ['a', 'b'] }) => {
     for (const port of [real.port, solo.listener.port])

@@ -18,9 +18,9 @@ const MOVED = { type: 'failure', code: 'WRONG_CHAIN', message: 'moved' } as cons
  */
 class LaneFixture {
   config: ChainConfig = fakeChain({ chain: 'c0', servers: ['n1', 'n2'] })
-  /** Whether the local head appends an entry for the next writes. */
-  isLogging = true
-  /** Whether the proxy's client, which forwards the writes, can take many more. */
+  /** Whether the local head appends the next writes to its log at once. */
+  logsAtOnce = true
+  /** Whether the proxy's client, which forwards the writes, has room for many more of them. */
   hasRoom = true
   readonly local = new Map<string, WriteCallback>()
   readonly forwarded = new Map<string, WriteCallback>()
@@ -28,7 +28,7 @@ class LaneFixture {
     local: new LocalWriteLane({
       write: (_, command, done) => {
         this.local.set(keyOf(command), done)
-        return this.isLogging
+        return this.logsAtOnce
       },
     }),
     configOf: (chain) => (chain === C0 ? this.config : null),
@@ -50,7 +50,7 @@ describe('WriteOrder: the lane of a Redis connection', () => {
     fixture.write('a')
     expect(fixture.lane.mayFollow(C0)).toBe(true)
     expect(fixture.lane.mayFollow(asChainId('c1'))).toBe(false)
-    fixture.isLogging = false
+    fixture.logsAtOnce = false
     fixture.write('b')
     expect(fixture.lane.mayFollow(C0)).toBe(false)
   })
@@ -81,7 +81,7 @@ describe('WriteOrder: the lane of a Redis connection', () => {
     expect([...fixture.local.keys()]).toEqual(['b'])
   })
 
-  test('while the client of the proxy is nearly full, a connection has one write on its way', () => {
+  test('no write may follow a forwarded one while the client that forwards them is nearly full', () => {
     const fixture = new LaneFixture()
     fixture.config = fakeChain({ chain: 'c0', servers: ['n2'] })
     fixture.write('a')

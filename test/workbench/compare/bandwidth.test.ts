@@ -15,28 +15,28 @@ interface Transfer {
   readonly atMs?: number
 }
 
-/** In these tests, 8 Mbit/s are 1000 bytes in a millisecond. */
+/** Creates a limiter for links in the syntax of `--link`. 8 Mbit/s are 1000 bytes in a millisecond. */
 function createLimiter(...links: string[]) {
   const sentMs: Record<string, number> = {}
-  const bandwidth = new BandwidthLimiter<string>((item, atMs) => {
+  const limiter = new BandwidthLimiter<string>((item, atMs) => {
     sentMs[item] = Number(atMs.toFixed(6))
   })
-  bandwidth.setNetwork(networkWith(...links), 0)
+  limiter.setNetwork(networkWith(...links), 0)
   /** Sends an item over a new connection, and returns that connection. */
   const send = (item: string, { from, to, bytes, atMs = 0 }: Transfer) => {
-    const flow = bandwidth.open({ from, to })
-    bandwidth.send(flow, { item, bytes }, atMs)
-    return flow
+    const connection = limiter.open({ from, to })
+    limiter.send(connection, { item, bytes }, atMs)
+    return connection
   }
   /** Runs until everything is sent. Returns for each item the time in milliseconds at which it was sent. */
   const finish = () => {
-    while (Number.isFinite(bandwidth.nextMs)) bandwidth.advance(bandwidth.nextMs)
+    while (Number.isFinite(limiter.nextMs)) limiter.advance(limiter.nextMs)
     return sentMs
   }
-  return { bandwidth, send, finish }
+  return { limiter, send, finish }
 }
 
-test('a host shares its bandwidth among its connections, in each direction by itself', () => {
+test('a host shares its bandwidth among its connections, separately in each direction', () => {
   const { send, finish } = createLimiter('n1=8Mbit')
   send('to n2', { from: 'n1', to: 'n2', bytes: 1000 })
   send('to n3', { from: 'n1', to: 'n3', bytes: 3000 })
@@ -47,17 +47,17 @@ test('a host shares its bandwidth among its connections, in each direction by it
   expect(finish()).toEqual({ 'to n2': 2, 'to n3': 4, 'from n2': 1, elsewhere: 0 })
 })
 
-test('a heartbeat waits behind its own connection, and not behind another', () => {
-  const { bandwidth, send, finish } = createLimiter('n1=8Mbit')
+test('a small item waits for earlier items of its own connection, but not for those of another', () => {
+  const { limiter, send, finish } = createLimiter('n1=8Mbit')
   const bulk = send('bulk', { from: 'n1', to: 'n2', bytes: 1e6 })
-  bandwidth.send(bulk, { item: 'behind', bytes: 50 }, 10)
+  limiter.send(bulk, { item: 'behind', bytes: 50 }, 10)
   send('beside', { from: 'n1', to: 'n2', bytes: 50, atMs: 10 })
   // `beside` sends its 50 bytes at half the rate, in 0.1 ms. That delays `bulk`, which would take 1000 ms
   // alone, by 0.05 ms. `behind` then needs another 0.05 ms.
   expect(finish()).toEqual({ beside: 10.1, bulk: 1000.05, behind: 1000.1 })
 })
 
-test('what a narrow link cannot use goes to the other connections of the host', () => {
+test('the bandwidth that a narrow link cannot use goes to the other connections of the host', () => {
   const { send, finish } = createLimiter('n1=8Mbit', 'n1-n2=2Mbit')
   send('narrow', { from: 'n1', to: 'n2', bytes: 1000 })
   send('wide', { from: 'n1', to: 'n3', bytes: 3000 })
@@ -65,11 +65,11 @@ test('what a narrow link cannot use goes to the other connections of the host', 
   expect(finish()).toEqual({ narrow: 4, wide: 4 })
 })
 
-test('a new network applies to the bytes that wait', () => {
-  const { bandwidth, send, finish } = createLimiter('n1=8Mbit', 'n2=8Mbit')
+test('a change of bandwidth applies to the bytes that are not yet sent', () => {
+  const { limiter, send, finish } = createLimiter('n1=8Mbit', 'n2=8Mbit')
   send('faster', { from: 'n1', to: 'n3', bytes: 5000 })
   send('freed', { from: 'n2', to: 'client1', bytes: 5000 })
-  bandwidth.setNetwork(networkWith('n1=16Mbit'), 1)
+  limiter.setNetwork(networkWith('n1=16Mbit'), 1)
   // After 1 ms, each has 4000 bytes left. n1 now sends 2000 bytes a millisecond, and n2 has no limit.
   expect(finish()).toEqual({ faster: 3, freed: 1 })
 })

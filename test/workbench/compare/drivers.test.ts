@@ -49,10 +49,10 @@ function createHarness(driverOf: (connection: DriverConnection) => StoreProtocol
     },
     takeWritten: () => Buffer.from(out.take()),
     /** Feeds one byte at a time, because the driver must not depend on chunk boundaries. */
-    feed(bytes: Buffer) {
-      for (const byte of bytes) {
+    feed(received: Buffer) {
+      for (const byte of received) {
         rest = Buffer.concat([rest, Buffer.of(byte)])
-        const next = driver.take(rest, 0)
+        const next = driver.parse(rest, 0)
         if (next !== -1) rest = rest.subarray(next)
       }
     },
@@ -95,8 +95,7 @@ describe('redis', () => {
       .toString()
       .match(/[A-Z]+/g)
     expect(commands?.join(' ')).toBe('SET SET WAIT WAITAOF SET WAIT WAITAOF SET WAIT WAITAOF')
-    // WAIT answers with a number of replicas. WAITAOF answers with two numbers: synced primaries and
-    // replicas.
+    // WAIT answers with a number of replicas. WAITAOF answers with the synced primaries and synced replicas.
     const waitAofReply = ({ primaries, replicas }: { primaries: number; replicas: number }) =>
       Buffer.from(`*2\r\n:${primaries}\r\n:${replicas}\r\n`)
     harness.feed(Buffer.from('+OK\r\n+OK\r\n:2\r\n'))
@@ -225,7 +224,7 @@ describe('etcd', () => {
     ])
   })
 
-  test('a value beyond the window waits for it, in frames of the allowed size', () => {
+  test('a large value is cut into frames, and waits for a window update when the window is full', () => {
     const harness = startDriver()
     const windowBytes = 20_000
     const valueBytes = 30_000
@@ -256,11 +255,12 @@ describe('zookeeper', () => {
   const XID_OFFSET = 4
   const OP_CODE_OFFSET = 8
 
+  /** Builds a packet of 32-bit words, with its length in front. */
   const packet = (...words: readonly number[]) => {
-    const bytes = Buffer.alloc(4 + 4 * words.length)
-    bytes.writeInt32BE(4 * words.length)
-    for (const [i, word] of words.entries()) bytes.writeInt32BE(word, 4 + 4 * i)
-    return bytes
+    const buffer = Buffer.alloc(4 + 4 * words.length)
+    buffer.writeInt32BE(4 * words.length)
+    for (const [i, word] of words.entries()) buffer.writeInt32BE(word, 4 + 4 * i)
+    return buffer
   }
   /** Builds a reply header: the request's id, a zxid in two words, and an error code. */
   const reply = (xid: number, err = 0) => packet(xid, 0, 9, err)
@@ -307,15 +307,15 @@ describe('zookeeper', () => {
 })
 
 describe('a connection', () => {
-  test('fails waiting operations at once when the server dies, and reconnects for the next one', async () => {
+  test('that the server closes fails its waiting operation, and is opened again', async () => {
     const sockets: Socket[] = []
-    const heard: string[] = []
+    const chunks: string[] = []
     let isAnswering = false
     const server = createServer((socket) => {
       sockets.push(socket)
       socket.on('error', () => {})
       socket.on('data', (chunk) => {
-        heard.push(String(chunk))
+        chunks.push(String(chunk))
         if (chunk.includes('PING')) socket.write('+PONG\r\n')
         else if (isAnswering) socket.write('+OK\r\n'.repeat(String(chunk).split('SET').length - 1))
       })
@@ -336,16 +336,16 @@ describe('a connection', () => {
       await expect.poll(() => submitOne(target, update('a', '2'))).toBe(null)
 
       // The new connection sends the operations of one iteration in one write.
-      heard.length = 0
+      chunks.length = 0
       await submitAll(target, [update('a', '3'), update('b', '3'), update('c', '3')])
-      expect(heard).toHaveLength(1)
+      expect(chunks).toHaveLength(1)
     } finally {
       await target.close()
       server.close()
     }
   })
 
-  test('gives up only the unanswered operation if answers carry ids', async () => {
+  test('to JetStream times out an unanswered operation, but not a later one that is answered', async () => {
     const server = createServer((socket) => {
       socket.on('error', () => {})
       socket.on('data', (chunk) => {

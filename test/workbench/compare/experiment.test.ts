@@ -25,13 +25,13 @@ describe('the values of a parameter', () => {
     ['reads', '0..100', [0, 20, 40, 60, 80, 100]],
     ['delay', [40, '1ms', '500us', 1], [0.5, 1, 40]],
     ['bandwidth', '1Gbit,100', [100, 1000]],
-  ] as const)('%s %j', (name, given, values) =>
+  ] as const)('%s given as %j has the values %j', (name, given, values) =>
     expect(parseSweepParameterValues(name, given)).toEqual(values),
   )
 })
 
 describe('an experiment', () => {
-  test('with two lists has one case for each value of the second', () => {
+  test('with two lists has one case for each value of the list that `vary` does not name', () => {
     const { cases } = experiment({ replicas: '3,5', delay: [0, 40], vary: 'replicas' })
     expect(cases).toMatchObject([
       { name: 'no delay', varies: 'replicas', points: [{ x: 3 }, { x: 5 }] },
@@ -112,7 +112,7 @@ describe('an experiment', () => {
     })
   })
 
-  test('does not lose its regions to a flag that contradicts them', () => {
+  test('refuses a flag that contradicts the regions of its file', () => {
     const description = overrideExperimentWithFlags({ regions: ['us-east-1', 'eu-west-1'] }, { clients: 6 })
     expect(() => experiment(description)).toThrow('regions and clients exclude each other')
   })
@@ -156,7 +156,7 @@ describe('an experiment', () => {
     expect(() => experiment(data)).toThrow(message)
   })
 
-  test.each(listBuiltInExperiments())('%s is valid', (name) => {
+  test.each(listBuiltInExperiments())('from the built-in file %s is valid', (name) => {
     expect(buildExperiment(readExperiment(name)).points.length).toBeGreaterThan(0)
   })
 })
@@ -171,7 +171,7 @@ test.each([
   ['raft-followers', { reads: 50 }, ALL],
   ['raft-followers', { reads: 95, bandwidth: '10Mbit' }, ALL],
   ['raft-followers', { reads: 50, bandwidth: '10Mbit' }, FOLLOWERS],
-  // These always avoid it, unless several groups give every server a leader.
+  // These clients always avoid the leader, unless several groups give every server a leader.
   ['raft-followers-only', { reads: 95 }, FOLLOWERS],
   ['raft-followers-only', { reads: 95, chains: 3 }, ALL],
   ['primary-backup-spared', { reads: 95 }, FOLLOWERS],

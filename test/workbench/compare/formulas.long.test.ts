@@ -1,4 +1,4 @@
-/** Holds the formulas of docs/comparing/FORMULAS.md against the real protocols on simulated links. */
+/** Checks the formulas of docs/comparing/FORMULAS.md against the real protocols on simulated links. */
 import { describe, expect, test } from 'vitest'
 import { CONTENDERS } from '../../../workbench/compare/description/contenders.ts'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
@@ -9,7 +9,7 @@ const protocols = CONTENDERS.flatMap((one) =>
   one.kind === 'catenary' && one.deployed === undefined && one.isLinearizable ? [one.name] : [],
 )
 const allBut = (name: string) => protocols.filter((other) => other !== name)
-/** A slice has a beginning and an end, at which some requests are counted only in part. */
+/** A throughput may exceed its formula by this share, because some requests span the ends of a slice. */
 const SAMPLING_ERROR = 0.04
 
 /** Returns the throughput of each protocol as a share of its formula. */
@@ -49,8 +49,8 @@ describe('with full links, every protocol has 80 to 100 % of its formula', () =>
     { replicas: 7, reads: 95, outstanding: 84 },
     { replicas: 4, reads: 100, outstanding: 32 },
     { replicas: 5, reads: 0, outstanding: 50, protocols: allBut('abd') },
-    // The ten writes of each ABD client end up travelling together, so 50 leave the links idle for a
-    // quarter of the time.
+    // ABD needs more outstanding writes. With 50, the ten writes of each client end up travelling together,
+    // which leaves the links idle for a quarter of the time.
     { replicas: 5, reads: 0, outstanding: 200, protocols: ['abd'] },
     { replicas: 5, chains: 5, reads: 0, outstanding: 100, records: 5000 },
   ])('%j', async (settings) => {
@@ -58,11 +58,11 @@ describe('with full links, every protocol has 80 to 100 % of its formula', () =>
   })
 })
 
-// The formula lets the reads go to the links that the writes leave free. Clients do not know which those are.
+// The formula sends reads to the links that the writes leave free. Real clients do not know those links.
 describe('with many reads and many writes, every protocol has 60 to 100 % of its formula', () => {
   test.each([
     { replicas: 7, reads: 80, outstanding: 70, protocols: allBut('raft-lease') },
-    // Here the slowest reads take 0.7 s. That is a third of a usual slice, whose ends would weigh too much.
+    // Here the slowest reads take 0.7 s. That is a third of a usual slice, so this slice is made longer.
     // Clients also repeat slow reads at followers, whose links the formula does not count.
     { replicas: 7, reads: 80, outstanding: 70, protocols: ['raft-lease'], seconds: 10 },
     { replicas: 3, chains: 2, reads: 50, outstanding: 48 },

@@ -54,8 +54,8 @@ describe('the formulas of writes', () => {
   /** The link of each of the five replicas carries 1,000 values a second. */
   const NARROW_LINKS = { replicas: 5, reads: 0, values: 1000, bandwidth: 8 }
 
-  describe.each(['raft-lease', 'primary-backup-local'])('with the leader of %s', (protocol) => {
-    test('divide its link among the four other replicas', () => {
+  describe.each(['raft-lease', 'primary-backup-local'])('in %s', (protocol) => {
+    test('divide the leader’s bandwidth among the four other replicas', () => {
       expect(formulasFor(protocol, NARROW_LINKS).figure('throughput')).toBe(1000 / 4)
     })
 
@@ -121,7 +121,7 @@ describe('the formulas of dirty reads', () => {
   })
 })
 
-test('by the formulas, a write with quorum leases waits for a distant replica only if that is read', () => {
+test('by the formulas, a write with quorum leases waits only for a distant replica that serves reads', () => {
   const writeMs = (settings: object) =>
     formulasFor('raft-quorum-leases', { link: ['n3=20ms'], rate: 1000, ...settings }).ms('write-mean')
   expect(writeMs({ route: 'spread' })).toBe(2 * 20)

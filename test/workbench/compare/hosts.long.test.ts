@@ -1,4 +1,4 @@
-/** `catenary compare --host`, with a network namespace in place of each machine. */
+/** Tests `catenary compare --host`, with a network namespace in place of each machine. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
@@ -24,7 +24,7 @@ afterAll(() => network?.close())
 function compare(...args: string[]) {
   // The space and the quote must survive the shells on the way.
   const folder = mkdtempSync(join(tmpdir(), "the hosts' data-"))
-  // Like `ssh`, the prefix passes on no variables.
+  // Like `ssh`, the command prefix of each host passes on no environment variables except PATH.
   const hosts = NAMES.map((name) => network.site(name)).flatMap(({ host, launcher }) => [
     '--host',
     `${host}=${launcher.join(' ')} env -i PATH="$PATH"`,
@@ -107,7 +107,7 @@ test.each(['SIGINT', 'SIGKILL'] as const)(
   },
 )
 
-test('a prefix that fails is reported before anything starts', LONG_TIMEOUT, async () => {
+test('a host whose command prefix fails is reported, with the exit status 2', LONG_TIMEOUT, async () => {
   const { status, output } = await compare('--reads', '50', '--host', '10.0.0.4=no-such-ssh m4').ended
   expect(status).toBe(2)
   expect(output).toMatch(/host: 10.0.0.4 \(no-such-ssh m4\) could not run .*not found/s)

@@ -1,6 +1,7 @@
-/** The relay between real sockets. A busy machine makes everything later, so times have only lower bounds. */
+/** Tests the relay on real sockets. A busy machine adds delays, so only lower bounds of times are checked. */
 import { once } from 'node:events'
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { parseNetworkConditions } from '../../../workbench/compare/description/network.ts'
 import { NetworkEmulator } from '../../../workbench/compare/links/network-emulator.ts'
@@ -27,9 +28,7 @@ async function startEchoServer() {
       await once(socket, 'connect')
       return socket.on('error', () => {})
     },
-    /**
-     * Sets the delay or bandwidth of links, in the syntax of `--link`. Without arguments, it removes them.
-     */
+    /** Sets delays and bandwidths in the syntax of `--link`. A call without arguments removes them all. */
     shape: (...texts: string[]) =>
       links.setNetwork(
         parseNetworkConditions({
@@ -93,6 +92,8 @@ test('a narrow link holds its sender back, and another connection gets through',
   const bulk = (await dial()).resume()
   bulk.write(Buffer.alloc(4_000_000))
   await echoMs(await dial(), Buffer.from('heartbeat'))
+  // Without the limit, the relay would take all 4 MB in this time.
+  await sleep(500)
   expect(bulk.writableLength).toBeGreaterThan(0)
 })
 

@@ -1,4 +1,4 @@
-/** Checks the map of docs/comparing/COMPARISON.md against its formulas, and the formulas against the real protocols. */
+/** Checks the maps in docs/comparing against the formulas, and the formulas against the real protocols. */
 import { readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { buildExperiment } from '../../../workbench/compare/description/experiment.ts'
@@ -16,7 +16,7 @@ test.each(Object.entries(PUBLISHED_MAPS))('%s is what `npm run docs` draws', (fi
   expect(readFileSync(published, 'utf8')).toBe(renderMap(options))
 })
 
-test('at each site, the simulated reads and writes are near their formulas, although many reads are dirty', async () => {
+test('with skewed keys, the simulated reads and writes of each site are near their formulas', async () => {
   // In this order, no protocol has its best placement, so the simulator must move the head and the leader.
   const regions = ['eu-west-1', 'us-east-1', 'ap-northeast-1']
   const description = { regions, rate: 500, reads: 75, skew: 1.5, records: 100, seconds: 3 }

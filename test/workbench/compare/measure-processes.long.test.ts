@@ -41,7 +41,7 @@ async function run(description: ExperimentDescription, cluster: ExistingClusterO
   return slices
 }
 
-test('a far replica delays the writes of a chain, and a killed one leaves it', {
+test('a distant replica delays writes, and a killed replica is removed from the chain', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const cases = [{ name: 'far' }, { name: 'killed', kill: ['n2@250ms'], seconds: 5 }]
@@ -90,7 +90,7 @@ test('five Raft groups get five leaders', { timeout: TIMEOUT_MS }, async () => {
   expect(slices, 'the protocol and the control were measured').toHaveLength(2)
 })
 
-test('a cluster that runs already is measured as it is, and keeps only its own keys', {
+test('an existing cluster is measured unchanged, and the keys of the load are deleted afterwards', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const shape = {
@@ -129,7 +129,6 @@ test('a cluster that runs already is measured as it is, and keeps only its own k
   expect(slices.map(sideOf)).toEqual(['chain', 'chain*'])
   expect(slices.every(({ perSecond, errors }) => perSecond > 0 && errors === 0)).toBe(true)
 
-  // The keys of the load are deleted afterwards.
   const keys: string[] = []
   for await (const { key } of client.scan()) keys.push(String(key))
   expect(keys).toEqual(['mine'])

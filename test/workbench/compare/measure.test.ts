@@ -25,12 +25,12 @@ interface FakeCluster {
   /** The number of clusters and load generators that were running when this cluster started. */
   readonly othersRunning: number
   members: string[]
-  /** The servers that the relay was last told are `n1`, `n2`, .... */
+  /** The servers that the relay currently treats as `n1`, `n2` and so on. */
   linked: readonly string[]
   isDelayed: boolean
   readonly filledValueSizes: number[]
   isStopped: boolean
-  loads: number
+  loadCount: number
 }
 
 interface FakeBehavior {
@@ -71,7 +71,7 @@ const fakeSystem = (name: string, { behavior, clusters, runningGenerators }: Fak
       isDelayed: false,
       filledValueSizes: [],
       isStopped: false,
-      loads: 0,
+      loadCount: 0,
     }
     // The target's bucket name carries the cluster's index, so that the fake generator can find the
     // cluster.
@@ -116,8 +116,8 @@ function startFakeGenerator({
       const cluster = clusterOf(clients)
       loads.push({ load, isDelayed: cluster.isDelayed })
       if (!isWarmUp(load)) behavior.onLoad?.(cluster, stop)
-      const perSecond = behavior.rateOf?.(cluster, cluster.loads) ?? 1
-      cluster.loads++
+      const perSecond = behavior.rateOf?.(cluster, cluster.loadCount) ?? 1
+      cluster.loadCount++
       return {
         figures: { ...FIGURES, perSecond },
         succeeded: 1,
@@ -165,7 +165,7 @@ async function run(description: ExperimentDescription, behavior: FakeBehavior = 
   return { ...results, clusters, loads, error }
 }
 
-/** Returns the stages: their points, and their sides, joined by `+`. */
+/** Returns each stage with the indexes of its points, and with the names of its sides joined by `+`. */
 function plan(description: ExperimentDescription) {
   const experiment = buildExperiment({ ...DEFAULT_DESCRIPTION, ...description })
   return planMeasurementStages(experiment, () => true).map(({ points, sides }) => ({
@@ -174,7 +174,7 @@ function plan(description: ExperimentDescription) {
   }))
 }
 
-/** Returns the points of each stage of one contender. */
+/** Returns the points of each stage that measures Raft. */
 const pointsOfStages = (description: ExperimentDescription) =>
   plan(description)
     .filter(({ sides }) => sides === 'raft')
@@ -226,10 +226,10 @@ test('a kill comes last in its stage, a slow replica gets another stage, and no 
   const cases = [{ name: 'kill', kill: ['n1@1s'] }, { name: 'slow', slow: ['n2=2x'] }, { name: 'calm' }]
   const [kill, slow, calm] = [0, 1, 2]
   const control = 'raft-lease'
-  const clusters = [...protocols, control]
+  const allSides = [...protocols, control]
   expect(plan({ protocols, cases })).toEqual([
-    ...clusters.map((sides) => ({ points: [calm, kill], sides })),
-    ...clusters.map((sides) => ({ points: [slow], sides })),
+    ...allSides.map((sides) => ({ points: [calm, kill], sides })),
+    ...allSides.map((sides) => ({ points: [slow], sides })),
   ])
 })
 
@@ -237,25 +237,25 @@ test('a point with faults gets one slice', async () => {
   expect((await run({ kill: ['n1@1s'] })).slices.map(sideOf)).toEqual(['craq', 'raft', 'craq*'])
 })
 
-test('the warm-up has all kinds of requests, and no delayed links', async () => {
+test('the warm-up has both reads and writes, and only the warm-up runs without delays', async () => {
   const { loads } = await run({ reads: [0, 100], delay: 5 })
   const warming = loads.filter(({ load }) => isWarmUp(load))
-  // Each of the three sides has two loads.
+  // Each of the three sides has two loads in its warm-up.
   expect(warming).toHaveLength(3 * 2)
   expect(warming[0]?.load.workload.shares).toEqual({ update: 0.5, read: 0.5 })
   expect(loads.filter(({ isDelayed }) => !isDelayed)).toEqual(warming)
 })
 
-test('each side warms up until its rate stops rising, and a side whose rate never stops is marked as cold', async () => {
-  /** Runs an experiment in which Raft gets 10 % faster with each of its first `loads` loads. */
-  const climbing = (loads: number) =>
-    run({ warmUp: 5 }, { rateOf: ({ name }, n) => (name === 'raft' ? 1.1 ** Math.min(n, loads) : 1) })
-  const { slices } = await climbing(25)
+test('each side warms up until its rate stops rising, and is marked as cold if the rate keeps rising', async () => {
+  /** Runs an experiment in which Raft gets 10 % faster with each of its first `count` loads. */
+  const runRising = (count: number) =>
+    run({ warmUp: 5 }, { rateOf: ({ name }, n) => (name === 'raft' ? 1.1 ** Math.min(n, count) : 1) })
+  const { slices } = await runRising(25)
   const rates = slices.filter(({ contender }) => contender === 'raft').map(({ perSecond }) => perSecond)
   expect(rates).toEqual([1.1 ** 25, 1.1 ** 25])
   expect(slices.filter(({ isCold }) => isCold)).toEqual([])
 
-  const cold = (await climbing(1000)).slices.filter(({ isCold }) => isCold)
+  const cold = (await runRising(1000)).slices.filter(({ isCold }) => isCold)
   expect(cold.map(sideOf)).toEqual(['raft', 'raft'])
 })
 
@@ -289,7 +289,7 @@ test('a slice in which the leader changed is taken again with the new positions,
   expect(clusters.find(({ name }) => name === 'raft')?.linked).toEqual(['c', 'a', 'b'])
 })
 
-test('a contender that is missing, refuses or fails is a problem, and the others go on', async () => {
+test('a contender that is missing, refuses or fails is reported, and the others go on', async () => {
   const { slices, problems } = await run(
     { protocols: ['craq', 'raft', 'chain', 'etcd', 'zookeeper'], replicas: 2, rounds: 1 },
     {

@@ -1,4 +1,4 @@
-/** Holds the files of workbench/compare/experiments/papers to the main claims of the papers. */
+/** Checks that the files in workbench/compare/experiments/papers reproduce the main claims of the papers. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { expect, test } from 'vitest'
 import { parseExperimentDescription } from '../../../workbench/compare/description/description.ts'
@@ -27,7 +27,7 @@ test('CRAQ, figure 4: three replicas answer about three times as many reads as t
   expect(sliceOf('craq').perSecond / sliceOf('chain').perSecond).toBeCloseTo(3, 0)
 })
 
-test('CRAQ, figure 13: reads stay in their site while writes are rare, and the chain’s never do', async () => {
+test('CRAQ, figure 13: reads are local while writes are rare, but a plain chain asks the distant tail', async () => {
   const { of: sliceOf } = await simulatedSlices({ ...readFigure('craq-13.json'), rate: [5, 50], seconds: 1 })
   const [rareWrites, frequentWrites] = [0, 1]
   // The tail is at the other site, and a round trip to it takes 80 ms. A dirty read ends as soon as the write

@@ -16,8 +16,8 @@ import {
 import { parseResults, serializeResults } from '../../../workbench/compare/results-file.ts'
 
 /**
- * Makes results in which each contender has the given throughput in each start, at every point. Each slice has
- * 10 reads and 10 writes, with a median of 1 ms and a p99 of 2 ms.
+ * Makes results in which each contender has the given throughput in each start, at every point. Each slice
+ * has 10 reads and 10 writes, with a median of 1 ms and a p99 of 2 ms.
  */
 function resultsOf(data: object, rates: Readonly<Record<string, readonly number[]>>): ExperimentResults {
   const protocols = Object.keys(rates).filter((name) => name !== 'control')
@@ -105,7 +105,7 @@ describe('the winner', () => {
     ])
   })
 
-  test('is not named inside the control’s spread', () => {
+  test('is not named if its lead is smaller than the noise that the control shows', () => {
     const rates = { craq: [100, 100, 100], control: [100, 100, 130], raft: [80, 80, 80] }
     expect(adviceForRates(rates)).toContain(WITHIN_NOISE)
   })
@@ -116,7 +116,7 @@ describe('the winner', () => {
   })
 
   describe('after a second round', () => {
-    /** Returns the advice for three starts in which Raft is twice as fast, with these changes in a second round. */
+    /** Returns the advice for three starts in which Raft is twice as fast. `change` alters round two. */
     function adviceWithSecondRound(change: (slice: TimeSliceResult) => Partial<TimeSliceResult>): string {
       const first = resultsOf({}, { craq: [100, 100, 100], control: [100, 100, 100], raft: [200, 200, 200] })
       const second = withChangedSlices(first, (slice) => ({ ...change(slice), round: 1 }))
@@ -139,7 +139,7 @@ describe('the winner', () => {
     })
   })
 
-  test('is not named after a single slice, and the flag that helps is named', () => {
+  test('is not named after a single start, and the advice asks for more starts', () => {
     expect(adviceForRates({ craq: [100], control: [100], raft: [10] })).toEqual([
       'This run names no winner, because there are too few samples.',
       'The throughput was 100/s with CRAQ and 10/s with Raft (ReadIndex).',
@@ -147,7 +147,7 @@ describe('the winner', () => {
     ])
   })
 
-  test('has no factor against an overloaded system, whose latency shows only how long the slice was', () => {
+  test('is not compared by a factor with an overloaded system', () => {
     const results = resultsOf({ rate: 100 }, { craq: [50, 50], control: [50, 50], raft: [100, 100] })
     expect(adviceOf(results)).toContain('Raft (ReadIndex) takes 1.00 ms, and CRAQ is overloaded.')
   })
@@ -180,15 +180,27 @@ describe('the winner', () => {
     )
   })
 
-  test('can be a group, and warns of stale reads', () => {
+  test('can be a tie, in which a contender with stale reads is marked', () => {
     const rates = { craq: [100, 100], control: [95, 100], 'craq-eventual': [102, 102], raft: [51, 51] }
     expect(adviceForRates(rates)[0]).toBe(
       'Choose CRAQ (eventual reads; may be stale) or CRAQ, by the throughput.',
     )
   })
 
-  test('has in its caption the factor of the two bars, and not that of the single starts', () => {
-    // The factors of the starts are 2, 3 and 1.5.
+  test('of a tie is described with the figure and the price of each contender', () => {
+    const rates = { craq: [100, 100], control: [95, 100], 'raft-quorum-leases': [102, 102], raft: [51, 51] }
+    expect(adviceForRates(rates)).toEqual([
+      'Choose Raft (quorum leases) or CRAQ, by the throughput.',
+      'Raft (quorum leases) reaches 102/s, which is 2.00 times the 51/s of Raft (ReadIndex).',
+      'CRAQ reaches 100/s, which counts as a tie.',
+      'The price of Raft (quorum leases) is that its writes pause if any one replica fails.',
+      'The price of CRAQ is that its writes pause if any one replica fails.',
+      'In Catenary, only CRAQ is meant for production. The other protocols exist for comparison.',
+    ])
+  })
+
+  test('leads in the chart by the ratio of the medians, and not by the median of the ratios', () => {
+    // The ratios in the three starts are 2, 3 and 1.5, so their median is 2.
     const rates = { craq: [100, 300, 180], control: [100, 300, 180], raft: [50, 100, 120] }
     expect(textOf(reportOf(resultsOf({}, rates)).files['x.svg'])).toContain(
       'CRAQ reaches 180/s, which is 1.80 times the 100/s of Raft (ReadIndex).',
@@ -201,7 +213,7 @@ describe('a report', () => {
     // The control holds if it is within 10 % of the first contender.
     const { files } = reportOf(resultsOf({}, { craq: [100, 100], control: [115, 115], raft: [1, 1] }))
     expect(textOf(files['x.svg'])).toContain('no winner, because the control fails')
-    expect(files['x.md']).toContain('THE CONTROL FAILS')
+    expect(files['x.md']).toContain('THE CONTROL FAILS for 1 of 1 figures (throughput)')
     const held = reportOf(resultsOf({}, { craq: [100, 100], control: [108, 95] }))
     expect(held.files['x.md']).toContain('The control holds')
   })
@@ -217,7 +229,7 @@ describe('a report', () => {
     expect(reportOf(results).files['x.md']).toContain('30 reads and 6 to 30 writes. 1 of 2 have')
   })
 
-  test('has a picture for each figure of each case, in which only the winners are bold', () => {
+  test('has a chart for each figure of each case, in which only the winners are bold', () => {
     const cases = [
       { name: 'first', show: ['throughput', 'read-median'] },
       { name: 'second', show: ['throughput'] },

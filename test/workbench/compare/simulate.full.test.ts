@@ -39,7 +39,7 @@ test('on a narrow link a chain sends each value once, and a primary once for eac
   expect(sliceOf('primary-backup').perSecond).toBeLessThan(1.1 * 500)
 })
 
-test('a replica with a share of a core answers as many reads as its costs allow, and an overload shows', async () => {
+test('a replica with a share of a core answers as many reads as its costs allow, and further reads wait', async () => {
   const costs = { readUs: 100, messageUs: 0, kilobyteUs: 0, batching: false }
   const { of: sliceOf } = await simulatedSlices({
     protocols: ['chain'],
@@ -98,7 +98,7 @@ test('reads of a key that is written all the time go to the tail, so few of them
   const load = { protocols: ['craq'], reads: 50, rate: 1000, delay: 5, route: 'own', seconds: 1 }
   const { of: sliceOf } = await simulatedSlices({ ...load, records: [1, 1000] })
   // `dirtyShare` is the share of reads that need a version query. With one record, the key is always dirty
-  // except at the tail. Clients of the other replicas soon read at the tail too, apart from their probes.
+  // except at the tail. The other clients soon read at the tail too, and only probe their own replica.
   const shareOfClientsNotAtTail = 2 / 3
   const probeEvery = 16 // as in client/core/hot-keys.ts
   expect(sliceOf('craq', 0).dirtyShare).toBeGreaterThan(shareOfClientsNotAtTail / probeEvery)
@@ -147,7 +147,7 @@ test('an aborted simulation throws the reason', async () => {
   await expect(simulatedSlices({ protocols: ['craq'] }, AbortSignal.abort('stop'))).rejects.toBe('stop')
 })
 
-test('a wrong cost is refused', () => {
+test('an unknown or negative cost is refused', () => {
   expect(() => parseExperimentDescription({ costs: { readMs: 1 } })).toThrow(/costs.*readUs, writeUs/)
   expect(() => parseExperimentDescription({ costs: { syncUs: -1 } })).toThrow(
     /costs.syncUs.*microseconds from 0/,

@@ -1,7 +1,4 @@
-/**
- * Tests failures of the third-party stores that we compare with. A write's answer is null on
- * success.
- */
+/** Tests failures of the third-party stores that we compare with. A write's answer is null on success. */
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { delimiter, join } from 'node:path'
@@ -88,7 +85,7 @@ test.each([
   { name: 'jetstream', durability: 'relaxed', position: 1 },
   { name: 'zookeeper', durability: 'durable', position: 1 },
 ] as const)(
-  '$name: the member at position $position is killed during a run',
+  '$name accepts writes again after its member at position $position is killed',
   async ({ name, durability, position }) => {
     const system = thirdPartyStore(name)
     await mustBeThere(system)
@@ -121,7 +118,7 @@ test('a server that exits at once is reported with its last output, and nothing 
   })
 })
 
-test('a server that never gets ready is given up in time', async () => {
+test('waiting for a server that never gets ready times out, and the server can be ended', async () => {
   await withFolder(async (directory) => {
     const serverProcess = new ThirdPartyServerProcess({
       name: 'mute',
@@ -196,7 +193,7 @@ test.each([
   })
 })
 
-test('JetStream syncs each write only from 2.10 on', async () => {
+test('JetStream refuses a durable measurement before version 2.10', async () => {
   await withFolder(async (directory) => {
     await installFakeProgram(directory, 'nats-server', 'echo "nats-server: v2.9.10"')
     expect(jetstream.refusal(PLAIN_POINT)).toMatch('2.9.10 cannot sync every write')

@@ -105,7 +105,7 @@ describe('a third-party store is started, driven and stopped', () => {
   )
 })
 
-/** Reads an absent key in each way in which the store reads. */
+/** Reads an absent key in each read mode of the store. */
 async function expectReadsAbsentKey(spec: LoadTargetSpec) {
   if (spec.kind === 'etcd' && spec.reads === 'linearizable')
     await expectReadsAbsentKey({ ...spec, reads: 'serializable' })

@@ -91,7 +91,7 @@ describe('the description of changes between two snapshots', () => {
     ])
   })
 
-  test('reports changes of sessions, incarnations and disks', () => {
+  test('reports a lost or regained contact with the coordinators, a restart, and a failed disk', () => {
     expect(changeTexts(serverSnapshot({}), serverSnapshot({ hearsCoordinators: false }))).toEqual([
       expect.stringContaining('n1 has lost the coordinators'),
     ])
@@ -117,7 +117,7 @@ describe('the description of changes between two snapshots', () => {
 })
 
 test('rates and latencies are those of the time between two readings', () => {
-  // `requestTimes` takes the counts of requests of 1 ms and of 10 ms. So 100 reads are added, in 2 seconds.
+  // `requestTimes` takes how many requests took 1 ms, and how many 10 ms. 100 reads are added in 2 seconds.
   const before = extractRequestHistograms({
     requests: [requestTimes('get', 1000, 0), requestTimes('put', 7, 0)],
   })

@@ -1,4 +1,4 @@
-/** Uses the keys and the list of clients of the live page in a browser, beside another client. */
+/** Tests the keys and the list of clients on the live page, in a browser. Another client changes the keys. */
 
 import { once } from 'node:events'
 import { mkdtempSync, rmSync } from 'node:fs'
@@ -114,10 +114,11 @@ test('markup, binary values and collections are shown as data, and an edit keeps
   await card.getByText('This value is binary').waitFor()
   await card.getByLabel('value').fill('61 00 0a ff')
   await press('Save')
-  await expect.poll(async () => [...((await client.get(binaryKey))?.value ?? [])]).toEqual([97, 0, 10, 255])
+  const storedHex = async () => Buffer.from((await client.get(binaryKey))?.value ?? []).toString('hex')
+  await expect.poll(storedHex).toBe('61000aff')
 })
 
-test('JSON is shown indented, and the page asks before it becomes invalid', async () => {
+test('JSON is shown indented, and the page asks before it saves invalid JSON', async () => {
   const stored = '{"isOn":true,"id":9007199254740993}'
   await client.put('flag:a', stored)
   const { card, press } = await openPage(keyUrl('flag:a'))
@@ -158,7 +159,7 @@ test('a key has a URL, its text keeps CRLF, and an unsaved edit survives Back an
   await expect.poll(() => storedText(name)).toBe('one\r\nnew\r\ntwo\r\n')
 })
 
-test('the tab of the cluster lists the mirrors of `catenary top`', async () => {
+test('the cluster tab lists a mirror with the name of its client', async () => {
   const mirror = await client.view('mirrored:').mirror()
   onTestFinished(() => mirror.close())
   const { page } = await openPage(lab.url.replace('#', '#cluster&'))
@@ -167,7 +168,7 @@ test('the tab of the cluster lists the mirrors of `catenary top`', async () => {
   await expect.poll(() => mirror.sync().then(() => row.count())).toBe(1)
 })
 
-test('keys come in pages, and a new key replaces none', async () => {
+test('keys come in pages of 100, and creating a key that exists is refused', async () => {
   await Promise.all(Array.from({ length: 150 }, (_, i) => client.put(`many/${100 + i}`, 'old')))
   const { page, card, press } = await openPage()
   await page.getByLabel('prefix').fill('many/')
@@ -195,6 +196,7 @@ test('keys and clients need the secret of the printed address, which the page ke
   expect(page.url()).toBe(link)
   await page.reload()
   await card.getByText('the linked value').waitFor()
+  // A page of the course opens at an address without the secret.
   await page.goto(`${bare}/#12/live`)
   await page.getByRole('button', { name: 'Submit a command' }).waitFor()
 })

@@ -6,7 +6,7 @@ import { formatRoute, parseFragment, routeToKey, routeToTab } from '../../../wor
 const open = (fragment: string) => parseFragment(new URL(fragment, 'http://127.0.0.1/').hash)
 
 test.each(['user:1', 'a#b?c/d', '100%41', ' a+b ', 'a&secret=b', '..', fromText('größe/鍵'), '\xff\0\r\n'])(
-  'the key %j has an address',
+  'a route to the key %j survives the address bar',
   (name) => {
     for (const route of [routeToKey(name), routeToKey(name, ''), routeToKey(name, name)])
       expect(open(formatRoute(route))).toEqual({ route, secret: null })
@@ -21,7 +21,7 @@ test('an address may be typed without escapes', () => {
   })
 })
 
-test('the printed addresses give their secret, and those of the course are not routes', () => {
+test('the secret is read from an address, and an address of the course is not a route', () => {
   expect(open('#secret=0a')).toEqual({ route: null, secret: '0a' })
   expect(open('#cluster&secret=0a')).toEqual({ route: routeToTab('cluster'), secret: '0a' })
   expect(open('')).toEqual({ route: routeToTab('keys'), secret: null })

@@ -3,6 +3,8 @@ import { describe, expect, test } from 'vitest'
 import { fromText, toText } from '../../../workbench/console/ui/keys/bytes.ts'
 import { toEditableValue, toShownText } from '../../../workbench/console/ui/keys/value-text.ts'
 
+const IS_JSON = true
+/** `JSON.parse` and `JSON.stringify` would change the numbers, escapes and members of this text. */
 const ODD_JSON = String.raw`{"b":9007199254740993,"2":1.0,"b":1e3,"s":"\u00e9\/ {\",:\\","e":[],"n":[{},-0]}`
 
 /** Returns the stored text after the user has replaced a part of the editor's text. */
@@ -33,7 +35,7 @@ test('saving without an edit changes no byte', () => {
 
 describe('JSON', () => {
   test('is indented, and keeps every token', () => {
-    expect(toShownText(fromText(`\ufeff${ODD_JSON}`), true)).toBe(String.raw`{
+    expect(toShownText(fromText(`\ufeff${ODD_JSON}`), IS_JSON)).toBe(String.raw`{
   "b": 9007199254740993,
   "2": 1.0,
   "b": 1e3,
@@ -46,10 +48,10 @@ describe('JSON', () => {
 }`)
   })
 
-  test('is indented as far as it is shown, and not at all if it is very deep', () => {
-    expect(toShownText('{"a":["b, c', true)).toBe('{\n  "a": [\n    "b, c')
+  test('is indented even if it is cut off, but not if it is very deep', () => {
+    expect(toShownText('{"a":["b, c', IS_JSON)).toBe('{\n  "a": [\n    "b, c')
     const deep = '['.repeat(50_000) + ']'.repeat(50_000)
-    expect(toShownText(deep, true)).toBe(deep)
+    expect(toShownText(deep, IS_JSON)).toBe(deep)
     expect(toEditableValue(deep).text).toBe(deep)
   })
 

@@ -33,7 +33,9 @@ const allHave = (ensemble: Ensemble, names: readonly string[], path: string) =>
   ensemble.waitUntil(`all have ${path}`, () =>
     names.every((name) => memberOf(ensemble, name).tree.nodes.has(path)),
   )
-const row = (name: string, role = 'participant') => `server.${name.at(-1)}=${name}:1:1001:${role};${name}:1`
+/** Describes a coordinator in ZooKeeper's format. Its id is the digit that ends its name. */
+const serverLine = (name: string, role = 'participant') =>
+  `server.${name.at(-1)}=${name}:1:1001:${role};${name}:1`
 
 function assertAbstains(ensemble: Ensemble, name: string, admission: 'waiting' | 'refused'): void {
   const status = memberOf(ensemble, name).status()
@@ -43,8 +45,12 @@ function assertAbstains(ensemble: Ensemble, name: string, admission: 'waiting' |
   assert.deepEqual(ensemble.bugs, [])
 }
 
-/** Only 1 and 2 have a znode. Then 2 is emptied, 1 stops, and 3 returns. They must elect nobody. */
-async function emptyBesideStale(ensemble: Ensemble, admission: 'waiting' | 'refused'): Promise<void> {
+/**
+ * 1. Coordinator 3 is down while 1 and 2 commit a znode.
+ * 2. Coordinator 1 stops, 2 is emptied, and 3 returns. Neither 2 nor 3 has the znode, so they elect nobody.
+ * 3. Coordinator 1 returns, and 3 gets the znode.
+ */
+async function assertEmptiedAndStaleElectNobody(ensemble: Ensemble): Promise<void> {
   await allServe(ensemble, [ONE, TWO, THREE])
   await ensemble.runForSeconds(1)
   ensemble.processOf(THREE).crash()
@@ -53,13 +59,13 @@ async function emptyBesideStale(ensemble: Ensemble, admission: 'waiting' | 'refu
   ensemble.empty(TWO)
   ensemble.at(THREE).start()
   await ensemble.runForSeconds(10)
-  assertAbstains(ensemble, TWO, admission)
+  assertAbstains(ensemble, TWO, 'refused')
   assert.equal(ensemble.leader(), null)
   ensemble.at(ONE).start()
   await allHave(ensemble, [ONE, THREE], '/acknowledged')
 }
 
-/** Founds an ensemble whose members name no directories, and then lets them do so, as after an upgrade. */
+/** Founds an ensemble whose messages lack the ids of data directories, and then upgrades it to send them. */
 async function upgradedEnsemble(): Promise<Ensemble> {
   let isUpgraded = false
   const codec: CoordinatorMessageCodec = {
@@ -80,10 +86,12 @@ async function upgradedEnsemble(): Promise<Ensemble> {
 export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   'an emptied coordinator elects nobody who lacks a znode, and is replaced': async () => {
     const ensemble = new Ensemble(1, { spares: 1 })
-    await emptyBesideStale(ensemble, 'refused')
+    await assertEmptiedAndStaleElectNobody(ensemble)
     await ensemble.runForSeconds(2)
     assertAbstains(ensemble, TWO, 'refused')
-    await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR), leaving: '2' }))
+    await ensemble
+      .session(OPERATOR)
+      .ask((client) => client.reconfig({ joining: serverLine(FOUR), leaving: '2' }))
     ensemble.processOf(ONE).crash()
     await ensemble.session('client-2', { at: [FOUR] }).ask((client) => client.create('/later', null))
     await allHave(ensemble, [THREE, FOUR], '/acknowledged')
@@ -105,22 +113,22 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     assert.deepEqual(ensemble.bugs, [])
   },
 
-  'a late first start is admitted, gets a snapshot, and then votes': async () => {
+  'a coordinator that first starts late is admitted, gets a snapshot, and then votes': async () => {
     const ensemble = new Ensemble(3, { absent: [THREE], settings: SNAPSHOTS_OFTEN })
     await ensemble.elected()
     const session = ensemble.session('client-1')
     for (let n = 0; n < 30; n++) await session.ask((client) => client.create(`/a${n}`, null))
-    const version = () => memberOf(ensemble, ONE).tree.nodes.get('/zookeeper/config')?.mzxid
-    const before = version()
+    const configZxid = () => memberOf(ensemble, ONE).tree.nodes.get('/zookeeper/config')?.mzxid
+    const before = configZxid()
     ensemble.at(THREE).start()
     await allHave(ensemble, [THREE], '/a29')
     await ensemble.runForSeconds(1)
     assert.ok(memberOf(ensemble, THREE).status().snapshotIndex > 0)
-    assert.equal(version(), before, 'an admission has changed /zookeeper/config')
+    assert.equal(configZxid(), before, 'an admission has changed /zookeeper/config')
     const leader = await ensemble.elected()
     ensemble.processOf(leader).crash()
     await ensemble.elected()
-    // The snapshots have the directories, too.
+    // The snapshots record the admitted directories, so an emptied one is refused after a restart of all.
     for (const name of ensemble.members) ensemble.processOf(name).crash()
     ensemble.empty(leader)
     for (const name of ensemble.members) if (name !== leader) ensemble.at(name).start()
@@ -128,7 +136,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     assertAbstains(ensemble, leader, 'refused')
   },
 
-  'a late first start waits for a leader, because it may have been admitted and emptied': async () => {
+  'a coordinator that first starts late waits for a leader, because it may have been emptied': async () => {
     const ensemble = new Ensemble(4, { absent: [THREE] })
     await allServe(ensemble, [ONE, TWO])
     ensemble.processOf(ONE).crash()
@@ -141,7 +149,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     assert.equal(memberOf(ensemble, THREE).status().admission, undefined)
   },
 
-  'the peers refuse an emptied coordinator that does not refrain': async () => {
+  'the peers refuse an emptied coordinator that still acknowledges and votes': async () => {
     const ensemble = new Ensemble(5)
     await allServe(ensemble, [ONE, TWO, THREE])
     const name = await ensemble.elected()
@@ -151,7 +159,8 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     const [emptied = '', other = ''] = ensemble.members.filter((one) => one !== name)
     for (const one of [emptied, other]) ensemble.processOf(one).crash()
     const { ensembleId } = leader.headerFor(asRaftMemberId(emptied))
-    const tell = (message: RaftMessage) =>
+    /** Forges a message from the emptied coordinator: once with a new directory, and once with none. */
+    const forge = (message: RaftMessage) =>
       ensemble.processOf(name).run(() => {
         const messages = [{ type: 'raft', message }] as const
         const directories = { sender: 'a new directory', receiver: null }
@@ -165,7 +174,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     await ensemble.runForSeconds(0.1)
     const { raft } = leader
     assert.ok(raft.commit < raft.log.last)
-    tell({
+    forge({
       type: 'append-reply',
       term: raft.term,
       round: 0,
@@ -174,12 +183,12 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     await ensemble.runForSeconds(0.01)
     assert.ok(raft.commit < raft.log.last, 'its acknowledgement was counted')
     await ensemble.waitUntil('a pre-vote', () => raft.role.type === 'pre-candidate')
-    tell({ type: 'pre-vote-reply', term: raft.term, forTerm: raft.term, granted: true })
+    forge({ type: 'pre-vote-reply', term: raft.term, forTerm: raft.term, granted: true })
     await ensemble.runForSeconds(0.01)
     assert.equal(raft.role.type, 'pre-candidate', 'its vote was counted')
   },
 
-  'two emptied coordinators found no second ensemble beside the third': async () => {
+  'two emptied coordinators do not form a second ensemble beside the third coordinator': async () => {
     const ensemble = new Ensemble(6)
     await allServe(ensemble, [ONE, TWO, THREE])
     for (const name of [TWO, THREE]) ensemble.empty(name)
@@ -188,7 +197,7 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
     for (const name of [TWO, THREE]) assertAbstains(ensemble, name, 'refused')
   },
 
-  'two coordinators that were removed and emptied found no second ensemble, and can be added again':
+  'two coordinators that were removed and emptied form no second ensemble, and can be added again':
     async () => {
       const ensemble = new Ensemble(9)
       await allServe(ensemble, [ONE, TWO, THREE])
@@ -198,54 +207,55 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       for (const name of [TWO, THREE]) ensemble.empty(name)
       await ensemble.runForSeconds(10)
       for (const name of [TWO, THREE]) assert.equal(memberOf(ensemble, name).status().lastIndex, 0)
-      await operator.ask((client) => client.reconfig({ joining: `${row(TWO)},${row(THREE)}` }))
+      await operator.ask((client) => client.reconfig({ joining: `${serverLine(TWO)},${serverLine(THREE)}` }))
       await allServe(ensemble, [ONE, TWO, THREE])
     },
 
   'an emptied learner is refused, too': async () => {
     const ensemble = new Ensemble(7, { spares: 1 })
     await ensemble.elected()
-    await ensemble.session(OPERATOR).ask((client) => client.reconfig({ joining: row(FOUR, 'observer') }))
+    await ensemble
+      .session(OPERATOR)
+      .ask((client) => client.reconfig({ joining: serverLine(FOUR, 'observer') }))
     await allServe(ensemble, [FOUR])
     ensemble.empty(FOUR)
     await ensemble.runForSeconds(5)
     assertAbstains(ensemble, FOUR, 'refused')
   },
 
-  'a coordinator that was added again does not stand while it replays the time of its lost directory':
-    async () => {
-      const ensemble = new Ensemble(8, {
-        settings: { raftLimits: { batchEntriesMax: 1, inflightEntriesMax: 1 } },
-      })
-      await allServe(ensemble, [ONE, TWO, THREE])
-      await ensemble.runForSeconds(1)
-      const operator = ensemble.session(OPERATOR, { at: [ONE] })
-      ensemble.processOf(THREE).crash()
-      for (let n = 0; n < 20; n++) await operator.ask((client) => client.create(`/a${n}`, null))
-      ensemble.at(THREE).start()
-      await allHave(ensemble, [THREE], '/a19')
-      ensemble.empty(TWO)
-      await ensemble.runForSeconds(3)
-      await operator.ask((client) => client.reconfig({ leaving: '2' }))
-      operator.begin(
-        () => operator.client.reconfig({ joining: row(TWO) }),
-        () => {},
-      )
-      const { raft } = memberOf(ensemble, TWO)
-      await ensemble.waitUntil('it has a part of the log', () => raft.log.last > 5)
-      ensemble.isolate(TWO)
-      await ensemble.runForSeconds(3)
-      assert.equal(raft.voters.includes(raft.self), true)
-      assert.equal(raft.role.type, 'follower')
-      ensemble.heal()
-      await ensemble.waitUntil('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
-      await ensemble.runForSeconds(1)
-      ensemble.processOf(THREE).crash()
-      await ensemble.session('client-1', { at: [TWO] }).ask((client) => client.create('/later', null))
-      assert.deepEqual(ensemble.bugs, [])
-    },
+  'a coordinator that was added again starts no election while old entries name it as a voter': async () => {
+    const ensemble = new Ensemble(8, {
+      settings: { raftLimits: { batchEntriesMax: 1, inflightEntriesMax: 1 } },
+    })
+    await allServe(ensemble, [ONE, TWO, THREE])
+    await ensemble.runForSeconds(1)
+    const operator = ensemble.session(OPERATOR, { at: [ONE] })
+    ensemble.processOf(THREE).crash()
+    for (let n = 0; n < 20; n++) await operator.ask((client) => client.create(`/a${n}`, null))
+    ensemble.at(THREE).start()
+    await allHave(ensemble, [THREE], '/a19')
+    ensemble.empty(TWO)
+    await ensemble.runForSeconds(3)
+    await operator.ask((client) => client.reconfig({ leaving: '2' }))
+    operator.begin(
+      () => operator.client.reconfig({ joining: serverLine(TWO) }),
+      () => {},
+    )
+    const { raft } = memberOf(ensemble, TWO)
+    await ensemble.waitUntil('it has a part of the log', () => raft.log.last > 5)
+    ensemble.isolate(TWO)
+    await ensemble.runForSeconds(3)
+    assert.equal(raft.voters.includes(raft.self), true)
+    assert.equal(raft.role.type, 'follower')
+    ensemble.heal()
+    await ensemble.waitUntil('it has its vote', () => memberOf(ensemble, ONE).raft.voters.length === 3)
+    await ensemble.runForSeconds(1)
+    ensemble.processOf(THREE).crash()
+    await ensemble.session('client-1', { at: [TWO] }).ask((client) => client.create('/later', null))
+    assert.deepEqual(ensemble.bugs, [])
+  },
 
-  'an ensemble whose configuration names no directories admits them': async () => {
+  'an upgraded ensemble admits the directories that its members have': async () => {
     const ensemble = await upgradedEnsemble()
     const admitted = () =>
       ensemble.members.map((name) => admittedDirectory(memberOf(ensemble, ONE).raft, asRaftMemberId(name)))
@@ -255,6 +265,6 @@ export const ADMISSION_STORIES: Readonly<Record<string, () => Promise<void>>> = 
       admitted(),
       [ONE, TWO, THREE].map((name) => ensemble.at(name).dataId),
     )
-    await emptyBesideStale(ensemble, 'refused')
+    await assertEmptiedAndStaleElectNobody(ensemble)
   },
 }

@@ -106,9 +106,7 @@ class World {
     return next
   }
 
-  /**
-   * Gives the configuration to the named replicas. A replica serves if the configuration marks it as serving.
-   */
+  /** Gives the configuration to the named replicas. Each serves if the configuration marks it as serving. */
   adopt(next: ChainConfig, ...names: string[]): void {
     for (const name of names) {
       const replica = this.at(name)
@@ -208,7 +206,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     expect(() => world.observer.checkWholeState()).toThrow(/CleanMeansCommitted.*n2.*"k" differs/)
   })
 
-  test('CleanMeansCommitted: a new tail serves before it has committed what the dead tail had', () => {
+  test('CleanMeansCommitted: a new tail serves before it has caught up with the commits of the dead tail', () => {
     const world = World.withThreeMembers()
     for (const name of ['n1', 'n2', 'n3']) world.appendDurably(name, entry(2))
     world.commit('n3')
@@ -263,10 +261,10 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
     world.adopt(world.publish(config(1, 'n1')), 'n1')
     world.appendDurably('n1', entry(1))
     world.commit('n1')
-    const two = world.publish(config(2, 'n1 n2*'))
+    const withN2 = world.publish(config(2, 'n1 n2*'))
     world.appendDurably('n2', entry(1))
     world.commit('n2')
-    world.adopt(two, 'n2')
+    world.adopt(withN2, 'n2')
     world.at('n2').serving = true
     world.checkAfterEvent('n2')
     // n1 is cut off, and still believes that it is the only member.
@@ -329,7 +327,7 @@ describe('the chain observer, which checks all replicas over a whole run', () =>
 
   test('after an operator’s override, only the next configuration may skip epochs and lose committed entries', () => {
     const world = World.withThreeMembers()
-    world.observer.overridden('c0')
+    world.observer.onResetOrdered('c0')
     world.replicas.set('n3', world.newReplica('n3', 2))
     world.adopt(world.publish(config(9, 'n3/2')), 'n3')
     expect(world.observer.committed('c0').last).toBe(0)
@@ -397,11 +395,12 @@ describe('leases', () => {
   })
 })
 
-test('a history has a loss only if a return to a position drops an entry', () => {
+test('a committed log records a loss only if `returnTo` drops an entry', () => {
   const log = new CommittedLog(CHAIN)
   for (const seq of [1, 2]) log.push(entry(seq), 'n1')
   expect(log.returnTo(entry(2))).toBe(true)
   expect(log.hasLosses).toBe(false)
   expect(log.returnTo(entry(1))).toBe(true)
-  expect([log.hasLosses, log.last]).toEqual([true, 1])
+  expect(log.hasLosses).toBe(true)
+  expect(log.last).toBe(1)
 })

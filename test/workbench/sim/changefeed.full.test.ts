@@ -1,9 +1,8 @@
-/**
- * The changefeed on a simulated cluster: watchers see exactly the committed changes, whatever dies meanwhile.
- */
+/** Tests that watchers of a simulated cluster see exactly the committed changes, also if servers die. */
 import { expect, test } from 'vitest'
 import type { OperationResult } from '../../../client/core/events.ts'
 import { type Change, Watch, watchWaitMs } from '../../../client/watch.ts'
+import { RESERVED_KEYS_START } from '../../../protocol/collections.ts'
 import type {
   ChangefeedCommand,
   ChangefeedPage,
@@ -129,9 +128,9 @@ test.each([21, 22, 23])(
   async (seed) => {
     const cluster = await startCluster(seed)
     const all = startWatch(cluster, { fromSeq: 1 })
-    for (const role of [HEAD, MIDDLE, TAIL]) {
+    for (const position of [HEAD, MIDDLE, TAIL]) {
       await cluster.runForSeconds(1)
-      const victim = cluster.members()[role] ?? expect.fail('the chain is too short')
+      const victim = cluster.members()[position] ?? expect.fail('the chain is too short')
       victim.crash()
       await cluster.runForSeconds(3)
       victim.boot()
@@ -217,13 +216,12 @@ test.each([
     expect(all.state.error).toBeNull()
     expectOrderedPerKey(all.shown)
 
-    // A watch shows neither the copies that a move makes, nor internal keys, whose prefix contains
-    // "catenary".
+    // A watch shows neither the copies that a move makes, nor reserved keys.
     const committed = cluster.chains.flatMap((chain) =>
       committedEntries(cluster, chain)
         .filter(({ copied }) => copied === undefined)
         .flatMap((entry) => entry.writes.map((write) => formatChange({ ...write, seq: entryVersion(entry) })))
-        .filter((line) => !line.includes('catenary')),
+        .filter((line) => !line.includes(RESERVED_KEYS_START)),
     )
     expect(all.shown.length).toBeGreaterThan(CHANGES_MIN)
     expect(all.shown.map(formatChange).sort()).toEqual(committed.sort())

@@ -52,6 +52,7 @@ async function waitForSameTree(ensemble: Ensemble): Promise<readonly string[]> {
   return paths
 }
 
+/** Waits for an election, and returns the name of a follower. */
 const waitForFollower = async (ensemble: Ensemble) => {
   const leader = await ensemble.elected()
   const [name = ''] = ensemble.members.filter((member) => member !== leader)

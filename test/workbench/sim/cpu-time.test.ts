@@ -66,10 +66,10 @@ describe('work that takes CPU time', () => {
   test('the network’s `transit` hook can delay a message, and charge its receiver CPU time', () => {
     const { world, scheduler, process } = machine()
     const heardUs: number[] = []
-    const events = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
+    const handlers = { onReceive: () => heardUs.push(scheduler.nowUs), onDown: () => {} }
     const receiver = world.addProcess('b')
-    receiver.start(() => world.network.listen(receiver, 'listener', () => events))
-    const link = world.network.dial(process, 'b', 'listener', events)
+    receiver.start(() => world.network.listen(receiver, 'listener', () => handlers))
+    const link = world.network.dial(process, 'b', 'listener', handlers)
     scheduler.runFor(1000)
     // Each message leaves after as many microseconds as its payload says.
     const handlingUs = 70

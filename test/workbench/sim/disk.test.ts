@@ -1,4 +1,4 @@
-/** The simulated disk, and the real log and the real small files on it. */
+/** Tests the simulated disk, and the real code for the log and the saved cluster state on that disk. */
 
 import { crc32 as zlibCrc32 } from 'node:zlib'
 import { describe, expect, test } from 'vitest'

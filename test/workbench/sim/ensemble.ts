@@ -81,7 +81,7 @@ export class Ensemble extends SimWorld {
   empty(name: string): void {
     this.processOf(name).crash()
     this.at(name).wipe()
-    this.#observer.wiped(name)
+    this.#observer.onWiped(name)
     this.at(name).start()
   }
 

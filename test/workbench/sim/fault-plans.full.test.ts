@@ -30,7 +30,7 @@ const OPTIONS: Omit<FaultGeneratorOptions, 'seed'> = {
 }
 const drawPlan = (seed: number, options: Partial<FaultGeneratorOptions> = {}) =>
   generateFaultPlan(new Rng(seed).fork('faults'), { ...OPTIONS, seed, ...options })
-/** The tests of frequencies count in these 300 plans. */
+/** A sample of plans that is large enough to show how often each kind of fault is drawn. */
 const plans = Array.from({ length: 300 }, (_, seed) => drawPlan(seed))
 
 describe('the fault plan of a seed', () => {
@@ -52,7 +52,7 @@ describe('the fault plan of a seed', () => {
     expect(plans.some(({ actions }) => actions.length === 0)).toBe(true)
   })
 
-  test('has no fault beyond the guarantees, unless that fault is named', () => {
+  test('has no fault that breaks the guarantees, unless the options ask for it', () => {
     for (const { kinds, actions } of plans) {
       expect(kinds.filter((kind) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
       expect(actions.filter(({ kind }) => UNTOLERATED_FAULT_KINDS.includes(kind))).toEqual([])
@@ -200,21 +200,21 @@ describe('shrinking', () => {
     return plan
   }
 
-  test('leaves out all but the two actions that matter, and the time and clients that do not', async () => {
+  test('leaves out all but the two actions that matter, and reduces the duration and the clients', async () => {
     const plan = largePlan()
     // The pretended failure needs these two arbitrary actions.
     const needed = [plan.actions[4], plan.actions[17]]
     const fails = async (one: FaultPlan) => needed.every((action) => action && one.actions.includes(action))
-    const { plan: small, smallest, runs } = await shrinkFaultPlan(plan, fails)
-    expect(small.actions).toEqual(needed)
-    expect(small.clients).toBe(1)
+    const { plan: shrunk, smallest, runs } = await shrinkFaultPlan(plan, fails)
+    expect(shrunk.actions).toEqual(needed)
+    expect(shrunk.clients).toBe(1)
     // The plan ends soon after the last action that is needed.
-    expect(small.durationMs).toBeLessThan((needed[1]?.atMs ?? 0) * 1.2 + 600)
+    expect(shrunk.durationMs).toBeLessThan((needed[1]?.atMs ?? 0) * 1.2 + 600)
     expect(smallest).toBe(true)
     expect(runs, 'the number of simulations that shrinking needs').toBeLessThan(120)
   })
 
-  test('a failure that needs no fault at all is found by one run', async () => {
+  test('needs only one run if the failure needs no fault at all', async () => {
     const { plan, runs } = await shrinkFaultPlan(largePlan(), async () => true)
     expect(plan.actions).toEqual([])
     expect(runs).toBe(1)

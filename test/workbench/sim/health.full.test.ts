@@ -1,5 +1,5 @@
 /**
- * Tests what simulated servers report about themselves and each other. The manager is stopped, so that no
+ * Tests what simulated servers report about themselves and each other. The manager is paused, so that no
  * member leaves and the reports alone are tested.
  */
 
@@ -17,7 +17,7 @@ afterAll(() => published.mockRestore())
 async function startCluster() {
   published.mockClear()
   const shape = { coordinators: 1, servers: 4, sessionTimeoutMs: 30_000 }
-  // A cut connection stays open. If it broke, each end would have to notice the silence by itself.
+  // A cut connection stays open for 5 s, so the servers must notice the silence by themselves.
   const environment = { ...FAULT_FREE_ENVIRONMENT, breakAfterUs: [5e6, 5e6] } as const
   const cluster = new SimCluster({ rng: new Rng(1), environment, shape: { ...shape, thinkMs: [50, 150] } })
   expect(await cluster.begin()).toBe(true)
@@ -45,7 +45,7 @@ test('a healthy cluster measures all links, also those of its spare, and then wr
   expect(published).not.toHaveBeenCalled()
 })
 
-test('a killed server is reported within milliseconds', async () => {
+test('a killed server is reported within 20 ms', async () => {
   const { cluster, head, middle, tail } = await startCluster()
   tail.crash()
   await cluster.runForSeconds(0.02)
@@ -53,7 +53,7 @@ test('a killed server is reported within milliseconds', async () => {
   expect(linkState(middle, tail)).toBe('refuses')
 })
 
-test('a frozen server is silent after half a second, and reports no fault when it wakes', async () => {
+test('a paused server is reported as silent within 0.7 s, and reports no fault when it resumes', async () => {
   const { cluster, head, middle, tail } = await startCluster()
   middle.process.pause()
   await cluster.runForSeconds(0.7)

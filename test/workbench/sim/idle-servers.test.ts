@@ -9,7 +9,7 @@ import { replicaIn } from '../../support/protocols.ts'
 const [chain, key] = [asChainId('c0'), asKey('k')]
 
 /** Starts a cluster without clients. `rests` lets idle servers tick less often. */
-async function idleHead({ rests }: { rests: boolean }) {
+async function startIdleCluster({ rests }: { rests: boolean }) {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { rests, clients: 0, znodeClients: 0 } })
   expect(await cluster.begin()).toBe(true)
   await cluster.runForSeconds(2)
@@ -19,15 +19,15 @@ async function idleHead({ rests }: { rests: boolean }) {
 
 test('an idle chain sends fewer heartbeats, and keeps its links', async () => {
   const countHeartbeats = async ({ rests }: { rests: boolean }) => {
-    const { cluster, replica } = await idleHead({ rests })
+    const { cluster, replica } = await startIdleCluster({ rests })
     const link = replica.downstream
-    const times = new Set<unknown>()
+    const sendTimes = new Set<unknown>()
     for (let i = 0; i < 200; i++) {
       await cluster.runForSeconds(0.05)
-      times.add(link?.sentAt)
+      sendTimes.add(link?.sentAt)
     }
     expect(replica.downstream).toBe(link)
-    return times.size
+    return sendTimes.size
   }
   expect(await countHeartbeats({ rests: true })).toBeLessThan(
     0.75 * (await countHeartbeats({ rests: false })),
@@ -35,9 +35,9 @@ test('an idle chain sends fewer heartbeats, and keeps its links', async () => {
 })
 
 test('keys of an idle chain still expire on time', async () => {
-  const { cluster, server, replica } = await idleHead({ rests: true })
-  for (const ms of [20, 30, 70, 5000, 5070, 5140]) {
-    const expiry = { type: 'span', ms: asMillis(ms) } as const
+  const { cluster, server, replica } = await startIdleCluster({ rests: true })
+  for (const ttlMs of [20, 30, 70, 5000, 5070, 5140]) {
+    const expiry = { type: 'span', ms: asMillis(ttlMs) } as const
     const { last } = replica.log
     server.tellTime()
     server.local.write(
@@ -46,8 +46,8 @@ test('keys of an idle chain still expire on time', async () => {
       () => {},
     )
     // At most 55 ms after the expiry time, the log must have two more entries: the put and the deletion.
-    await cluster.runForSeconds((ms + 55) / 1000)
-    expect(replica.log.last, `${ms} ms`).toEqual(last + 2)
+    await cluster.runForSeconds((ttlMs + 55) / 1000)
+    expect(replica.log.last, `a time to live of ${ttlMs} ms`).toEqual(last + 2)
     // Let the server become idle again.
     await cluster.runForSeconds(1.03)
   }

@@ -6,14 +6,14 @@ import { VirtualTimeScheduler } from '../../../workbench/sim/kernel/scheduler.ts
 import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
 import { SimTransport } from '../../../workbench/sim/kernel/transport.ts'
 
-const MODEL = {
+const NETWORK_MODEL = {
   latencyUs: [100, 200],
   slowShare: 0,
   breakAfterUs: [5_000, 5_000],
   dialTimeoutUs: 1_000,
 } as const
 
-function world({ iterationUs }: { iterationUs?: number } = {}) {
+function createSim({ iterationUs }: { iterationUs?: number } = {}) {
   const scheduler = new VirtualTimeScheduler()
   const rng = new Rng(1)
   const bugs: unknown[] = []
@@ -23,15 +23,15 @@ function world({ iterationUs }: { iterationUs?: number } = {}) {
     onBug: (_, error) => bugs.push(error),
     ...(iterationUs === undefined ? {} : { iterationUs }),
   }
-  const network = new Network(scheduler, rng.fork('network'), MODEL)
+  const network = new Network(scheduler, rng.fork('network'), NETWORK_MODEL)
   const addProcess = (name: string) => new SimProcess(kernel, name, rng.fork(name))
   return { scheduler, kernel, network, bugs, addProcess }
 }
 
 /** Creates a node that records each message as `sender:payload`, and each broken link with its reason. */
-function startNode(sim: ReturnType<typeof world>, name: string) {
+function startNode(sim: ReturnType<typeof createSim>, name: string) {
   const process = sim.addProcess(name)
-  const heard: string[] = []
+  const received: string[] = []
   let transport: SimTransport | null = null
   const boot = () =>
     process.start(() => {
@@ -41,18 +41,18 @@ function startNode(sim: ReturnType<typeof world>, name: string) {
         listener: 'peer',
         listens: true,
         events: {
-          onPayload: (from, payload) => heard.push(`${from}:${payload}`),
-          onDown: (peer, reason) => heard.push(`${peer} down: ${reason}`),
+          onPayload: (from, payload) => received.push(`${from}:${payload}`),
+          onDown: (peer, reason) => received.push(`${peer} down: ${reason}`),
         },
       })
     })
   boot()
-  return { process, heard, boot, send: (to: string, payload: unknown) => transport?.send(to, payload) }
+  return { process, received, boot, send: (to: string, payload: unknown) => transport?.send(to, payload) }
 }
 
 describe('time', () => {
   test('events run in order of time, and simultaneous ones in the order in which they were scheduled', async () => {
-    const { scheduler } = world()
+    const { scheduler } = createSim()
     const seen: string[] = []
     scheduler.at(20, () => seen.push('c'))
     scheduler.at(10, () => {
@@ -66,7 +66,7 @@ describe('time', () => {
   })
 
   test('promises are settled before the next event', async () => {
-    const { scheduler } = world()
+    const { scheduler } = createSim()
     const seen: string[] = []
     scheduler.at(1, () => {
       scheduler.promised()
@@ -81,7 +81,7 @@ describe('time', () => {
   })
 
   test('a clock that runs fast fires its timers early, by the scheduler’s time', async () => {
-    const { scheduler, addProcess } = world()
+    const { scheduler, addProcess } = createSim()
     const fast = addProcess('fast')
     let firedUs = 0
     fast.start(() => {
@@ -98,8 +98,8 @@ describe('time', () => {
 
 describe('iterations', () => {
   test('an iteration gathers what arrives at about the same moment', async () => {
-    const { scheduler, addProcess } = world({ iterationUs: 20 })
-    const subject = addProcess('it')
+    const { scheduler, addProcess } = createSim({ iterationUs: 20 })
+    const subject = addProcess('subject')
     const seen: string[] = []
     const end = () => seen.push(`end at ${scheduler.nowUs}`)
     subject.start(() => {})
@@ -115,8 +115,8 @@ describe('iterations', () => {
   })
 
   test('without batching, each event is an iteration of its own, and schedules no further event', async () => {
-    const { scheduler, addProcess } = world({ iterationUs: 0 })
-    const subject = addProcess('it')
+    const { scheduler, addProcess } = createSim({ iterationUs: 0 })
+    const subject = addProcess('subject')
     const seen: string[] = []
     const second = () => seen.push('second end')
     const first = () => {
@@ -139,8 +139,8 @@ describe('iterations', () => {
   })
 
   test('a crash cancels the remaining work of its iteration', () => {
-    const { addProcess } = world({ iterationUs: 0 })
-    const subject = addProcess('it')
+    const { addProcess } = createSim({ iterationUs: 0 })
+    const subject = addProcess('subject')
     const seen: string[] = []
     subject.start(() => {
       subject.atIterationEnd(() => subject.crash())
@@ -151,19 +151,19 @@ describe('iterations', () => {
   })
 
   test('an endless series of iterations is reported as a bug', async () => {
-    const { scheduler, addProcess, bugs } = world({ iterationUs: 0 })
-    const subject = addProcess('it')
+    const { scheduler, addProcess, bugs } = createSim({ iterationUs: 0 })
+    const subject = addProcess('subject')
     const repeatForever = () => subject.atIterationEnd(repeatForever)
     subject.start(repeatForever)
     await scheduler.runUntil(1_000)
-    expect(bugs.map(String)).toEqual(['Error: it: 20000 iterations, and no end to them'])
+    expect(bugs.map(String)).toEqual(['Error: subject: 20000 iterations, and no end to them'])
   })
 })
 
 describe('processes', () => {
   test('a crash cancels the timers of a process, and a restart begins a new incarnation', async () => {
-    const { scheduler, addProcess } = world()
-    const subject = addProcess('it')
+    const { scheduler, addProcess } = createSim()
+    const subject = addProcess('subject')
     const seen: string[] = []
     subject.start(() => subject.timers.every(1, () => seen.push('tick')))
     scheduler.at(3_500, () => subject.crash())
@@ -174,35 +174,35 @@ describe('processes', () => {
   })
 
   test('a pause holds everything back while the clock runs on', async () => {
-    const sim = world()
+    const sim = createSim()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
     sim.scheduler.at(1_000, () => b.process.pause())
     sim.scheduler.at(2_000, () => a.send('b', 'hello'))
     sim.scheduler.at(50_000, () => b.process.resume())
     await sim.scheduler.runUntil(49_999)
-    expect(b.heard).toEqual([])
+    expect(b.received).toEqual([])
     await sim.scheduler.runUntil(60_000)
-    expect(b.heard).toEqual(['a:hello'])
+    expect(b.received).toEqual(['a:hello'])
     expect(b.process.nowMs()).toBe(60)
   })
 
   test('a slow process spends time on each event', async () => {
-    const sim = world()
+    const sim = createSim()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
     b.process.slowDown(10_000)
     for (let i = 0; i < 5; i++) a.send('b', i)
     await sim.scheduler.runUntil(35_000)
-    expect(b.heard.length).toBeGreaterThan(0)
-    expect(b.heard.length).toBeLessThan(5)
+    expect(b.received.length).toBeGreaterThan(0)
+    expect(b.received.length).toBeLessThan(5)
     await sim.scheduler.runUntil(80_000)
-    expect(b.heard).toEqual(['a:0', 'a:1', 'a:2', 'a:3', 'a:4'])
+    expect(b.received).toEqual(['a:0', 'a:1', 'a:2', 'a:3', 'a:4'])
   })
 
   test('an exception ends the process, and is reported', async () => {
-    const { scheduler, addProcess, bugs } = world()
-    const subject = addProcess('it')
+    const { scheduler, addProcess, bugs } = createSim()
+    const subject = addProcess('subject')
     subject.start(() =>
       subject.timers.after(1, () => {
         throw new Error('broken')
@@ -216,16 +216,16 @@ describe('processes', () => {
 
 describe('links', () => {
   test('carry everything in order', async () => {
-    const sim = world()
+    const sim = createSim()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
     for (let i = 0; i < 100; i++) sim.scheduler.at(i * 10, () => a.send('b', i))
     await sim.scheduler.runUntil(10_000)
-    expect(b.heard).toEqual(Array.from({ length: 100 }, (_, i) => `a:${i}`))
+    expect(b.received).toEqual(Array.from({ length: 100 }, (_, i) => `a:${i}`))
   })
 
   test('a short cut delays messages, but loses none', async () => {
-    const sim = world()
+    const sim = createSim()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
     a.send('b', 0)
@@ -234,13 +234,13 @@ describe('links', () => {
     sim.scheduler.at(4_000, () => sim.network.heal('a', 'b'))
     await sim.scheduler.runUntil(3_999)
     // At most the three messages that were sent up to the cut have arrived.
-    expect(b.heard.length).toBeLessThan(4)
+    expect(b.received.length).toBeLessThan(4)
     await sim.scheduler.runUntil(10_000)
-    expect(b.heard).toEqual(Array.from({ length: 10 }, (_, i) => `a:${i}`))
+    expect(b.received).toEqual(Array.from({ length: 10 }, (_, i) => `a:${i}`))
   })
 
   test('a cut that lasts breaks the link: both ends are told, and its messages are lost', async () => {
-    const sim = world()
+    const sim = createSim()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
     a.send('b', 'before')
@@ -249,12 +249,12 @@ describe('links', () => {
     sim.scheduler.at(20_000, () => sim.network.heal('a', 'b'))
     sim.scheduler.at(21_000, () => a.send('b', 'after'))
     await sim.scheduler.runUntil(30_000)
-    expect(b.heard).toEqual(['a:before', 'a down: timed out', 'a:after'])
-    expect(a.heard).toEqual(['b down: timed out'])
+    expect(b.received).toEqual(['a:before', 'a down: timed out', 'a:after'])
+    expect(a.received).toEqual(['b down: timed out'])
   })
 
-  test('a crash resets its links, and the next incarnation gets no message that was sent to the last', async () => {
-    const sim = world()
+  test('a crash resets its links, and the next incarnation gets no message for the previous one', async () => {
+    const sim = createSim()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
     a.send('b', 1)
@@ -265,12 +265,12 @@ describe('links', () => {
     })
     sim.scheduler.at(3_000, () => a.send('b', 3))
     await sim.scheduler.runUntil(10_000)
-    expect(b.heard).toEqual(['a:1', 'a:3'])
-    expect(a.heard).toEqual(['b down: reset'])
+    expect(b.received).toEqual(['a:1', 'a:3'])
+    expect(a.received).toEqual(['b down: reset'])
   })
 
   test('a crash behind a cut resets the link once the cut heals', async () => {
-    const sim = world()
+    const sim = createSim()
     const a = startNode(sim, 'a')
     const b = startNode(sim, 'b')
     a.send('b', 1)
@@ -282,15 +282,15 @@ describe('links', () => {
     sim.scheduler.at(3_000, () => sim.network.heal('b', 'a'))
     sim.scheduler.at(5_000, () => a.send('b', 2))
     await sim.scheduler.runUntil(10_000)
-    expect(a.heard).toEqual(['b down: reset'])
-    expect(b.heard).toEqual(['a:1', 'a:2'])
+    expect(a.received).toEqual(['b down: reset'])
+    expect(b.received).toEqual(['a:1', 'a:2'])
   })
 
   test('an answer to one incarnation of a client does not reach the next', async () => {
-    const sim = world()
+    const sim = createSim()
     const client = sim.addProcess('client')
     const server = sim.addProcess('server')
-    const heard: unknown[] = []
+    const received: unknown[] = []
     const senders: string[] = []
     let transport: SimTransport | null = null
     server.start(() => {
@@ -310,7 +310,7 @@ describe('links', () => {
           process: client,
           listener: 'peer',
           listens: false,
-          events: { onPayload: (_, payload) => heard.push(payload), onDown: () => {} },
+          events: { onPayload: (_, payload) => received.push(payload), onDown: () => {} },
         }).send('server', 'call 1'),
       )
 
@@ -325,18 +325,18 @@ describe('links', () => {
     answer(first, 'late')
     answer(second, 'answer')
     await sim.scheduler.runUntil(20_000)
-    expect(heard).toEqual(['answer'])
+    expect(received).toEqual(['answer'])
   })
 
   test('a dial is refused if nobody listens, and gets no answer across a cut', async () => {
-    const sim = world()
+    const sim = createSim()
     const a = startNode(sim, 'a')
     sim.addProcess('stopped')
     a.send('stopped', 1)
     sim.network.cut('a', 'far')
     a.send('far', 1)
     await sim.scheduler.runUntil(10_000)
-    expect(a.heard).toEqual(['stopped down: refused', 'far down: no answer'])
+    expect(a.received).toEqual(['stopped down: refused', 'far down: no answer'])
   })
 })
 
@@ -346,8 +346,8 @@ test('the same seed gives the same trace, and another seed a different one', asy
     const trace = new HashedEventTrace()
     const kernel: SimKernelServices = { scheduler, trace, onBug: () => {} }
     const rng = new Rng(seed)
-    const network = new Network(scheduler, rng.fork('network'), MODEL)
-    // Three processes pass numbers to random peers, and count them up to 50.
+    const network = new Network(scheduler, rng.fork('network'), NETWORK_MODEL)
+    // Three processes add one to each number that they get, and pass it to a random peer, until it is 50.
     for (const name of ['a', 'b', 'c']) {
       const process = new SimProcess(kernel, name, rng.fork(name))
       process.start(() => {

@@ -28,7 +28,7 @@ export const LEADER_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     ensemble.at(leader).start()
     await ensemble.runForSeconds(3)
     await session.ask((client) => client.create('/watched', ''))
-    assert.equal(eventCount, 1, 'the watch has not fired once')
+    assert.equal(eventCount, 1, 'the watch must fire exactly once')
     assert.deepEqual(ensemble.bugs, [])
   },
 

@@ -23,7 +23,7 @@ const COORDINATORS = ['coordinator-1', 'coordinator-2', 'coordinator-3']
 const SERVERS = ['n1', 'n2', 'n3', 'n4']
 const CHAINS = ['c0']
 
-/** Starts a cluster, waits until it serves, and starts the fault plan. `traceLines` collects the nemesis's trace. */
+/** Starts a cluster, and then the fault plan. `traceLines` collects the trace of the nemesis. */
 async function startWithFaults(plan: FaultPlan) {
   const traceLines: string[] = []
   const needsCaches = plan.kinds.some((kind) => CLIENT_CACHE_FAULT_KINDS.includes(kind))
@@ -58,11 +58,11 @@ function planOf(kind: FaultKind, seed = 4): FaultPlan {
     clients: 1,
     chains: CHAINS,
     sessionTimeoutMs: SESSION_TIMEOUT_MS,
-    clientsCache: CLIENT_CACHE_FAULT_KINDS.includes(kind), // or no fault of such a kind is drawn
+    clientsCache: CLIENT_CACHE_FAULT_KINDS.includes(kind), // these faults need a client that caches
     kinds: [kind],
     everyKind: true,
   })
-  // A node is set back only once in a run, and only after another node has been absent for a while.
+  // `node-set-back` happens only once in a run, and only after another node has been absent for a while.
   const [count, durationMs] = kind === 'node-set-back' ? [1, 20_000] : [3, 7_000]
   const actions = plan.actions.slice(0, count).map((action, i) => ({ ...action, atMs: 2_000 + 1_500 * i }))
   const environment = { ...plan.environment, latencyUs: [100, 500], fsyncUs: [100, 1_000] } as const
@@ -99,12 +99,12 @@ describe('each kind of fault', () => {
 
 describe('faults that overlap', () => {
   test('a process restarts when the last of its crashes has ended', async () => {
-    const down = (ms: number): Fault => ({
+    const crashFault = (ms: number): Fault => ({
       type: 'crash',
       targets: [{ role: 'process', name: 'n4' }],
       downMs: [ms],
     })
-    const plan = withFaults(planOf('crash'), [1_000, down(3_000)], [2_000, down(500)])
+    const plan = withFaults(planOf('crash'), [1_000, crashFault(3_000)], [2_000, crashFault(500)])
     const { cluster } = await startWithFaults(plan)
     // The second crash ends at 2.5 s, and the first at 4 s.
     await cluster.runForSeconds(3.9)
@@ -148,7 +148,7 @@ describe('faults that overlap', () => {
   })
 
   test('the last server that holds a chain is spared by bit rot', async () => {
-    const down = (name: string): Fault => ({
+    const crashFault = (name: string): Fault => ({
       type: 'crash',
       targets: [{ role: 'process', name }],
       downMs: [60_000],
@@ -159,9 +159,9 @@ describe('faults that overlap', () => {
     ])
     const plan = withFaults(
       planOf('bit-rot'),
-      [4_000, down('n1')],
-      [4_000, down('n2')],
-      [4_000, down('n3')],
+      [4_000, crashFault('n1')],
+      [4_000, crashFault('n2')],
+      [4_000, crashFault('n3')],
       ...bitRotFaults,
     )
     const { cluster, nemesis, traceLines } = await startWithFaults(plan)

@@ -6,7 +6,7 @@ import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { VirtualTimeScheduler } from '../../../workbench/sim/kernel/scheduler.ts'
 import { HashedEventTrace } from '../../../workbench/sim/kernel/trace.ts'
 
-const MODEL = {
+const NETWORK_MODEL = {
   latencyUs: [100, 900],
   slowShare: 0,
   breakAfterUs: [50_000, 50_000],
@@ -21,36 +21,36 @@ const createKernel = (scheduler: VirtualTimeScheduler): SimKernelServices => ({
 })
 
 /** Sends five messages before a link is cut, and a sixth after it heals. Returns those that arrive. */
-async function sentThroughCut(options: {
+async function sendThroughCut(options: {
   seed: number
   cutAtUs: number
   healAtUs: number
 }): Promise<unknown[]> {
   const scheduler = new VirtualTimeScheduler()
   const kernel = createKernel(scheduler)
-  const network = new Network(scheduler, new Rng(options.seed), MODEL)
+  const network = new Network(scheduler, new Rng(options.seed), NETWORK_MODEL)
   const a = new SimProcess(kernel, 'a', new Rng(7))
   const b = new SimProcess(kernel, 'b', new Rng(7))
-  const heard: unknown[] = []
-  let link: SimConnectionEndpoint | null = null
+  const received: unknown[] = []
+  let connection: SimConnectionEndpoint | null = null
   b.start(() =>
     network.listen(b, 'listener', () => ({
-      onReceive: (payload) => heard.push(payload),
-      onDown: () => heard.push('down'),
+      onReceive: (payload) => received.push(payload),
+      onDown: () => received.push('down'),
     })),
   )
   a.start(() => {
-    link = network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
+    connection = network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
   })
   const sentAtUs = 20_000
   scheduler.at(sentAtUs, () => {
-    for (let i = 1; i <= 5; i++) link?.send(i)
+    for (let i = 1; i <= 5; i++) connection?.send(i)
   })
   scheduler.at(sentAtUs + options.cutAtUs, () => network.cut('a', 'b'))
   scheduler.at(sentAtUs + options.healAtUs, () => network.heal('a', 'b'))
-  scheduler.at(sentAtUs + options.healAtUs + 1, () => link?.send(6))
+  scheduler.at(sentAtUs + options.healAtUs + 1, () => connection?.send(6))
   await scheduler.runUntil(sentAtUs + 40_000)
-  return heard
+  return received
 }
 
 test('a cut that heals while messages are in flight does not reorder them', async () => {
@@ -58,32 +58,32 @@ test('a cut that heals while messages are in flight does not reorder them', asyn
     const rng = new Rng(seed)
     const cutAtUs = rng.between(1, 800)
     const healAtUs = cutAtUs + rng.between(1, 400)
-    expect(await sentThroughCut({ seed, cutAtUs, healAtUs }), `seed ${seed}`).toEqual([1, 2, 3, 4, 5, 6])
+    expect(await sendThroughCut({ seed, cutAtUs, healAtUs }), `seed ${seed}`).toEqual([1, 2, 3, 4, 5, 6])
   }
 })
 
 test('a process that is busy and then paused accepts a connection before it reads from it', async () => {
   const scheduler = new VirtualTimeScheduler()
   const kernel = createKernel(scheduler)
-  const network = new Network(scheduler, new Rng(1), MODEL)
+  const network = new Network(scheduler, new Rng(1), NETWORK_MODEL)
   const client = new SimProcess(kernel, 'client', new Rng(2))
   const server = new SimProcess(kernel, 'server', new Rng(3))
-  const heard: unknown[] = []
+  const received: unknown[] = []
   server.start(() =>
     network.listen(server, 'listener', () => ({
-      onOpen: () => heard.push('open'),
-      onReceive: (payload) => heard.push(payload),
-      onDown: () => heard.push('down'),
+      onOpen: () => received.push('open'),
+      onReceive: (payload) => received.push(payload),
+      onDown: () => received.push('down'),
     })),
   )
   // The connection arrives while the server is busy, and the message while it is paused.
   server.occupy(20_000)
   client.start(() => {
-    const link = network.dial(client, 'server', 'listener', { onReceive: () => {}, onDown: () => {} })
-    scheduler.at(10_000, () => link.send('hello'))
+    const connection = network.dial(client, 'server', 'listener', { onReceive: () => {}, onDown: () => {} })
+    scheduler.at(10_000, () => connection.send('hello'))
   })
   scheduler.at(5_000, () => server.pause())
   scheduler.at(30_000, () => server.resume())
   await scheduler.runUntil(40_000)
-  expect(heard).toEqual(['open', 'hello'])
+  expect(received).toEqual(['open', 'hello'])
 })

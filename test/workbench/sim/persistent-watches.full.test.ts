@@ -3,6 +3,7 @@ import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { openCoordinatorClient } from '../../../client/coordinator/session-client.ts'
 import { CoordinatorStateMachine } from '../../../coordinator/process/state-machine.ts'
 import { asLogIndex } from '../../../coordinator/raft/ids.ts'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
 import { createSimSessionEnvironment } from '../../../workbench/sim/control/session-environment.ts'
 import type { Rng } from '../../../workbench/sim/kernel/rng.ts'
 import { type CommittedChange, checkTranscript, WatchTranscript } from '../../models/staying-watches.ts'
@@ -75,7 +76,7 @@ function changesIn(ensemble: Ensemble, leader: string): CommittedChange[] {
 }
 
 test.each([1, 2, 3, 4])(
-  'persistent watches report every change once, in order and in time: seed %i',
+  'persistent watches report every change once, in order, and before any later reply: seed %i',
   async (seed) => {
     const ensemble = new Ensemble(seed, { settings: { snapshotEntries: 1_000_000 } })
     await ensemble.elected()
@@ -106,7 +107,9 @@ test.each([1, 2, 3, 4])(
     )
     expect(checkedCount).toBeGreaterThan(100)
     const connectionsWithRestoredWatches = transcript.connections.filter((heard) =>
-      heard.some((one) => one.type === 'reply' && one.request?.type === 'setWatches2' && one.err === 0),
+      heard.some(
+        (one) => one.type === 'reply' && one.request?.type === 'setWatches2' && one.err === ZK_ERRORS.Ok,
+      ),
     )
     expect(connectionsWithRestoredWatches.length).toBeGreaterThan(0)
   },

@@ -1,4 +1,4 @@
-/** Runs each replication protocol in the simulator. The other tiers have more seeds, and longer ones. */
+/** Runs each linearizable protocol in the simulator. The other test tiers have more and longer runs. */
 import { expect, test } from 'vitest'
 import { isLinearizable, REPLICATION_PROTOCOL_NAMES } from '../../../protocol/replication.ts'
 import { simulate } from '../../../workbench/sim/simulate.ts'

@@ -22,7 +22,7 @@ const entry = (index: number, term: number, command = `${index} of ${term}`): Lo
 const log = (...terms: number[]) => terms.map((term, i) => entry(i + 1, term))
 
 /** Creates a member as restored from its disk. The tests then change its state by hand. */
-function member(self: string, term: number, entries: readonly LogEntry[]): RaftNodeState {
+function createMember(self: string, term: number, entries: readonly LogEntry[]): RaftNodeState {
   return createRaftNodeState({
     self: asRaftMemberId(self),
     voters: MEMBERS.map(asRaftMemberId),
@@ -51,8 +51,8 @@ function becomeLeader(raft: RaftNodeState, term: number = raft.term): void {
 }
 
 /** Creates three members with these logs in this term. The observer has checked them once. */
-function world({ term }: { term: number }, ...logs: (readonly LogEntry[])[]) {
-  const rafts: (RaftNodeState | null)[] = MEMBERS.map((name, i) => member(name, term, logs[i] ?? []))
+function observeMembers({ term }: { term: number }, ...logs: (readonly LogEntry[])[]) {
+  const rafts: (RaftNodeState | null)[] = MEMBERS.map((name, i) => createMember(name, term, logs[i] ?? []))
   const coordinators = MEMBERS.map((name, i) => ({
     name,
     get raft() {
@@ -84,7 +84,7 @@ const commit = (raft: RaftNodeState, index: number) => {
 
 describe('the Raft observer, which checks all members over a whole run', () => {
   test('accepts a correct run in which a leader commits entries, is replaced, and catches up', () => {
-    const { checkAfterEvent, at, committed, observer } = world({ term: 1 }, log(1), log(1), log(1))
+    const { checkAfterEvent, at, committed, observer } = observeMembers({ term: 1 }, log(1), log(1), log(1))
     becomeLeader(at(C1))
     checkAfterEvent(C1)
     for (const i of [C1, C2, C3]) {
@@ -108,7 +108,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('requires a committed entry only of leaders that are elected after its commit (Raft §5.4.2)', () => {
-    const { checkAfterEvent, at, committed } = world({ term: 2 }, log(2), log(2), [])
+    const { checkAfterEvent, at, committed } = observeMembers({ term: 2 }, log(2), log(2), [])
     // C3 leads term 3, and is the only one with that term's entry. Then C1 leads term 4, and
     // commits the entry of term 2 together with its own entry.
     at(C3).log.append([entry(1, 3)])
@@ -137,7 +137,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('ElectionSafety: catches a second leader of a term, however much later', () => {
-    const { checkAfterEvent, at } = world({ term: 3 })
+    const { checkAfterEvent, at } = observeMembers({ term: 3 })
     becomeLeader(at(C1))
     checkAfterEvent(C1)
     at(C1).role = { type: 'follower' }
@@ -148,7 +148,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('ElectionSafety: catches two votes in one term', () => {
-    const { checkAfterEvent, at } = world({ term: 3 })
+    const { checkAfterEvent, at } = observeMembers({ term: 3 })
     at(C1).votedFor = asRaftMemberId('coordinator-2')
     checkAfterEvent(C1)
     at(C1).votedFor = asRaftMemberId('coordinator-3')
@@ -158,16 +158,16 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('ElectionSafety: catches a term that goes back', () => {
-    const { checkAfterEvent, at } = world({ term: 3 })
+    const { checkAfterEvent, at } = observeMembers({ term: 3 })
     at(C2).term = asTerm(2)
     expect(() => checkAfterEvent(C2)).toThrow(/ElectionSafety.*term 2 after term 3/)
   })
 
   test('accepts another vote in the same term after a restart that lost the first vote', () => {
-    const { checkAfterEvent, at, restart } = world({ term: 3 })
+    const { checkAfterEvent, at, restart } = observeMembers({ term: 3 })
     at(C1).votedFor = asRaftMemberId('coordinator-2')
     checkAfterEvent(C1)
-    restart(C1, member('coordinator-1', 2, []))
+    restart(C1, createMember('coordinator-1', 2, []))
     checkAfterEvent(C1)
     at(C1).term = asTerm(3)
     at(C1).votedFor = asRaftMemberId('coordinator-3')
@@ -175,7 +175,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('LeaderAppendOnly: catches a leader that replaces its last entry', () => {
-    const { checkAfterEvent, at } = world({ term: 2 }, log(1, 1), log(1), log(1))
+    const { checkAfterEvent, at } = observeMembers({ term: 2 }, log(1, 1), log(1), log(1))
     becomeLeader(at(C1))
     checkAfterEvent(C1)
     at(C1).log.truncateFrom(asLogIndex(2))
@@ -184,25 +184,25 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('LogMatching: catches one index and term with two commands, or two predecessors', () => {
-    expect(() => world({ term: 2 }, log(1, 2), [entry(1, 1), entry(2, 2, 'another')])).toThrow(
+    expect(() => observeMembers({ term: 2 }, log(1, 2), [entry(1, 1), entry(2, 2, 'another')])).toThrow(
       /LogMatching.*coordinator-2.*entry 2 of term 2/,
     )
-    expect(() => world({ term: 2 }, [entry(1, 1), entry(2, 2)], [entry(1, 2), entry(2, 2)])).toThrow(
+    expect(() => observeMembers({ term: 2 }, [entry(1, 1), entry(2, 2)], [entry(1, 2), entry(2, 2)])).toThrow(
       /LogMatching.*coordinator-2.*entry 2 of term 2/,
     )
   })
 
   test('StateMachineSafety: catches two entries that are committed at one index', () => {
-    const { checkAfterEvent, at, restart } = world({ term: 2 }, log(1), log(1), log(1))
+    const { checkAfterEvent, at, restart } = observeMembers({ term: 2 }, log(1), log(1), log(1))
     commit(at(C1), 1)
     checkAfterEvent(C1)
-    restart(C2, member('coordinator-2', 2, [entry(1, 2)]))
+    restart(C2, createMember('coordinator-2', 2, [entry(1, 2)]))
     commit(at(C2), 1)
     expect(() => checkAfterEvent(C2)).toThrow(/StateMachineSafety.*coordinator-2.*term 2.*term 1/)
   })
 
   test('LeaderCompleteness: catches a leader that is elected without a committed entry', () => {
-    const { checkAfterEvent, at } = world({ term: 2 }, log(1), log(1), [])
+    const { checkAfterEvent, at } = observeMembers({ term: 2 }, log(1), log(1), [])
     commit(at(C1), 1)
     checkAfterEvent(C1)
     becomeLeader(at(C3), 3)
@@ -210,7 +210,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('LeaderCompleteness: catches the commit of an entry that a later leader lacks', () => {
-    const { checkAfterEvent, at } = world({ term: 2 }, log(1), log(1), [])
+    const { checkAfterEvent, at } = observeMembers({ term: 2 }, log(1), log(1), [])
     becomeLeader(at(C3), 3)
     checkAfterEvent(C3)
     commit(at(C1), 1)
@@ -218,7 +218,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('AckAfterDurable: catches a committed entry that is on only one disk', () => {
-    const { checkAfterEvent, at } = world({ term: 1 }, log(1), [], [])
+    const { checkAfterEvent, at } = observeMembers({ term: 1 }, log(1), [], [])
     at(C2).log.append(log(1)) // the entry was received, but it is not durable: no write was issued for it
     checkAfterEvent(C2)
     commit(at(C1), 1)
@@ -226,7 +226,7 @@ describe('the Raft observer, which checks all members over a whole run', () => {
   })
 
   test('AckAfterDurable: counts the disk of a member that is down', () => {
-    const { checkAfterEvent, at, crash } = world({ term: 1 }, log(1), log(1), [])
+    const { checkAfterEvent, at, crash } = observeMembers({ term: 1 }, log(1), log(1), [])
     crash(C2)
     commit(at(C1), 1)
     expect(() => checkAfterEvent(C1)).not.toThrow()

@@ -13,12 +13,12 @@ const CHAIN = asChainId('c0')
 const KEY = asKey('k')
 const ROUND_TRIP_MS = 150
 const READS_PER_MS = 5
-/** Positions in the list that `form` returns. */
+/** Positions in the list that `waitForMembers` returns. */
 const [FIRST, LAST] = [0, 2]
 
 /** Three servers in three sites. The test hands its requests directly to the replicas. */
 class ThreeSites extends SimCluster {
-  #requests = 0
+  #requestCount = 0
   readonly #askedAtUs = new Map<RequestId, number>()
   /** How many round trips each answered read has taken. */
   roundTrips: number[] = []
@@ -37,8 +37,8 @@ class ThreeSites extends SimCluster {
     return this.server(name).server?.hosted(CHAIN) as BaseHost<unknown>
   }
 
-  /** Waits until the group serves. Returns its servers in the order of the chain, or with the leader first. */
-  async form(): Promise<string[]> {
+  /** Waits until all members serve. Returns their names in the chain's order, or with the leader first. */
+  async waitForMembers(): Promise<string[]> {
     await this.until(() => this.isWhole, 60)
     await this.runForSeconds(3)
     expect(this.failure).toBeNull()
@@ -47,7 +47,7 @@ class ThreeSites extends SimCluster {
     // The requests have no client connection, so intercept the replies, and measure them here.
     for (const host of names.map((name) => this.#hostAt(name))) {
       host.isWanted = () => true
-      host.later = (_, piece) => piece()
+      host.later = (_, work) => work()
       host.reply = (request, { type }) => {
         const askedAtUs = this.#askedAtUs.get(request)
         if (askedAtUs !== undefined && type === 'values')
@@ -67,7 +67,7 @@ class ThreeSites extends SimCluster {
   }
 
   read(name: string): void {
-    const request = asRequestId(++this.#requests)
+    const request = asRequestId(++this.#requestCount)
     this.#askedAtUs.set(request, this.scheduler.nowUs)
     const command = { type: 'get', keys: [KEY] } as const
     this.#step(name, { type: 'read', request, command, options: STRONG_READ_OPTIONS })
@@ -76,7 +76,7 @@ class ThreeSites extends SimCluster {
   write(name: string): void {
     const expiry = { type: 'set', atWallMs: asMillis(0) } as const
     const command = { type: 'put', key: KEY, value: new Uint8Array(1), expiry, condition: null } as const
-    const request = asRequestId(++this.#requests)
+    const request = asRequestId(++this.#requestCount)
     this.#step(name, { type: 'write', request, owner: NON_USER_SESSION_OWNER, identity: null, command })
   }
 }
@@ -90,31 +90,31 @@ test.each([
 ] as const)(
   'a read at $who takes $roundTrips round trip(s), and waits for no earlier query',
   async ({ replication, reader, roundTrips }) => {
-    const world = new ThreeSites(replication)
-    const names = await world.form()
+    const cluster = new ThreeSites(replication)
+    const names = await cluster.waitForMembers()
     const [first = '', second = ''] = names
     // Servers have leases only while they have readers.
     for (let round = 0; round < 30; round++) {
-      for (const name of names) world.read(name)
-      await world.runForSeconds(0.1)
+      for (const name of names) cluster.read(name)
+      await cluster.runForSeconds(0.1)
     }
     // This write cannot reach the second server, so its key stays dirty, and no ack answers a read.
-    world.cut(first, second)
-    world.write(first)
-    await world.runForSeconds(0.35)
-    world.roundTrips = []
+    cluster.cut(first, second)
+    cluster.write(first)
+    await cluster.runForSeconds(0.35)
+    cluster.roundTrips = []
 
     // The burst begins and ends suddenly, so its last reads cannot count on later events to send their query.
     const readCount = 2 * ROUND_TRIP_MS * READS_PER_MS
     for (let count = 0; count < readCount; count++) {
-      world.read(names[reader] ?? '')
-      await world.runForSeconds(0.001 / READS_PER_MS)
+      cluster.read(names[reader] ?? '')
+      await cluster.runForSeconds(0.001 / READS_PER_MS)
     }
-    await world.runForSeconds(0.7)
+    await cluster.runForSeconds(0.7)
 
-    expect(world.failure).toBe(null)
-    expect(world.roundTrips).toHaveLength(readCount)
-    expect(Math.min(...world.roundTrips)).toBeGreaterThanOrEqual(roundTrips)
-    expect(Math.max(...world.roundTrips)).toBeLessThan(1.1 * roundTrips)
+    expect(cluster.failure).toBe(null)
+    expect(cluster.roundTrips).toHaveLength(readCount)
+    expect(Math.min(...cluster.roundTrips)).toBeGreaterThanOrEqual(roundTrips)
+    expect(Math.max(...cluster.roundTrips)).toBeLessThan(1.1 * roundTrips)
   },
 )

@@ -1,5 +1,5 @@
 /**
- * Tests the Redis listener in the simulator. The deliberate bugs in workbench/sim/broken/redis-rules.ts test the
+ * Tests the Redis listener in the simulator. The mutants of workbench/sim/broken/redis-rules.ts test the
  * simulator's other checks of that listener.
  */
 import { describe, expect, test } from 'vitest'
@@ -44,14 +44,14 @@ test('the simulated clients can generate every registered Redis command', () => 
     PROXY_ONLY_COMMAND_TEMPLATES,
     UNSUPPORTED_COMMAND_TEMPLATES,
   ].flat()
-  const drawn = [
+  const generated = [
     ...templates.map((each) => each.split(' ')[0]),
     ...Object.values(HARD_CODED_COMMANDS).join(' ').split(' '),
   ]
-  expect(new Set(drawn)).toEqual(new Set(REDIS_COMMANDS_BY_NAME.keys()))
+  expect(new Set(generated)).toEqual(new Set(REDIS_COMMANDS_BY_NAME.keys()))
 })
 
-test('every template makes a command that the model carries out', () => {
+test('every template for keys makes a command that the model accepts as well-formed', () => {
   const model = new RedisReferenceModel(programServices.environment)
   const rng = new Rng(1)
   const groups = new RedisKeyGroupPool(rng, model.dumpOf('restored'))
@@ -73,7 +73,7 @@ test('every template makes a command that the model carries out', () => {
   expect(errors).toEqual(new Set(['-ERR no such key', '-WRONGTYPE Opera']))
 })
 
-test('a run with Redis clients is the same, whatever ran before it', async () => {
+test('a run with Redis clients gives the same result again after a different run', async () => {
   const first = await simulate({ seed: 1, ...SHORT_RUN })
   await simulate({ seed: 2, ...SHORT_RUN })
   const again = await simulate({ seed: 1, ...SHORT_RUN })
@@ -83,7 +83,7 @@ test('a run with Redis clients is the same, whatever ran before it', async () =>
   expect(again.redis).toEqual(first.redis)
 })
 
-test('Redis clients are refused where their checks do not apply', async () => {
+test('a run with Redis clients is refused under Raft, for which their checks do not apply', async () => {
   await expect(simulate({ seed: 1, redis: true, replication: 'raft' })).rejects.toThrow('replication craq')
 })
 

@@ -1,6 +1,6 @@
 /**
- * A member of a simulated cluster returns after its neighbours have dropped what it has missed from their
- * memory. Their disks still retain those entries.
+ * A member of a simulated cluster returns after a crash. The other members no longer have the entries that it
+ * has missed in memory, but their disks still retain those entries.
  */
 import { expect, test } from 'vitest'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
@@ -8,7 +8,7 @@ import { stopClientsAndRunFinalChecks } from '../../../workbench/sim/finish.ts'
 import { Rng } from '../../../workbench/sim/kernel/rng.ts'
 
 test.each([
-  { logs: 'sound', catchUp: 'entries' },
+  { logs: 'intact', catchUp: 'entries' },
   { logs: 'damaged', catchUp: 'snapshot' },
 ])(
   'if the retained logs of the others are $logs, a returning member catches up by $catchUp',

@@ -1,10 +1,10 @@
-/** The seeds of every commit. The title of each test is the command that repeats it. */
+/** Runs the seeds that every commit must pass. The title of each test is the command that repeats it. */
 import { expect, test } from 'vitest'
 import { PROFILE_NAMES } from '../../../workbench/sim/profiles.ts'
 import { type SimulationOptions, simulate } from '../../../workbench/sim/simulate.ts'
 
 const SEEDS_PER_PROFILE = 16
-const LARGE_SEED_COUNT = 8
+const SEEDS_WITHOUT_PROFILE = 8
 
 async function expectNoFailure(options: SimulationOptions): Promise<void> {
   const { failure, undecided } = await simulate(options)
@@ -16,5 +16,5 @@ for (const profile of PROFILE_NAMES)
   for (let seed = 1; seed <= SEEDS_PER_PROFILE; seed++)
     test(`catenary sim --seed ${seed} --profile ${profile}`, () => expectNoFailure({ seed, profile }))
 
-for (let seed = 1; seed <= LARGE_SEED_COUNT; seed++)
+for (let seed = 1; seed <= SEEDS_WITHOUT_PROFILE; seed++)
   test(`catenary sim --seed ${seed}`, () => expectNoFailure({ seed }))

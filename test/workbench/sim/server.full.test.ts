@@ -42,7 +42,7 @@ async function crashEachMember(seed: number, shape: Partial<SimClusterShape> = {
 }
 
 describe('a chain of simulated servers', () => {
-  test('serves, and every server has everything on its disk', async () => {
+  test('serves, and every server has the newest committed entry on its disk', async () => {
     const cluster = await startCluster(1)
     await cluster.runForSeconds(10)
     await expectNoViolation(cluster)
@@ -131,7 +131,7 @@ describe('a chain of simulated servers', () => {
     await expectNoViolation(cluster)
   })
 
-  test('lets a server that is stopped cleanly leave at once', async () => {
+  test('lets a server that is stopped cleanly leave the chain within a second', async () => {
     const cluster = await startCluster(9)
     cluster.server('n1').stop()
     expect(await cluster.until(() => cluster.members().length === 2, 1)).toBe(true)
@@ -160,8 +160,8 @@ describe('a server that is added to the cluster', () => {
     cluster.addServer().boot()
     await cluster.runForSeconds(3)
     for (const spy of spies) spy?.mockRestore()
-    const knowingN4 = cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))
-    expect(knowingN4.map(({ name }) => name)).toEqual(['n4'])
+    const serversThatKnowN4 = cluster.servers.filter(({ server }) => server?.view.knows(asServerId('n4')))
+    expect(serversThatKnowN4.map(({ name }) => name)).toEqual(['n4'])
     cluster.operator.scale(4)
     expect(await cluster.until(() => cluster.members().length === 4, 10)).toBe(true)
     await expectNoViolation(cluster)

@@ -1,7 +1,14 @@
 import { describe, expect, test } from 'vitest'
 import type { CoordinatorSocketEvents, SessionPlatform } from '../../../client/coordinator/platform.ts'
-import type { ZkRequest, ZkResponse } from '../../../protocol/zookeeper/ops.ts'
-import { WATCH_EVENT_TYPES } from '../../../protocol/zookeeper/ops.ts'
+import { ZK_ERRORS } from '../../../protocol/zookeeper/errors.ts'
+import {
+  ANY_VERSION,
+  RESERVED_XIDS,
+  SYNC_CONNECTED_STATE,
+  WATCH_EVENT_TYPES,
+  type ZkRequest,
+  type ZkResponse,
+} from '../../../protocol/zookeeper/ops.ts'
 import {
   encodeConnectRequest,
   encodeConnectResponse,
@@ -14,10 +21,6 @@ import {
   SessionGuaranteeObserver,
 } from '../../../workbench/sim/observer/session-observer.ts'
 
-/** An xid numbers a request. ZooKeeper reserves this one for `setWatches`. */
-const SET_WATCHES_XID = -8
-const NO_NODE = -101
-const STATE_CONNECTED = 3
 const SESSION_ID = 7n
 const PASSWORD = new Uint8Array(16)
 const stat = (mzxid: number) => ({
@@ -44,15 +47,15 @@ class Conversation {
   /** The zxid up to which the coordinators have committed. */
   committed = 0
   readonly observer = new SessionGuaranteeObserver('shell', this.#tree())
-  #member: CoordinatorSocketEvents | null = null
-  #link: { write(bytes: Uint8Array): void } | null = null
+  #socketEvents: CoordinatorSocketEvents | null = null
+  #socket: { write(bytes: Uint8Array): void } | null = null
   readonly #platform: SessionPlatform = this.observer.watching({
     timers: { nowMs: () => 0, after: () => ({ cancel: () => {} }), every: () => ({ cancel: () => {} }) },
     random: () => 0.5,
     uniqueId: () => 'id',
     onBug: () => {},
     dial: (_, events) => {
-      this.#member = events
+      this.#socketEvents = events
       return { write: () => {}, destroy: () => {} }
     },
   })
@@ -75,30 +78,36 @@ class Conversation {
     session?: bigint
     lastZxidSeen?: number
   } = {}): this {
-    this.#link = this.#platform.dial(
+    this.#socket = this.#platform.dial(
       { host: 'coordinator-1', port: 1 },
       { onConnect: () => {}, onData: () => {}, onClose: () => {} },
     )
     const connect = { protocolVersion: 0, timeoutMs: 1_000, password: PASSWORD, readOnly: false }
-    this.#link.write(
+    this.#socket.write(
       encodeConnectRequest({ ...connect, sessionId: lastZxidSeen === 0 ? 0n : session, lastZxidSeen }),
     )
-    this.#member?.onData(encodeConnectResponse({ ...connect, sessionId: session }))
+    this.#socketEvents?.onData(encodeConnectResponse({ ...connect, sessionId: session }))
     return this
   }
 
+  /** Sends a request. The `xid` is its number, which the reply repeats. */
   send(xid: number, request: ZkRequest): this {
-    this.#link?.write(encodeRequest(xid, request))
+    this.#socket?.write(encodeRequest(xid, request))
     return this
   }
 
-  answer(xid: number, { zxid }: { zxid: number }, response: ZkResponse | null, err = 0): this {
-    this.#member?.onData(encodeReply({ xid, zxid, err }, response))
+  answer(
+    xid: number,
+    { zxid }: { zxid: number },
+    response: ZkResponse | null,
+    err: number = ZK_ERRORS.Ok,
+  ): this {
+    this.#socketEvents?.onData(encodeReply({ xid, zxid, err }, response))
     return this
   }
 
   event(type: number, path: string): this {
-    this.#member?.onData(encodeWatchNotification({ type, state: STATE_CONNECTED, path }))
+    this.#socketEvents?.onData(encodeWatchNotification({ type, state: SYNC_CONNECTED_STATE, path }))
     return this
   }
 
@@ -126,14 +135,16 @@ describe('the session observer', () => {
       .sendRead(3, '/a', { watch: true })
       .answerRead(3, { zxid: 6, mzxid: 5 })
     conversation.connect({ lastZxidSeen: 6 })
-    conversation.send(SET_WATCHES_XID, {
+    conversation.send(RESERVED_XIDS.setWatches, {
       type: 'setWatches',
       relativeZxid: 6,
       data: ['/a'],
       exist: [],
       child: [],
     })
-    conversation.event(WATCH_EVENT_TYPES.dataChanged, '/a').answer(SET_WATCHES_XID, { zxid: 9 }, null)
+    conversation
+      .event(WATCH_EVENT_TYPES.dataChanged, '/a')
+      .answer(RESERVED_XIDS.setWatches, { zxid: 9 }, null)
     conversation.sendRead(1, '/b').answerRead(1, { zxid: 9 })
     expect(conversation.observer.zxid).toBe(9)
   })
@@ -141,16 +152,21 @@ describe('the session observer', () => {
   test('requires no event for a znode that was created and deleted while the client was disconnected', () => {
     const conversation = new Conversation().connect()
     conversation.changes['data /a'] = [5, 6]
-    conversation.send(1, { type: 'exists', path: '/a', watch: true }).answer(1, { zxid: 4 }, null, NO_NODE)
+    conversation
+      .send(1, { type: 'exists', path: '/a', watch: true })
+      .answer(1, { zxid: 4 }, null, ZK_ERRORS.NoNode)
     conversation.connect({ lastZxidSeen: 4 })
-    conversation.send(SET_WATCHES_XID, {
+    conversation.send(RESERVED_XIDS.setWatches, {
       type: 'setWatches',
       relativeZxid: 4,
       data: [],
       exist: ['/a'],
       child: [],
     })
-    conversation.answer(SET_WATCHES_XID, { zxid: 6 }, null).sendRead(2, '/b').answerRead(2, { zxid: 6 })
+    conversation
+      .answer(RESERVED_XIDS.setWatches, { zxid: 6 }, null)
+      .sendRead(2, '/b')
+      .answerRead(2, { zxid: 6 })
     // The restored watch is still set, so a later change does need its event.
     conversation.changes['data /a'] = [5, 6, 8]
     conversation.sendRead(3, '/b')
@@ -237,7 +253,7 @@ describe('the session observer', () => {
   })
 
   test('SessionFifo: catches writes that take effect out of order', () => {
-    const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: -1 })
+    const write = (path: string): ZkRequest => ({ type: 'setData', path, data: null, version: ANY_VERSION })
     const conversation = new Conversation().connect().send(1, write('/a')).send(2, write('/b'))
     conversation.answer(1, { zxid: 9 }, { type: 'setData', stat: stat(9) })
     expect(() => conversation.answer(2, { zxid: 9 }, { type: 'setData', stat: stat(8) })).toThrow(
@@ -269,7 +285,7 @@ describe('the session observer', () => {
 
   test('WatchBeforeRead: also covers a watch of a missing znode', () => {
     const conversation = new Conversation().connect().send(1, { type: 'exists', path: '/a', watch: true })
-    conversation.answer(1, { zxid: 4 }, null, NO_NODE)
+    conversation.answer(1, { zxid: 4 }, null, ZK_ERRORS.NoNode)
     conversation.changes['data /a'] = [5]
     expect(() => conversation.sendRead(2, '/b').answerRead(2, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
   })
@@ -281,14 +297,14 @@ describe('the session observer', () => {
       .answerRead(1, { zxid: 4 })
       .connect({ lastZxidSeen: 4 })
     conversation.changes['data /a'] = [5]
-    conversation.send(SET_WATCHES_XID, {
+    conversation.send(RESERVED_XIDS.setWatches, {
       type: 'setWatches',
       relativeZxid: 4,
       data: ['/a'],
       exist: [],
       child: [],
     })
-    conversation.answer(SET_WATCHES_XID, { zxid: 5 }, null)
+    conversation.answer(RESERVED_XIDS.setWatches, { zxid: 5 }, null)
     expect(() => conversation.sendRead(1, '/b').answerRead(1, { zxid: 5 })).toThrow(/WatchBeforeRead.*\/a/)
   })
 
@@ -296,7 +312,7 @@ describe('the session observer', () => {
     const conversation = new Conversation()
       .connect()
       .sendRead(1, '/a', { watch: true })
-      .answer(1, { zxid: 4 }, null, NO_NODE)
+      .answer(1, { zxid: 4 }, null, ZK_ERRORS.NoNode)
     conversation.changes['data /a'] = [5]
     expect(() => conversation.sendRead(2, '/b').answerRead(2, { zxid: 5 })).not.toThrow()
   })

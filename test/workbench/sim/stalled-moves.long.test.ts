@@ -1,4 +1,4 @@
-/** Slot moves from c0 to c1 in a simulated cluster, while the coordinators, a head or a link fail. */
+/** Tests moves of slots from c0 to c1, during which the coordinators, a head or a link fail. */
 import { describe, expect, test } from 'vitest'
 import { newestSlotHandover } from '../../../chain/extensions/slots/slot-owner.ts'
 import { SimCluster } from '../../../workbench/sim/cluster.ts'
@@ -19,7 +19,7 @@ async function startCluster({ coordinators = 1 } = {}) {
     [...(cluster.server(headOf(chain)).replicas?.values() ?? [])].find((one) => one.chain === chain)
   const manager = () => [...cluster.managers.values()].map((one) => one.status()).find(({ leads }) => leads)
   /** Whether c0 has handed its slots over, so that it no longer serves them. */
-  const isGivenUp = () => {
+  const isHandedOver = () => {
     const head = headReplicaOf('c0')
     return head !== undefined && newestSlotHandover(head) !== null
   }
@@ -27,15 +27,15 @@ async function startCluster({ coordinators = 1 } = {}) {
     'the copy begins': () => cluster.config('c0')?.moving !== undefined,
     'the copy has caught up': () => headReplicaOf('c0')?.slots.caughtUp != null,
     'the handover is ordered': () => cluster.config('c0')?.moving?.handover === true,
-    'the slots are given up': isGivenUp,
-    'the copy is whole': () => headReplicaOf('c1')?.slots.completeMove != null,
+    'the slots are handed over': isHandedOver,
+    'the copy is complete': () => headReplicaOf('c1')?.slots.completeMove != null,
   }
   return {
     cluster,
     headOf,
     headReplicaOf,
     manager,
-    isGivenUp,
+    isHandedOver,
     /** Orders the move of all slots of c0, which are the first half of the 16,384. */
     orderMove: () => cluster.operator.moveSlots('c1', [[0, 8191]]),
     hasMoved: () => cluster.config('c0')?.slots.length === 0,
@@ -55,14 +55,14 @@ async function startCluster({ coordinators = 1 } = {}) {
 }
 
 test('HandoverOnOrder: if the coordinators die during the copy, the old chain goes on serving', async () => {
-  const { cluster, headReplicaOf, orderMove, reach, isGivenUp, hasMoved, finishAndCheck } =
+  const { cluster, headReplicaOf, orderMove, reach, isHandedOver, hasMoved, finishAndCheck } =
     await startCluster()
   orderMove()
   await reach('the copy has caught up')
   cluster.process('coordinator-1')?.crash()
   const committed = () => headReplicaOf('c1')?.log.commit.seq ?? 0
   const before = committed()
-  expect(await cluster.until(isGivenUp, 8)).toBe(false)
+  expect(await cluster.until(isHandedOver, 8)).toBe(false)
   expect(committed() - before).toBeLessThan(200) // the heads do not copy in a tight loop
   cluster.start('coordinator-1')
   await finishAndCheck()
@@ -73,17 +73,17 @@ test('HandoverOnOrder: if the coordinators die during the copy, the old chain go
 test.each(['the copy begins', 'the handover is ordered'] as const)(
   'a cut between the heads when %s stalls the move, and the manager undoes it',
   async (stage) => {
-    const { cluster, headOf, manager, orderMove, reach, isGivenUp, hasMoved, finishAndCheck } =
+    const { cluster, headOf, manager, orderMove, reach, isHandedOver, hasMoved, finishAndCheck } =
       await startCluster()
     orderMove()
     await reach(stage)
     cluster.cut(headOf('c0'), headOf('c1'))
     await cluster.runForSeconds(1)
     expect(manager()).toMatchObject({ waiting: [], move: { isStalled: false } })
-    expect(isGivenUp()).toBe(stage === 'the handover is ordered')
+    expect(isHandedOver()).toBe(stage === 'the handover is ordered')
     expect(await cluster.until(() => cluster.config('c0')?.moving === undefined, 6)).toBe(true)
     await cluster.runForSeconds(0.5)
-    expect(isGivenUp()).toBe(false)
+    expect(isHandedOver()).toBe(false)
     expect(hasMoved()).toBe(false)
     expect(manager()?.waiting).toMatchObject([{ reason: expect.stringContaining('was undone') }])
     cluster.heal()
@@ -107,10 +107,10 @@ describe.each([
   'the copy begins',
   'the copy has caught up',
   'the handover is ordered',
-  'the slots are given up',
-  'the copy is whole',
+  'the slots are handed over',
+  'the copy is complete',
 ] as const)('OneOwner: when %s', (stage) => {
-  test.each(['c0', 'c1'])('the head of %s dies', async (chain) => {
+  test.each(['c0', 'c1'])('the head of %s dies, and the slots still move', async (chain) => {
     const { cluster, headOf, orderMove, reach, hasMoved, finishAndCheck } = await startCluster()
     orderMove()
     await reach(stage)
@@ -119,7 +119,7 @@ describe.each([
     expect(hasMoved()).toBe(true)
   })
 
-  test('the manager dies', async () => {
+  test('the manager dies, and the slots still move', async () => {
     const { cluster, manager, orderMove, reach, hasMoved, finishAndCheck } = await startCluster({
       coordinators: 3,
     })
@@ -130,8 +130,8 @@ describe.each([
     expect(hasMoved()).toBe(true)
   })
 
-  test('the operator cancels', async () => {
-    const { cluster, headOf, orderMove, reach, hasMoved, isGivenUp, finishAndCheck } = await startCluster()
+  test('the operator cancels, and c0 keeps its slots', async () => {
+    const { cluster, headOf, orderMove, reach, hasMoved, isHandedOver, finishAndCheck } = await startCluster()
     orderMove()
     await reach(stage)
     // Hold the move in its stage, or it would end before the operator's request arrives.
@@ -145,11 +145,11 @@ describe.each([
     cluster.heal()
     await finishAndCheck()
     expect(hasMoved()).toBe(false)
-    expect(isGivenUp()).toBe(false)
+    expect(isHandedOver()).toBe(false)
   })
 })
 
-test('a cancel keeps a chain that was to be removed, and still has slots', async () => {
+test('a chain that was to be removed stays with its slots if their move is cancelled', async () => {
   const { cluster, headOf, finishAndCheck } = await startCluster()
   cluster.cut(headOf('c0'), headOf('c1'))
   cluster.operator.scaleChains(1)
@@ -163,11 +163,11 @@ test.each([
   { hasManager: true, expectedFailure: undefined },
   { hasManager: false, expectedFailure: expect.stringMatching(/could carry c0/) },
 ])(
-  'the liveness check fails if no manager undoes a stalled handover (with a manager: $hasManager)',
+  'the liveness check fails on a stalled handover only if no manager runs (hasManager: $hasManager)',
   async ({ hasManager, expectedFailure }) => {
     const { cluster, headOf, orderMove, reach } = await startCluster()
     orderMove()
-    await reach('the slots are given up')
+    await reach('the slots are handed over')
     cluster.cut(headOf('c0'), headOf('c1'))
     if (!hasManager) for (const manager of cluster.managers.values()) manager.stop()
     await checkLiveness(cluster)

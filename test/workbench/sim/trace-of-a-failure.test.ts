@@ -43,12 +43,12 @@ test('events after the failure still change the hash of the trace', () => {
 })
 
 test('an unexpected error in the final checks is a bug, and keeps its stack trace', async () => {
-  const ending = new SimCluster({ rng: new Rng(1) })
-  expect(await ending.begin()).toBe(true)
-  ending.observer.checkWholeState = () => {
+  const otherCluster = new SimCluster({ rng: new Rng(1) })
+  expect(await otherCluster.begin()).toBe(true)
+  otherCluster.observer.checkWholeState = () => {
     throw new TypeError('out of luck')
   }
-  await stopClientsAndRunFinalChecks(ending)
-  expect(ending.failure).toMatchObject({ kind: 'bug', what: 'out of luck' })
-  expect(ending.failure?.details).toMatch(/^ {4}at /)
+  await stopClientsAndRunFinalChecks(otherCluster)
+  expect(otherCluster.failure).toMatchObject({ kind: 'bug', what: 'out of luck' })
+  expect(otherCluster.failure?.details).toMatch(/^ {4}at /)
 })

@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest'
 import { CoordinatorStateMachine } from '../../../coordinator/process/state-machine.ts'
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
+import { OPEN_ACL } from '../../../coordinator/znodes/acl.ts'
 import {
   encodeZnodeCommand,
   type ZnodeCommand,
@@ -10,7 +11,7 @@ import {
 import { newZnode, type SessionOwnerConnection, type ZnodeTree } from '../../../coordinator/znodes/tree.ts'
 import { type ChainConfig, chainConfigToJson } from '../../../protocol/chain-config.ts'
 import { asChainId, asEpoch, asIncarnation, asServerId } from '../../../protocol/ids.ts'
-import { ACL_PERMISSION_BITS } from '../../../protocol/zookeeper/ops.ts'
+import { ANY_VERSION, CREATE_FLAGS } from '../../../protocol/zookeeper/ops.ts'
 import {
   CommittedZnodeTreeObserver,
   checkEphemeralOwners,
@@ -18,10 +19,7 @@ import {
 import type { ObservedCoordinator } from '../../../workbench/sim/observer/view.ts'
 import { checkConfigTransition } from '../../../workbench/sim/rules/configurations.ts'
 
-const EPHEMERAL = 1
-const ANY_VERSION = -1
 const OWNER: SessionOwnerConnection = { member: 1, connection: 1 }
-const ACL = [{ perms: ACL_PERMISSION_BITS.all, id: { scheme: 'world', id: 'anyone' } }]
 
 /**
  * Parses `n1 n2* n3-`. `*` marks a member that does not serve yet, `-` one that is leaving, and `/2`
@@ -75,12 +73,12 @@ class Log {
     this.observer.commit(this.entry(session, op), 'coordinator-1')
   }
 
-  commitAs(command: ZnodeCommand): void {
+  commitCommand(command: ZnodeCommand): void {
     const entry = { index: asLogIndex(++this.#index), term: asTerm(1), command: encodeZnodeCommand(command) }
     this.observer.commit(entry, 'coordinator-1')
   }
 
-  /** Opens a session, makes its writes 1 to 3, and returns its id. */
+  /** Opens a session, creates three znodes in it, and returns the session's id. */
   begin(): bigint {
     this.commit(0n, { type: 'create-session', timeoutMs: 1_000 })
     const session = [...this.observer.tree.sessions.keys()][0] ?? 0n
@@ -88,8 +86,8 @@ class Log {
     return session
   }
 
-  create(session: bigint, path: string, data: string, flags = 0): void {
-    this.commit(session, { type: 'create', path, data: new TextEncoder().encode(data), acl: ACL, flags })
+  create(session: bigint, path: string, data: string, flags: number = CREATE_FLAGS.persistent): void {
+    this.commit(session, { type: 'create', path, data: new TextEncoder().encode(data), acl: OPEN_ACL, flags })
   }
 }
 
@@ -126,7 +124,7 @@ describe('the observer of the committed tree', () => {
       dataId: '',
       holds: {},
     }
-    log.create(session, '/catenary/servers/n1', JSON.stringify(registration), EPHEMERAL)
+    log.create(session, '/catenary/servers/n1', JSON.stringify(registration), CREATE_FLAGS.ephemeral)
     expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(true)
     log.commit(session, { type: 'expire-session' })
     expect(log.observer.tree.nodes.has('/catenary/servers/n1')).toBe(false)
@@ -138,12 +136,12 @@ describe('the observer of the committed tree', () => {
     const write = (order: number, connection = OWNER.connection) => {
       const owner = { ...OWNER, connection }
       const op: ZnodeCommandOp = { type: 'setData', path: '/', data: null, version: ANY_VERSION }
-      return log.commitAs({ timeWallMs: 1, session, owner, order, identities: null, op })
+      return log.commitCommand({ timeWallMs: 1, session, owner, order, identities: null, op })
     }
     const resume = (connection: number) => {
       const owner = { ...OWNER, connection }
       const op: ZnodeCommandOp = { type: 'resume-session', timeoutMs: 1_000 }
-      log.commitAs({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
+      log.commitCommand({ timeWallMs: 1, session, owner, order: 0, identities: null, op })
     }
 
     // Correct behaviour raises no alarm. The session has made writes 1 to 3 so far.
@@ -167,7 +165,7 @@ describe('the observer of the committed tree', () => {
   test('EphemeralOwner: catches a znode that outlives its session', () => {
     const log = new Log()
     const session = log.begin()
-    log.create(session, '/mine', '', EPHEMERAL)
+    log.create(session, '/mine', '', CREATE_FLAGS.ephemeral)
     const { tree } = log.observer
     expect(() => checkEphemeralOwners(tree, 'coordinator-1')).not.toThrow()
     // Session 77 does not exist. The message shows its id in hexadecimal, as 4d.

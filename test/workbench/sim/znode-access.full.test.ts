@@ -35,10 +35,10 @@ function repeatRequest(
   )
 }
 
-/** Runs the user ann. All her requests for her own znodes must succeed, on every member and connection. */
+/** Runs the user ann. No member may deny her access to her own znodes, on any connection. */
 function runOwner(session: Session, rng: Rng, violations: AclViolations): void {
   let count = 0
-  const act = (client: CoordinatorClient): Promise<unknown> => {
+  const sendRequest = (client: CoordinatorClient): Promise<unknown> => {
     const request = rng.pick<() => Promise<unknown>>([
       () => {
         count += 1
@@ -51,7 +51,7 @@ function runOwner(session: Session, rng: Rng, violations: AclViolations): void {
     ])
     return request()
   }
-  repeatRequest(session, act, (error) => {
+  repeatRequest(session, sendRequest, (error) => {
     if (isCoordinatorError(error, 'NO_AUTH')) violations.push(`ann: ${error.message}`)
   })
 }
@@ -59,7 +59,7 @@ function runOwner(session: Session, rng: Rng, violations: AclViolations): void {
 /** Runs the user bob, who tries to use ann's znodes. Returns a growing count of his refused requests. */
 function runIntruder(session: Session, rng: Rng, violations: AclViolations): { refusedCount: number } {
   const intruder = { refusedCount: 0 }
-  const act = async (client: CoordinatorClient): Promise<void> => {
+  const sendRequest = async (client: CoordinatorClient): Promise<void> => {
     const operation = rng.pick(['read', 'write', 'create', 'multi'] as const)
     if (operation === 'read') await client.getData('/ann')
     else if (operation === 'write') await client.setData('/ann', 'bob')
@@ -67,7 +67,7 @@ function runIntruder(session: Session, rng: Rng, violations: AclViolations): { r
     else await client.multi([{ type: 'setData', path: '/ann', data: 'bob' }])
     violations.push(`bob could: ${operation}`)
   }
-  repeatRequest(session, act, (error) => {
+  repeatRequest(session, sendRequest, (error) => {
     if (isCoordinatorError(error, 'NO_AUTH')) intruder.refusedCount++
   })
   return intruder
@@ -99,7 +99,7 @@ function runQuotaAndExpiryClient(session: Session, rng: Rng): void {
 function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
   const name = rng.pick(ensemble.members)
   const process = ensemble.processOf(name)
-  const client = rng.pick(['ann', 'bob', 'one'])
+  const clientName = rng.pick(['ann', 'bob', 'one'])
   switch (rng.pick(['crash', 'isolate', 'power-cut', 'break-link'] as const)) {
     case 'crash':
       if (process.alive) process.crash()
@@ -111,7 +111,7 @@ function injectRandomFault(ensemble: Ensemble, rng: Rng): void {
       for (const each of ensemble.members) ensemble.processOf(each).crash('power cut')
       break
     case 'break-link':
-      ensemble.network.break(client, name)
+      ensemble.network.break(clientName, name)
   }
   ensemble.scheduler.after(FAULT_INTERVAL_US / 2, () => {
     ensemble.heal()

@@ -31,8 +31,8 @@ export interface CatenaryContender extends ContenderBase {
   /** Whether clients never read at the leader, even if its link has room for that. */
   readonly sparesLeader?: true
   /**
-   * The store as it is deployed, with all defaults, and how clients reach it. Absent for a protocol, which
-   * runs without the optimizations that the other protocols lack.
+   * How clients reach the store, if it runs as it is deployed, with all its defaults. If this is absent, the
+   * contender runs without the optimizations that other protocols lack, so that the comparison is fair.
    */
   readonly deployed?: 'tcp' | 'nats' | 'redis'
 }
@@ -107,11 +107,11 @@ export const CONTENDERS: readonly Contender[] = [
   thirdParty('etcd', 'etcd', 'linearizable'),
   thirdParty('etcd-serializable', 'etcd, serializable reads', 'stale'),
   thirdParty('zookeeper', 'ZooKeeper', 'stale'),
-  // A deposed leader can still answer a sync.
+  // Even a read after a `sync` can be stale, because a deposed leader can still answer the `sync`.
   thirdParty('zookeeper-sync', 'ZooKeeper, sync and read', 'stale'),
   thirdParty('jetstream', 'JetStream', 'stale'),
   thirdParty('redis', 'Redis, one server', 'linearizable'),
-  // All reads go to the master, and there is no failover.
+  // These two are linearizable, because all reads go to the master, and there is no failover.
   thirdParty('redis-waitaof', 'Redis, WAITAOF', 'linearizable'),
   thirdParty('redis-waitaof-tls', 'Redis, WAITAOF, TLS', 'linearizable'),
 ]

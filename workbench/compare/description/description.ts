@@ -113,7 +113,7 @@ function strictObjectSchema<Entries extends v.ObjectEntries>(entries: Entries) {
   )
 }
 
-/** Settings of which an experiment can have only one. */
+/** Pairs of settings. An experiment can have only one setting of each pair. */
 export const MUTUALLY_EXCLUSIVE_SETTINGS = [
   ['reads', 'ycsb'],
   ['workload', 'ycsb'],
@@ -124,7 +124,7 @@ export const MUTUALLY_EXCLUSIVE_SETTINGS = [
   ['regions', 'site'],
 ] as const
 
-/** Returns the experiment of a file, changed by flags. A flag also replaces what a case says. */
+/** Returns the experiment of a file, changed by flags. A flag also replaces the setting in each case. */
 export function overrideExperimentWithFlags(
   file: ExperimentDescription,
   flags: ExperimentDescription,
@@ -146,8 +146,8 @@ const settingsIn = (description: ExperimentDescription): ExperimentCaseSettings 
   Object.fromEntries(Object.entries(description).filter(([name]) => name in SETTINGS))
 
 /**
- * Returns `base` with the settings of `changes`. A new setting also replaces its alternative, but never the
- * regions, because the experiment would silently lose all its distances.
+ * Returns `base` with the settings of `changes`. A new setting also removes the settings that it excludes.
+ * `regions` is never removed, because the experiment would silently lose all its distances.
  */
 export function overrideExperimentSettings<Base extends ExperimentCaseSettings>(
   base: Base,

@@ -40,14 +40,14 @@ import { findPublishedWorkload } from './published-workloads.ts'
 
 export interface Experiment {
   readonly description: ExperimentDescription
-  /** The first contender runs twice, and its second copy is the control. */
+  /** The first contender runs twice. Its second copy, the *control*, shows how large the noise is. */
   readonly contenders: readonly Contender[]
   readonly cases: readonly ExperimentCase[]
   /** The points of all cases. A result names its point by the index in this list. */
   readonly points: readonly MeasurementPoint[]
-  /** How often every system is started anew. In the simulator, each start has another seed. */
+  /** How many times every system is started anew. In the simulator, each start has a different seed. */
   readonly starts: number
-  /** Returns the number of slices of each contender at a point in one start. */
+  /** Returns the rounds at a point in one start. A round measures one slice of each contender. */
   roundsAt(point: MeasurementPoint): number
   /** How long each system works after its start before it is measured. The simulator needs no warm-up. */
   readonly warmUpMs: number
@@ -58,7 +58,7 @@ export interface Experiment {
 
 /** A part of an experiment that gets its own chart. At most one parameter varies in it. */
 export interface ExperimentCase {
-  /** It is empty if the experiment has only one case. */
+  /** The name is empty if the experiment has only one, unnamed case. */
   readonly name: string
   readonly settings: ExperimentCaseSettings
   readonly varies: SweepParameterName | null
@@ -81,9 +81,10 @@ export interface MeasurementPoint {
   readonly loop: OpenOrClosedLoop
   readonly clients: number
   /**
-   * Where a client sends the requests that any replica can take: to all in turn (`spread`), to those with the
-   * lowest delay, or else to the fastest (`nearest`), or to its `own`, which is `n1` for `client1`, and so
-   * on.
+   * Where a client sends the requests that any replica can take.
+   * - `spread`: to all replicas in turn.
+   * - `nearest`: to those with the lowest delay. If all delays are equal, to the fastest.
+   * - `own`: `client1` sends to `n1`, and so on.
    */
   readonly route: NonNullable<ExperimentCaseSettings['route']>
   readonly network: NetworkConditions
@@ -91,9 +92,9 @@ export interface MeasurementPoint {
   readonly placement: NonNullable<ExperimentCaseSettings['placement']>
   /** How much longer each sync of a replica's log takes, `n1` first. */
   readonly syncDelaysMs: readonly number[]
-  /** If there are any, the measurement keeps a timeline. */
+  /** The faults to inject. If there are any, the measurement records a timeline. */
   readonly faults: readonly ReplicaFault[]
-  /** The length of a slice, which is one measurement. Without faults, it goes on until it has enough requests. */
+  /** The length of a slice, which is one measurement. Without faults, too few requests make it longer. */
   readonly sliceMs: number
 }
 
@@ -107,16 +108,16 @@ const DEFAULTS = {
   valueBytes: 100,
   ycsbValueBytes: 1000,
   readPercent: 95,
-  rateOfRegions: 1000,
+  rateWithRegions: 1000,
 }
 const POINTS_MAX = 200
 /** The search for the best placement tries every order of a chain, and seven replicas have 5,040. */
 const PLACED_REPLICAS_MAX = 7
-/** The keys and values of one replica may have this size. */
+/** The largest total size of the values at one replica. */
 const DATA_BYTES_MAX = 16e9
 /** The default number of keys is lowered until all values together fit into this size. */
 const DEFAULT_DATA_BYTES = 10e6
-/** An open loop sends no more while this many requests are in flight. They still count as late. */
+/** An open loop holds requests back while this many are in flight. That wait counts in their latency. */
 const OUTSTANDING_MAX = 1000
 const SLICE_MS = 400
 /** By default, all points and contenders of one start share `slicesPerStart` slices. */
@@ -227,7 +228,7 @@ function buildCases(description: ExperimentDescription): ExperimentCase[] {
 function withImpliedSettings(settings: ExperimentCaseSettings): ExperimentCaseSettings {
   const implied: ExperimentCaseSettings = {
     // In a closed loop, the clients near the leader would send most of the requests.
-    ...(settings.regions !== undefined && { rate: DEFAULTS.rateOfRegions }),
+    ...(settings.regions !== undefined && { rate: DEFAULTS.rateWithRegions }),
     ...(settings.workload !== undefined && findPublishedWorkload(settings.workload)),
   }
   return overrideExperimentSettings(implied, settings)
@@ -275,8 +276,8 @@ function buildCase(
 }
 
 /**
- * The first metric decides the advice. Reads and writes are also shown apart, because a figure of both hides the
- * rarer kind.
+ * Chooses the metrics of a case. The report recommends a contender by the first one. Reads and writes are
+ * also shown apart, because a metric of both hides the rarer kind.
  */
 function defaultMetrics(points: readonly MeasurementPoint[]): MetricName[] {
   const hasFaults = points.some(({ faults }) => faults.length > 0)
@@ -401,6 +402,6 @@ function sliceMsOf(
   return seconds * 1000
 }
 
-/** Whether the speed of the programs decides the rate at a point, and not a fixed rate, a link or a fault. */
+/** Whether the CPU decides the rate at a point, and not a fixed rate, a link or a fault. */
 export const isCpuBound = ({ loop, faults, network, cpuPercent }: MeasurementPoint): boolean =>
   loop.type === 'closed' && faults.length === 0 && (cpuPercent !== null || hasNoDelaysOrLimits(network))

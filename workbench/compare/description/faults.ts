@@ -5,7 +5,7 @@ import { ExperimentError } from './experiment-error.ts'
 export type ReplicaFault =
   /** The replica's process is killed, and does not return. */
   | { readonly type: 'kill'; readonly replica: number; readonly atMs: number }
-  /** The replica works `times` as slowly from then on. */
+  /** The replica is slower by the factor `times` from then on. */
   | { readonly type: 'slow'; readonly replica: number; readonly atMs: number; readonly times: number }
 
 const SLOWDOWN_MAX = 100

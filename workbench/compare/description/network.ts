@@ -1,16 +1,16 @@
 /**
  * The network of an experiment. Its hosts are the replicas `n1`, `n2`, ... and the clients `client1`,
  * `client2`, .... A replica is named after its position when the load begins, so `n1` is the head, the leader
- * or the primary in every run. The coordinators are not hosts: their links are never delayed or narrowed.
+ * or the primary in every run. The coordinators are not hosts: their links are never delayed or limited.
  */
 import { ExperimentError } from './experiment-error.ts'
 import { parseSweepParameterValue } from './parameters.ts'
 import { regionDelayMs } from './regions.ts'
 
 export interface NetworkConditions {
-  /** The links that are delayed or narrowed, once for each direction. */
+  /** The links that have a delay or a bandwidth limit, once for each direction. */
   readonly links: readonly LinkConditions[]
-  /** The hosts that can send only so many Mbit/s to all others together, and receive as much. */
+  /** The bandwidth of each host that has a limit, in Mbit/s. All its links share it, in each direction. */
   readonly bandwidths: Readonly<Record<string, number>>
   /** The site of each host that has one. */
   readonly sites: Readonly<Record<string, string>>
@@ -19,7 +19,7 @@ export interface NetworkConditions {
 export interface LinkConditions {
   readonly from: string
   readonly to: string
-  /** The time that a message takes longer, one way. */
+  /** The time that the link adds to a message, one way. */
   readonly delayMs: number
   /** The bandwidth in Mbit/s, or null if only the bandwidths of the hosts limit it. */
   readonly megabits: number | null
@@ -46,7 +46,7 @@ const BYTES_PER_MEGABIT = 125_000
 export const replicaNameAtIndex = (index: number): string => `n${index + 1}`
 export const clientNameAtIndex = (index: number): string => `client${index + 1}`
 
-/** Whether nothing is delayed or narrowed. */
+/** Whether no link or host has a delay or a bandwidth limit. */
 export const hasNoDelaysOrLimits = ({ links, bandwidths }: NetworkConditions): boolean =>
   links.length === 0 && Object.keys(bandwidths).length === 0
 
@@ -181,14 +181,10 @@ interface LinkRule {
 function parseLinkRule(text: string, groups: HostGroups): LinkRule {
   const [, first, second, list] = /^(\w+)(?:-(\w+))?=(.+)$/.exec(text) ?? []
   const amounts = list?.split(',') ?? []
-  const [delay, ...moreDelays] = amounts.filter((amount) => /[mu]s$/i.test(amount))
-  const [bandwidth, ...moreBandwidths] = amounts.filter((amount) => /bit$/i.test(amount))
+  const delay = amounts.find((amount) => /[mu]s$/i.test(amount))
+  const bandwidth = amounts.find((amount) => /bit$/i.test(amount))
   const recognizedCount = [delay, bandwidth].filter((amount) => amount !== undefined).length
-  if (
-    first === undefined ||
-    recognizedCount !== amounts.length ||
-    moreDelays.length + moreBandwidths.length > 0
-  )
+  if (first === undefined || recognizedCount !== amounts.length)
     throw new ExperimentError(
       `link: write "${text}" like n5=20ms, n1=100Mbit, n1-n2=5ms,10Mbit or east-west=40ms`,
     )

@@ -1,4 +1,4 @@
-/** The numbers of an experiment. Each can be one value, or a list or range of values that it varies over. */
+/** The numeric settings of an experiment. Each is one value, or a list or range of values to sweep. */
 import { ExperimentError } from './experiment-error.ts'
 
 interface Parameter {
@@ -101,8 +101,8 @@ export const SWEEP_PARAMETER_NAMES = Object.keys(SWEEP_PARAMETERS) as readonly S
 /** A number, a list, or a text such as `1000`, `3,5,7`, `1k..50k` or `20ms`. */
 export type SweepParameterInput = number | string | readonly (number | string)[]
 
-/** A range is divided into at most this many values. */
-const STEPS_MAX = 7
+/** A wide range gets at most this many values, unless it contains more powers of ten. */
+const RANGE_VALUES_MAX = 7
 /** A narrow range is divided into this many equal parts. */
 const EVEN_PARTS = 5
 /** The powers of ten from 0.001 to 10 million. */
@@ -146,7 +146,8 @@ function divideRange(low: number, high: number): number[] {
     DECADES.flatMap((decade) => factors.map((factor) => rounded(factor * decade))).filter(
       (value) => value > low && value < high,
     )
-  const inner = [between([1, 2, 5]), between([1, 3])].find((steps) => steps.length + 2 <= STEPS_MAX)
+  const fits = (values: readonly number[]) => [low, ...values, high].length <= RANGE_VALUES_MAX
+  const inner = [between([1, 2, 5]), between([1, 3])].find(fits)
   return [low, ...(inner ?? between([1])), high]
 }
 

@@ -1,7 +1,7 @@
 /**
  * The workloads of 51 of Twitter's production caches in March 2020 (Yang, Yue and Rashmi, "A large scale
  * analysis of hundreds of in-memory cache clusters at Twitter", OSDI 2020). The figures are from
- * github.com/twitter/cache-trace, `stat/2020Mar.md`, and the names have its numbers; NOTICE has the licence.
+ * github.com/twitter/cache-trace, `stat/2020Mar.md`, which also numbers the caches. NOTICE has the licence.
  */
 import { ExperimentError } from './experiment-error.ts'
 

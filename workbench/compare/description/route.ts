@@ -37,9 +37,9 @@ export function routeOfClient(contender: Contender, point: MeasurementPoint, cli
 }
 
 /**
- * Whether clients keep all reads away from the leader. An operator would do that if the copies of the writes
- * alone make the leader's link the busiest, and so do we. No such rule is known for the CPU, so some
- * contenders always do it.
+ * Whether clients keep all reads away from the leader. They do if the copies of the writes alone make the
+ * leader's link the busiest, as an operator would. We know no such rule for a limit of the CPU, so the
+ * contenders with `sparesLeader` always keep reads away.
  */
 function shouldSpareLeader(contender: Contender, point: MeasurementPoint): boolean {
   if (contender.kind !== 'catenary' || !contender.leaderSendsAllCopies || contender.readsAt !== 'any')
@@ -48,7 +48,7 @@ function shouldSpareLeader(contender: Contender, point: MeasurementPoint): boole
   if (chains > 1 || replicas === 1) return false
   if (contender.sparesLeader) return true
   if (network.links.length > 0 || valuesPerSecondOfReplica(point) === null) return false
-  // The leader sends n - 1 copies of each write, and each follower answers one of n - 1 reads. So the
+  // The leader sends n - 1 copies of each write, and each follower answers one in n - 1 reads. So the
   // leader's link is the busiest if writes * (n - 1) >= reads / (n - 1).
   const readPercent = Math.round(100 * workloadReadFraction(workload))
   return (100 - readPercent) * (replicas - 1) ** 2 >= readPercent

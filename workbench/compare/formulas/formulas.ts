@@ -1,8 +1,8 @@
 /**
  * The predictions of the textbook formulas for a point. docs/comparing/FORMULAS.md derives them. They count
  * only the delays on the path of a request, and the values that the replicas must send. No constant in them
- * comes from a measurement. So they are limits that a system can approach, and the distance from a
- * measurement is the cost of everything else.
+ * comes from a measurement. So they are limits that a system can approach, and the gap between a limit and
+ * a measurement is the cost of everything else.
  */
 import { unreachable } from '../../../protocol/invariants.ts'
 import type { Contender } from '../description/contenders.ts'
@@ -16,8 +16,8 @@ import { modelledProtocolOf } from './protocols.ts'
 import { throughputOf } from './throughput.ts'
 
 /**
- * Returns the predicted figure in the unit of its metric, or null if no formula applies. The contender gets its
- * placement first.
+ * Returns the predicted value in the unit of its metric, or null if no formula applies. The replicas are
+ * first put into the contender's order (`placeReplicas`).
  *
  * @param site - for a metric of reads or of writes, counts only the clients there. Default: all clients.
  */
@@ -34,13 +34,14 @@ export function predictMetricByFormula(
   if (protocol === null || givenPoint.faults.length > 0 || hasMixedPositions) return null
 
   const point = placeReplicas(contender, givenPoint)
-  const clients = sitesOfClients(point).flatMap((own, client) =>
-    site === undefined || site === own ? client : [],
+  const clients = sitesOfClients(point).flatMap((clientSite, client) =>
+    site === undefined || site === clientSite ? client : [],
   )
   const reads = () => readLatencies(protocol, point, clients)
   const writes = () => writeLatencies(protocol, point, clients)
   // If nothing delays a request, the CPU decides its time, and the formulas know nothing about that.
   const toUs = (ms: number) => (ms > 0 || hasDelayedLinks ? 1000 * ms : null)
+  // The share of dirty reads follows from the delays and the rate of writes, which only an open loop fixes.
   const knowsDirtyReads = hasDelayedLinks && point.loop.type === 'open'
   switch (metric) {
     case 'throughput':

@@ -73,13 +73,13 @@ export function writeLatencies(
   })
 }
 
-/** The replicas whose answers a request needs: any `count` of them, and also those at the `required` positions. */
+/** The replicas whose answers a request needs: any `count` of them, and those at the `required` positions. */
 interface Confirmations {
   readonly count: number
   readonly required: readonly number[]
 }
 
-/** Returns the replicas that must confirm a write. With quorum leases, those that are read hold a lease. */
+/** Returns the replicas that must confirm a write. With quorum leases, these include all that serve reads. */
 function confirmingReplicas(protocol: ModelledProtocol, point: MeasurementPoint): Confirmations {
   if (protocol.replication !== 'raft-quorum-leases')
     return protocol.writePath.endsWith('majority')
@@ -104,7 +104,7 @@ function chainTravelMs(point: MeasurementPoint, client: string): number {
 // Reads
 
 /**
- * A closed loop has no given rate of writes, so all its reads count as clean.
+ * Returns the times of reads. A closed loop has no given rate of writes, so all its reads count as clean.
  *
  * @param clients - the indexes of the clients that count. Default: all.
  */
@@ -137,9 +137,9 @@ function readWaits(protocol: ModelledProtocol, point: MeasurementPoint, replica:
       if (replica === 0) return NO_WAIT
       return dirtyReadWaits(point, { dirtyMs: commitMs(0), queryMs: roundTripMs(point, [replica, 0]) })
     case 'anyone and all': {
-      // Hermes has nobody to ask. A key is invalid for the round of the member that has taken its write.
-      const roundsMs = positions(point).map((from) => ({ ms: commitMs(from), share: 1 / point.replicas }))
-      return dirtyReadWaits(point, { dirtyMs: meanMs(roundsMs), queryMs: Number.POSITIVE_INFINITY })
+      // Hermes has no version query. A key stays invalid until the member that took its write commits it.
+      const commitTimes = positions(point).map((from) => ({ ms: commitMs(from), share: 1 / point.replicas }))
+      return dirtyReadWaits(point, { dirtyMs: meanMs(commitTimes), queryMs: Number.POSITIVE_INFINITY })
     }
     case 'leader and majority': {
       const hasLease = protocol.replication !== 'raft'
@@ -175,7 +175,7 @@ function dirtyReadWaits(point: MeasurementPoint, times: { dirtyMs: number; query
   return [{ ms: 0, share: 1 - shareWaitingFor(0) }, ...steps, longest]
 }
 
-/** All placements of a point share its workload, which belongs to no other point. */
+/** A cache. The workload is its key, because all placements of one point, and only those, share it. */
 const recentWriteShares = new WeakMap<WorkloadSpec, RecentWriteShare>()
 
 function recentWriteShareAt({ workload, loop }: MeasurementPoint): RecentWriteShare {

@@ -1,6 +1,6 @@
 /**
  * Decides which machine is the head, the tail or the leader. Between sites, that can change a protocol's
- * latency by more than the choice of the protocol does. So each one gets the placement that suits it.
+ * latency by more than the choice of the protocol does. So each protocol gets the placement that suits it.
  */
 import { CONTENDERS, type Contender } from '../description/contenders.ts'
 import type { MeasurementPoint } from '../description/experiment.ts'
@@ -21,7 +21,7 @@ const placedPoints = new WeakMap<MeasurementPoint, Map<Contender, PlacedPoint>>(
 
 /**
  * Returns a point with the order of the replicas for which the formulas predict the lowest mean time of a
- * request. Of equal orders, that with the fastest writes wins. The order stays as it is if the placement is
+ * request. In a tie, the order with the fastest writes wins. The order stays as it is if the placement is
  * `given`, or if there are several chains, in which each replica has several positions.
  */
 export function placeReplicas(contender: Contender, point: MeasurementPoint): PlacedPoint {
@@ -33,7 +33,7 @@ export function placeReplicas(contender: Contender, point: MeasurementPoint): Pl
 
 function findBestPlacement(contender: Contender, point: MeasurementPoint): PlacedPoint {
   const names = positions(point).map(replicaNameAtIndex)
-  const protocol = modelledProtocolOf(contender) ?? protocolOfOtherStores()
+  const protocol = modelledProtocolOf(contender) ?? protocolOfThirdParties()
   let best = { placed: { ...point, order: names }, requestMs: Infinity, writeMs: Infinity }
   if (protocol === null || point.placement === 'given' || point.chains > 1) return best.placed
   for (const order of ordersToTry(protocol, names)) {
@@ -47,13 +47,13 @@ function findBestPlacement(contender: Contender, point: MeasurementPoint): Place
   return best.placed
 }
 
-/** Other people's stores have no formulas. They all have a leader, which goes where Raft's does. */
-function protocolOfOtherStores(): ModelledProtocol | null {
+/** Returns Raft, because third-party stores have no formulas. Their leader is placed where Raft's is. */
+function protocolOfThirdParties(): ModelledProtocol | null {
   const raft = CONTENDERS.find(({ name }) => name === 'raft-lease')
   return raft === undefined ? null : modelledProtocolOf(raft)
 }
 
-/** Every order of a chain differs. Among followers, the order does not matter. */
+/** Returns all orders of a chain, or one order for each leader. The order of followers has no effect. */
 function ordersToTry({ writePath }: ModelledProtocol, names: string[]): string[][] {
   if (writePath === 'chain') return permutationsOf(names)
   if (writePath.startsWith('anyone')) return [names]
@@ -69,8 +69,8 @@ function permutationsOf(names: string[]): string[][] {
 
 /** Describes a placement by its sites, such as `east → west → south` or `the leader in east`. */
 export function describePlacement(contender: Contender, point: MeasurementPoint): string {
-  const places = placeReplicas(contender, point).order.map((name) => point.network.sites[name] ?? name)
+  const sites = placeReplicas(contender, point).order.map((name) => point.network.sites[name] ?? name)
   const writePath = modelledProtocolOf(contender)?.writePath
-  if (writePath === 'chain') return `the chain ${places.join(' → ')}`
-  return writePath?.startsWith('anyone') ? 'no leader' : `the leader in ${places[0]}`
+  if (writePath === 'chain') return `the chain ${sites.join(' → ')}`
+  return writePath?.startsWith('anyone') ? 'no leader' : `the leader in ${sites[0]}`
 }

@@ -11,7 +11,7 @@ const WRITE_PATHS: Readonly<Record<string, WritePath>> = {
   chain: 'chain',
   raft: 'leader and majority',
   'raft-lease': 'leader and majority',
-  // It waits only for the followers that are read, and for a majority (`confirmingReplicas`).
+  // Here "all" means only a majority and the followers that serve reads (`confirmingReplicas`).
   'raft-quorum-leases': 'leader and all',
   'primary-backup': 'leader and all',
   'primary-backup-local': 'leader and all',
@@ -29,8 +29,8 @@ export function modelledProtocolOf(contender: Contender): ModelledProtocol | nul
 }
 
 /**
- * Returns whether writes must wait if the replica at a position fails, or null if the contender has no formulas.
- * The replicas at the first positions lead one chain or group each.
+ * Returns whether writes must wait if the replica at a position fails, or null if the contender has no
+ * formulas. The first `chains` positions are the leaders, one for each chain.
  */
 export function writesWaitForFaultyReplica(
   contender: Contender,

@@ -25,7 +25,7 @@ const WINDOW_STEP_MS = 0.05
 /** @param perSecond - the rate of all requests. */
 export function createRecentWriteShare(workload: WorkloadSpec, perSecond: number): RecentWriteShare {
   const { keys, writtenKeys = keys, shares, recordCount } = workload
-  // An insert makes no read dirty, because its key is read only after it has ended.
+  // An insert makes no read dirty, because its key is read only after the insert has ended.
   const writesPerMs = (perSecond * ((shares.update ?? 0) + (shares['read-modify-write'] ?? 0))) / 1000
   const groups = groupKeys(recordCount)
   const readShares = sharesOfGroups(keys, groups)

@@ -36,7 +36,8 @@ function valuesAtBusiestLink(protocol: ModelledProtocol, point: MeasurementPoint
   const { replicas, chains, clients } = point
   const reads = workloadReadFraction(point.workload)
   const writes = 1 - reads
-  // The shares of the chains of which a replica is the head, and the tail. A tail precedes its head in the ring.
+  // A replica is the head of `headShare` of the chains, and the tail of `tailShare`. The replicas form a
+  // ring, in which the tail of each chain comes just before its head.
   const headShare = (replica: number) => Math.ceil((chains - replica) / replicas) / chains
   const tailShare = (replica: number) => headShare((replica + 1) % replicas)
   const isLeaderless = writePath.startsWith('anyone')

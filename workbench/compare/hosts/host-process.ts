@@ -1,7 +1,7 @@
 /**
  * Runs a server on another machine for as long as the comparison runs. This program runs at both ends:
  * 1. A local cluster starts it here in place of a server (`forward`). It runs the command prefix of the host,
- *    and writes a heartbeat to it every second.
+ *    and writes a heartbeat to that command every second.
  * 2. On the host, it starts the server (`run`). When its standard input ends or falls silent, it kills the
  *    server and removes its data. So nothing is left there, however the comparison or the connection ends.
  */

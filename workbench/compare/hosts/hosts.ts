@@ -69,8 +69,9 @@ export function checkExperimentFitsHosts(experiment: Experiment, hosts: readonly
     throw new ExperimentError(
       `${setting}: with --host, the machines and links cannot be changed; leave this out`,
     )
-  const local = contenders.find((one) => one.kind === 'peer' || one.deployed === 'nats')
-  if (local !== undefined) throw new ExperimentError(`protocols: ${local.name} cannot be started with --host`)
+  const localOnly = contenders.find((one) => one.kind === 'peer' || one.deployed === 'nats')
+  if (localOnly !== undefined)
+    throw new ExperimentError(`protocols: ${localOnly.name} cannot be started with --host`)
   const replicas = Math.max(...points.map((point) => point.replicas))
   if (replicas > hosts.length)
     throw new ExperimentError(
@@ -81,7 +82,7 @@ export function checkExperimentFitsHosts(experiment: Experiment, hosts: readonly
 /**
  * Runs a program on the host, and returns the host's description.
  *
- * @throws {ExperimentError} the prefix fails or hangs, or the host has another build of Catenary.
+ * @throws {ExperimentError} the prefix fails or hangs, or the host has a different build of Catenary.
  */
 export async function inspectHost({ address, prefix }: RemoteHost, folder: string): Promise<HostReport> {
   const child = spawnOnHost(prefix, { type: 'describe', folder })

@@ -29,8 +29,9 @@ export interface HostReport {
 export const hostProgramPath = (): string => buildOutputPath('bundle/host-process.js')
 
 /**
- * The prefix runs a shell, which reads the command from its standard input. As arguments, the command would
- * need other quotes for `ssh`, which passes it to a shell, than for `ip netns exec`, which does not.
+ * Starts a shell through the prefix, and writes the command to the shell's standard input. We do not pass the
+ * command as arguments, because their quoting would depend on the prefix: `ssh` passes its arguments to a
+ * shell, and `ip netns exec` does not.
  */
 export function spawnOnHost(prefix: string, request: HostRequest): ChildProcessWithoutNullStreams {
   const child = spawn('sh', ['-c', `exec ${prefix} sh`])

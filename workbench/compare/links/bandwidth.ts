@@ -1,5 +1,5 @@
 /**
- * Decides when bytes have passed the narrow parts of a network. A flow is one direction of one connection. It
+ * Decides when bytes have passed the bottlenecks of a network. A flow is one direction of one connection. It
  * uses the bandwidth of its sender, of its link and of its receiver. The flows that have something to send
  * share each of these max-min fairly, which is what TCP approaches. So a heartbeat waits behind the bytes of
  * its own connection, but not behind those of another.
@@ -17,7 +17,7 @@ export interface BandwidthLimitedFlow<Item> {
   bytesPerMs: number
 }
 
-/** One direction of a host or of a link that is narrow. */
+/** One direction of a host or of a link that has a bandwidth limit. */
 interface Bottleneck {
   readonly bytesPerMs: number
 }
@@ -28,7 +28,7 @@ interface BottleneckUse<Item> {
   readonly flows: Set<BandwidthLimitedFlow<Item>>
 }
 
-const BYTES_PER_MS_OF_MEGABIT = 125
+const BYTES_PER_MS_PER_MEGABIT = 125
 
 export class BandwidthLimiter<Item> {
   readonly #onSent: (item: Item, atMs: number) => void
@@ -63,7 +63,7 @@ export class BandwidthLimiter<Item> {
     return { ends, queue: [], bytesPerMs: 0 }
   }
 
-  /** Returns what a flow gets while it is alone, or Infinity if nothing limits it. */
+  /** Returns the bandwidth that a flow gets while it is alone, or Infinity if nothing limits it. */
   bytesPerMsMax({ ends }: BandwidthLimitedFlow<Item>): number {
     return Math.min(...this.#pathOf(ends).map(({ bytesPerMs }) => bytesPerMs))
   }
@@ -158,7 +158,7 @@ export class BandwidthLimiter<Item> {
 
   #bottleneck(name: string, megabits: number | null): Bottleneck | null {
     if (megabits === null) return null
-    const bottleneck = this.#bottlenecks.get(name) ?? { bytesPerMs: megabits * BYTES_PER_MS_OF_MEGABIT }
+    const bottleneck = this.#bottlenecks.get(name) ?? { bytesPerMs: megabits * BYTES_PER_MS_PER_MEGABIT }
     this.#bottlenecks.set(name, bottleneck)
     return bottleneck
   }

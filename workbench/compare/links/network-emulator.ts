@@ -1,7 +1,8 @@
 /**
- * Delays and narrows the links between real processes on one machine, without root. All connections to the
- * servers pass one relay, which is a process of its own, so its CPU time is not counted as theirs. A link
- * that is not shaped passes it too: the protocols choose their head or leader only after they have connected.
+ * Adds delays and bandwidth limits to the links between real processes on one machine, without root. All
+ * connections to the servers pass one relay. It is a process of its own, so its CPU time is not counted as
+ * the servers'. Links without a delay or limit pass the relay too. We cannot tell them apart in advance,
+ * because the protocols choose their head or leader only after they have connected.
  *
  * The handshake of TCP is not delayed, and neither is the refusal of a dead server.
  */
@@ -24,7 +25,7 @@ process.on('exit', () => {
 /**
  * @example
  * const emulator = new NetworkEmulator()
- * const cluster = await prepareLocalCluster({ ...options, site: emulator.siteOf })
+ * const cluster = await prepareLocalCluster({ ...options, hostOf: emulator.hostOf })
  * const servers = { n1: [cluster.port('n1')], n2: [cluster.port('n2')] }
  * await emulator.open({ servers, clients: ['client1'] })
  * for (const process of cluster.processes) process.start()
@@ -52,8 +53,8 @@ export class NetworkEmulator {
     return join(this.#directory, name)
   }
 
-  /** Tells a local cluster how to start a process. One that `open` does not name dials directly. */
-  readonly siteOf = (name: string): ProcessHost => ({
+  /** Tells a local cluster how to start a process. A process that `open` does not name bypasses the relay. */
+  readonly hostOf = (name: string): ProcessHost => ({
     host: '127.0.0.1',
     launcher: ['env', `NODE_OPTIONS=${nodeOptionsWithPreload()}`, `RELAY_VIA=${this.viaOf(name)}`],
   })

@@ -14,7 +14,7 @@ const TIMER_THREAD_SOURCE = `
     else if (Atomics.compareExchange(cell, 0, atNs, 0n) === atNs) parentPort.postMessage(null)
   }`
 
-/** A core wakes slowly from a long sleep. So the timer then fires early, and the caller sets it again. */
+/** A core wakes slowly from a longer sleep. So the timer fires `WAKING_MS` early, and is then set again. */
 const LONG_SLEEP_MS = 1.5
 const WAKING_MS = 0.6
 

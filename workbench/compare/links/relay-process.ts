@@ -1,7 +1,7 @@
 /**
  * The process that carries all connections to the servers of one cluster. It listens on one Unix socket for
  * each caller and port, so it knows both ends of a connection. Unix sockets also have small buffers, so a
- * sender soon feels a narrow link. The process exits with its parent.
+ * bandwidth limit soon blocks the sender. The process exits with its parent.
  */
 import { once } from 'node:events'
 import { renameSync } from 'node:fs'
@@ -14,7 +14,7 @@ import { TrafficShaper } from './shaper.ts'
 /** The relay answers each request with an empty message, once it has carried it out. */
 export type RelayControlRequest =
   | { readonly type: 'open'; readonly ports: readonly RelayedPort[] }
-  /** The hosts of this network are named after the processes. */
+  /** The hosts of this network have the names of the processes, and not of their positions. */
   | { readonly type: 'network'; readonly network: NetworkConditions }
 
 export interface RelayedPort {
@@ -28,7 +28,7 @@ const RETRY_MS = 20
 
 const shaper = new TrafficShaper()
 
-/** Accepts connections for one port of a server, and refuses them while the server does. */
+/** Accepts connections for one port of a server, and refuses them while the server refuses them. */
 class PortRelay {
   readonly #relayed: RelayedPort
   #listeners: Server[] = []
@@ -43,7 +43,7 @@ class PortRelay {
       // Node.js deletes the file of a socket when it stops listening. A renamed file stays, so that callers
       // then get ECONNREFUSED, which is how they tell that a server is dead.
       const path = relaySocketPath(via, port)
-      const listener = createServer((caller) => this.#onCall(name, caller))
+      const listener = createServer((caller) => this.#onConnection(name, caller))
       await once(listener.listen(`${path}.new`), 'listening')
       renameSync(`${path}.new`, path)
       return listener
@@ -51,7 +51,7 @@ class PortRelay {
     this.#listeners = await Promise.all(listeners)
   }
 
-  #onCall(name: string, caller: Socket): void {
+  #onConnection(name: string, caller: Socket): void {
     const { server, port } = this.#relayed
     const callee = connect({ host: '127.0.0.1', port, noDelay: true })
     const closeCallee = shaper.copy({ source: caller, sink: callee, from: name, to: server })
@@ -60,12 +60,12 @@ class PortRelay {
     caller.on('close', closeCallee)
     // A caller dials again as soon as its connection closes. By then the relay must know whether to refuse.
     callee.on('close', async () => {
-      if (!caller.destroyed && !(await accepts(port))) void this.#refuseUntilBack()
+      if (!caller.destroyed && !(await accepts(port))) void this.#refuseUntilServerIsBack()
       closeCaller()
     })
   }
 
-  async #refuseUntilBack(): Promise<void> {
+  async #refuseUntilServerIsBack(): Promise<void> {
     if (this.#listeners.length === 0) return
     for (const listener of this.#listeners.splice(0)) listener.close()
     do await sleep(RETRY_MS)

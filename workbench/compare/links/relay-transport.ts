@@ -4,8 +4,8 @@ import { openTcpClientTransport } from '../../../transport/tcp-outbound.ts'
 import { redirectDialsToRelay } from './relay-dialing.ts'
 
 /**
- * Returns the transport factory for `connectOverTransport`, for a native client whose connections must pass the
- * relay that delays and narrows links (relay-process.ts).
+ * Returns the transport factory for `connectOverTransport`, for a native client whose connections must pass
+ * the relay that adds delays and bandwidth limits (relay-process.ts).
  *
  * @param via - the path prefix of this client's Unix sockets at the relay.
  */
@@ -15,7 +15,7 @@ export const createRelayedTransportFactory =
     redirectDialsToRelay(null)
     const self = `client-${randomBytes(8).toString('hex')}`
     const transport = openTcpClientTransport({ self, cluster: 'catenary', events, unref: true })
-    // One process has several clients. Each puts its `via` in place of the host, where the redirection finds it.
+    // One process has several clients, so each passes its `via` as the host (see `redirectDialsToRelay`).
     const setAddress = transport.setAddress.bind(transport)
     transport.setAddress = (peer, address) => setAddress(peer, address && { host: via, port: address.port })
     return transport

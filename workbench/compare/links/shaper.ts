@@ -16,27 +16,27 @@ interface Stream {
   /** The bytes that wait for bandwidth. */
   unsentBytes: number
   /** The pieces that wait for their delay to end, and their size. */
-  readonly inFlight: { readonly bytes: Buffer | null; readonly arrivalMs: number }[]
+  readonly inFlight: { readonly data: Buffer | null; readonly arrivalMs: number }[]
   inFlightBytes: number
 }
 
 /** Some bytes of a stream, or null for its end. */
 interface Piece {
   readonly stream: Stream
-  readonly bytes: Buffer | null
+  readonly data: Buffer | null
 }
 
 /**
- * The timer is set this much too early, because it takes about so long to wake two threads. What is due
+ * The timer is set this much too early, because it takes about this long to wake two threads. What is due
  * within this time is delivered at once.
  */
 const EARLY_MS = 0.1
-/** A narrow link delivers pieces that take this long to send, but no smaller ones than a packet. */
+/** A link with a bandwidth limit delivers pieces that take this long to send, but at least one packet. */
 const PIECE_MS = 1
 const PACKET_BYTES = 1460
 /** The sender is held back while its unsent bytes need longer than this. */
 const UNSENT_MS_MAX = 20
-/** The sender is held back while so many bytes are on their way, as by the window of TCP. */
+/** The sender is held back while this many bytes are on their way, as by the window of TCP. */
 const WINDOW_BYTES = 16 * 1024 * 1024
 
 export class TrafficShaper {
@@ -82,7 +82,7 @@ export class TrafficShaper {
     sink.on('drain', () => applyBackpressure(stream))
     sink.on('close', () => applyBackpressure(stream))
     return () => {
-      this.#limiter.send(flow, { item: { stream, bytes: null }, bytes: 0 }, preciseNowMs())
+      this.#limiter.send(flow, { item: { stream, data: null }, bytes: 0 }, preciseNowMs())
       this.#deliver()
     }
   }
@@ -97,17 +97,17 @@ export class TrafficShaper {
     const pieceBytes = Math.max(PACKET_BYTES, Math.floor(stream.bytesPerMsMax * PIECE_MS))
     stream.unsentBytes += chunk.length
     for (let start = 0; start < chunk.length; start += pieceBytes) {
-      const bytes = chunk.subarray(start, start + pieceBytes)
-      this.#limiter.send(stream.flow, { item: { stream, bytes }, bytes: bytes.length }, atMs)
+      const data = chunk.subarray(start, start + pieceBytes)
+      this.#limiter.send(stream.flow, { item: { stream, data }, bytes: data.length }, atMs)
     }
     this.#deliver()
     applyBackpressure(stream)
   }
 
-  #onSent({ stream, bytes }: Piece, atMs: number): void {
-    stream.unsentBytes -= bytes?.length ?? 0
-    stream.inFlightBytes += bytes?.length ?? 0
-    stream.inFlight.push({ bytes, arrivalMs: atMs + stream.delayMs })
+  #onSent({ stream, data }: Piece, atMs: number): void {
+    stream.unsentBytes -= data?.length ?? 0
+    stream.inFlightBytes += data?.length ?? 0
+    stream.inFlight.push({ data, arrivalMs: atMs + stream.delayMs })
     this.#busy.add(stream)
   }
 
@@ -132,12 +132,12 @@ export class TrafficShaper {
     if (firstNotDue === 0) return
     const dueCount = firstNotDue === -1 ? inFlight.length : firstNotDue
     sink.cork()
-    for (const { bytes } of inFlight.splice(0, dueCount)) {
-      stream.inFlightBytes -= bytes?.length ?? 0
-      if (bytes === null) {
+    for (const { data } of inFlight.splice(0, dueCount)) {
+      stream.inFlightBytes -= data?.length ?? 0
+      if (data === null) {
         this.#streams.delete(stream)
         sink.end()
-      } else if (sink.writable) sink.write(bytes)
+      } else if (sink.writable) sink.write(data)
     }
     sink.uncork()
   }

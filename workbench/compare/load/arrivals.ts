@@ -2,7 +2,7 @@ import type { UniformRng } from '../workload/zipfian.ts'
 
 /**
  * The times at which the requests of an open loop are due: one at a random time in each period. So the rate
- * is exact even in a short slice, and the requests keep step neither with a timer nor with each other.
+ * is exact even in a short slice, and the requests are not synchronized with a timer or with each other.
  */
 export class OpenLoopArrivalSchedule {
   readonly #startMs: number
@@ -16,7 +16,7 @@ export class OpenLoopArrivalSchedule {
     this.#startMs = options.startMs
     this.#periodMs = 1000 / options.perSecond
     this.#rng = options.rng
-    this.take()
+    this.take() // draws the first `dueMs`
   }
 
   /** Returns `dueMs`, and moves on to the next request. */

@@ -1,6 +1,6 @@
 /**
- * Translates the operations of a workload for the simulator's client, which has no promises. Real processes
- * get the same limits, but their load calls the public client (catenary-target.ts).
+ * Translates the operations of a workload for the simulator's client, which has no promises. The load on real
+ * processes has the same timeout and limits, but it calls the public client (catenary-target.ts).
  */
 import type { RequestDestination, SubmittedOperation } from '../../../client/core/events.ts'
 import type { ReadPolicy } from '../../../client/core/read-policy.ts'
@@ -11,7 +11,7 @@ import type { LoadOperationCallback, LoadTarget } from './target.ts'
 
 /** An operation fails after this time. It equals the default timeout of the client that applications use. */
 export const LOAD_OPERATION_TIMEOUT_MS = 10_000
-/** High enough that the client never refuses what an open loop has in flight, reads and writes together. */
+/** The limit is so high that the client never refuses a read or write of an open loop. */
 export const LOAD_CLIENT_IN_FLIGHT_LIMITS = { outstandingMax: 20_000 }
 const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
 

@@ -4,12 +4,12 @@ import { WorkloadOperationGenerator } from '../workload/operation-generator.ts'
 import type { WorkloadSpec } from './load-spec.ts'
 import type { LoadTarget, SingleRequestLoadOperation } from './target.ts'
 
-const OUTSTANDING_MAX = 256
+const IN_FLIGHT_MAX = 256
 /** Limits the bytes in flight while a store is filled, so that large records do not overflow its queues. */
 const BYTES_IN_FLIGHT_MAX = 4 * 1024 * 1024
 /** Retries cover temporary errors, such as overload or a redirect just after the start. */
 const TRIES_MAX = 20
-const PAUSE_MS = 50
+const RETRY_PAUSE_MS = 50
 
 /**
  * Writes each initial record of a workload once.
@@ -22,8 +22,8 @@ export function insertInitialRecords(
   signal?: AbortSignal,
 ): Promise<void> {
   const generator = new WorkloadOperationGenerator(workload, new Rng(1))
-  const fitting = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)
-  const outstanding = Math.max(1, Math.min(OUTSTANDING_MAX, fitting))
+  const recordsThatFit = Math.floor(BYTES_IN_FLIGHT_MAX / workload.valueBytes)
+  const inFlight = Math.max(1, Math.min(IN_FLIGHT_MAX, recordsThatFit))
   let next = 0
   const inserter = async () => {
     while (next < workload.recordCount) await insert(target, generator.insertOf(next++))
@@ -34,14 +34,14 @@ export function insertInitialRecords(
       reject(error)
     }
     signal?.addEventListener('abort', () => fail(signal.reason), { once: true })
-    Promise.all(Array.from({ length: outstanding }, inserter)).then(() => resolve(), fail)
+    Promise.all(Array.from({ length: inFlight }, inserter)).then(() => resolve(), fail)
   })
 }
 
 async function insert(target: LoadTarget, operation: SingleRequestLoadOperation): Promise<void> {
   let error: string | null = null
   for (let tries = 0; tries < TRIES_MAX; tries++) {
-    if (tries > 0) await sleep(PAUSE_MS)
+    if (tries > 0) await sleep(RETRY_PAUSE_MS)
     error = await new Promise<string | null>((done) => target.submit(operation, done))
     if (error === null) return
   }

@@ -1,7 +1,7 @@
 import { LatencyHistogram } from '../../../runtime/latency.ts'
 import type { LatencySummary } from '../results.ts'
 
-/** Creates a histogram whose percentiles are right to 0.2 %. */
+/** Creates a histogram whose percentiles are accurate to within 0.2 %. */
 export const createPreciseHistogram = (): LatencyHistogram => new LatencyHistogram({ bucketsPerE: 256 })
 
 /** Summarizes the samples of one or more precise histograms. Returns null if they have none. */

@@ -14,13 +14,13 @@ export interface LoadGenerator {
   /** Writes the records of a workload through the first client. */
   fill(clients: readonly LoadTargetSpec[], workload: WorkloadSpec): Promise<void>
   run(clients: readonly LoadTargetSpec[], load: LoadSpec, callbacks?: SliceCallbacks): Promise<LoadResult>
-  /** Never throws. */
+  /** Ends the generator's process. It never throws. */
   end(): Promise<void>
 }
 
 /** Starts a load generator in a process of its own, which keeps its compiled code from slice to slice. */
 export function startLoadGenerator(): LoadGenerator {
-  // It has the servers' memory flags, so that garbage collection costs the same in all processes.
+  // The process has the servers' memory flags, so that garbage collection costs the same everywhere.
   const child = fork(buildOutputPath('bundle/load-process.js'), [], {
     execArgv: [...NODEJS_MEMORY_FLAGS.server],
     serialization: 'advanced',

@@ -1,6 +1,6 @@
 /**
- * The process of a load generator. Its parent sends it one request at a time. It keeps its connections and
- * its operation generator for as long as the requests name the same ones.
+ * The process of a load generator. The parent sends one request at a time. The connections and the operation
+ * generator are reused for as long as the requests name the same clients and the same workload.
  */
 import { asError } from '../../../runtime/as-error.ts'
 import { Rng } from '../../sim/kernel/rng.ts'
@@ -18,7 +18,7 @@ export type LoadProcessRequest =
 export type LoadProcessReply =
   /** The measurement has begun, or has ended. */
   | { readonly type: 'began' | 'ended' }
-  /** A request to fill has no result. */
+  /** The result is null after a `fill` request. */
   | { readonly type: 'done'; readonly result: LoadResult | null }
   | { readonly type: 'failed'; readonly message: string }
 
@@ -62,7 +62,7 @@ async function handleRequest(request: LoadProcessRequest): Promise<LoadResult | 
     onBegin: () => sendToParent({ type: 'began' }),
     onEnd: () => sendToParent({ type: 'ended' }),
   })
-  // Otherwise the clients would go on with their retries during the next slice.
+  // Clients that stayed connected would retry their unanswered requests during the next slice.
   if (result.unanswered > 0) await disconnect()
   return result
 }

@@ -6,14 +6,14 @@ import type { LoadSpec } from './load-spec.ts'
 const LEAD_IN_MS = 60
 /** Under a CPU quota, a replica begins with the unused time of its period, and its queues fill slowly. */
 const QUOTA_LEAD_IN_MS = 100
-/** Stays below the 8,192 writes that a client's session may have in flight. */
+/** This limit stays below the 8,192 writes that a client's session may have in flight. */
 const OUTSTANDING_MAX = 8000
 
 /** A slice without faults needs this many reads and this many writes, if its workload has both. */
 const SLICE_REQUESTS_MIN = 100
 /**
- * A closed loop also completes this many of each kind per outstanding request. Otherwise the requests in
- * flight at the two ends of the slice would weigh too much.
+ * A closed loop also needs this many reads and this many writes per outstanding request. Otherwise the
+ * requests in flight at the two ends of the slice would weigh too much.
  */
 const COMPLETIONS_PER_OUTSTANDING_MIN = 3
 /** A slice ends after this time even if it has too few requests, unless its description asks for more. */
@@ -21,7 +21,7 @@ const SLICE_MS_MAX = 10_000
 
 /** The first requests of a closed loop have all started after this time. */
 const START_MS_MAX = 2000
-/** The gap between two first requests is this many times the time that one value needs. */
+/** The gap between two first requests, as a multiple of the time that a value needs on the narrowest link. */
 const START_GAP_MARGIN = 1.2
 
 /** Returns the load of one slice at a point. */
@@ -54,27 +54,27 @@ function enoughRequestsAt({ workload, loop, sliceMs }: MeasurementPoint): NonNul
     SLICE_REQUESTS_MIN,
     loop.type === 'closed' ? COMPLETIONS_PER_OUTSTANDING_MIN * loop.outstanding : 0,
   )
-  const reads = workloadReadFraction(workload)
+  const readFraction = workloadReadFraction(workload)
   return {
-    reads: reads > 0 ? count : 0,
-    writes: reads < 1 ? count : 0,
+    reads: readFraction > 0 ? count : 0,
+    writes: readFraction < 1 ? count : 0,
     msMax: Math.max(SLICE_MS_MAX, sliceMs),
   }
 }
 
 /**
- * Requests that start together travel as one batch, are answered together, and so stay together for ever. On
- * narrow links, each hop must then receive the whole batch before the next one begins, and only one link
- * works at a time. Independent clients are not synchronized. So the first requests start one after the other,
- * each when the value of the one before has passed the narrowest link.
+ * Returns the time between the first requests of a closed loop: a little more than one value needs to pass
+ * the narrowest link. Requests that start together travel as one batch, are answered together, and so stay
+ * together for ever. Each hop would then receive the whole batch before it forwards any of it, and only one
+ * link would work at a time. Real, independent clients are not synchronized in this way.
  */
 function startGapMsOf({ network, workload }: MeasurementPoint, outstanding: number): number {
-  const limits = [
+  const megabitLimits = [
     ...Object.values(network.bandwidths),
     ...network.links.flatMap((link) => link.megabits ?? []),
   ]
   const valueBits = 8 * workload.valueBytes
-  const bitsPerMs = 1000 * Math.min(...limits)
+  const bitsPerMs = 1000 * Math.min(...megabitLimits)
   const valueMs = valueBits / bitsPerMs
   return Math.min(START_GAP_MARGIN * valueMs, START_MS_MAX / outstanding)
 }

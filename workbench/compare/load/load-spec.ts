@@ -16,7 +16,7 @@ export interface WorkloadSpec {
   /** Shares of the operations; they add up to 1. */
   readonly shares: Readonly<Partial<Record<LoadOperationType, number>>>
   readonly keys: KeyDistributionSpec
-  /** How overwrites choose their keys. Default: as `keys` says. */
+  /** The distribution of the keys that are overwritten. Default: `keys`. */
   readonly writtenKeys?: KeyDistributionSpec
   readonly recordCount: number
   readonly valueBytes: number
@@ -36,20 +36,20 @@ export type OpenOrClosedLoop =
 export interface LoadSpec {
   readonly workload: WorkloadSpec
   readonly loop: OpenOrClosedLoop
-  /** How long the load runs at least before anything is counted. */
+  /** The minimum time for which the load runs before anything is counted. */
   readonly leadInMs: number
   /** The number of writes that a closed loop completes before anything is counted. Default: none. */
   readonly leadInWrites?: number
   /** The time between the first requests of a closed loop. Default: they all start together. */
   readonly startGapMs?: number
-  /** The length of the measurement. With `enough`, it is the least length. */
+  /** The length of the measurement. With `enough`, it is the minimum length. */
   readonly measureMs: number
   /**
    * Lets the measurement go on until it has completed this many reads and writes, but at most for `msMax`.
    */
   readonly enough?: { readonly reads: number; readonly writes: number; readonly msMax: number }
   readonly seed: number
-  /** The site of each client, or null if it has none. Each site gets figures of its own. Default: no sites. */
+  /** The site of each client, or null if it has none. Each site gets its own figures. Default: no sites. */
   readonly sites?: readonly (string | null)[]
   /** Whether the figures include a timeline. The measurement then begins exactly after `leadInMs`. */
   readonly hasTimeline: boolean

@@ -5,8 +5,8 @@ import type { LoadTarget, LoadTargetSpec } from './target.ts'
 /**
  * Connects to a store, and returns a target that is ready for operations.
  *
- * @param options.retries - true if the caller continues after errors. An operation then times out after two
- * seconds instead of fifteen. Default: false.
+ * @param options.retries - true if the caller continues after errors. An operation on a third-party store
+ * then times out after two seconds instead of fifteen. Default: false.
  * @throws if the store cannot be reached.
  */
 export function openLoadTarget(spec: LoadTargetSpec, options = { retries: false }): Promise<LoadTarget> {
@@ -16,7 +16,7 @@ export function openLoadTarget(spec: LoadTargetSpec, options = { retries: false 
   return openThirdPartyLoadTarget(spec, options)
 }
 
-/** How long one client gets all operations. Catenary's own client stays as long with one replica. */
+/** How long one client gets all operations. Catenary's client stays with one replica for the same time. */
 const ROTATION_MS = 20
 
 function rotateAmong(clients: readonly LoadTarget[]): LoadTarget {

@@ -19,7 +19,7 @@ export interface LoadResult {
 
 let ticker: OpenLoopTicker | null = null
 
-/** @param targets - one for each client. They stay open. */
+/** @param targets - one for each client. They are not closed afterwards. */
 export async function runLoad(
   load: LoadSpec,
   targets: readonly LoadTarget[],

@@ -17,15 +17,16 @@ import type {
 } from './target.ts'
 
 /** A closed loop replaces a failed request after this time, so that it does not flood a dead store. */
-const AFTER_ERROR_MS = 10
-/** After the end, an open loop still sends its late requests for this long. */
+const ERROR_PAUSE_MS = 10
+/** After the measurement, an open loop still sends its late requests for this long. */
 const CATCH_UP_MS = 100
+/** An open loop checks this often whether a full window has room again. */
 const FULL_WINDOW_POLL_MS = 0.1
 /** The wait for the last answers ends when none has come for this long, plus the lead-in. */
 const DRAIN_TIMEOUT_MS = 2000
 /** A closed loop begins its measurement after this time even if some first requests have no answer. */
 const SETTLING_MS_MAX = 10_000
-/** The values that one client of an open loop has in flight stay below this size, because a client accepts 48 MiB. */
+/** The limit for the values that one client of an open loop has in flight. A client accepts 48 MiB. */
 const WRITTEN_BYTES_MAX = 32e6
 
 /** The phases of a slice, in their order. A slice may skip `settling` and `extended`. */
@@ -140,13 +141,12 @@ export class SliceLoadRunner {
   }
 
   /**
-   * When the next request of an open loop is due, or infinity if none is left. The caller calls `issueDue`
-   * then.
+   * The time at which the next request of an open loop is due, or infinity if none is left. The caller must
+   * call `issueDue` at that time.
    */
   get nextDueMs(): number {
     let dueMs = Number.POSITIVE_INFINITY
     for (const { arrivals, free } of this.#windows) {
-      // A full window may have room again at any time, so its caller looks again soon.
       const atMs =
         free.length > 0 ? arrivals.dueMs : Math.max(arrivals.dueMs, this.#clock.now() + FULL_WINDOW_POLL_MS)
       if (arrivals.dueMs < this.#tally.endMs) dueMs = Math.min(dueMs, atMs)
@@ -165,7 +165,7 @@ export class SliceLoadRunner {
     return this.#phase === 'drained'
   }
 
-  /** The requests that have no answer yet. */
+  /** The number of requests that have no answer yet. */
   get inFlight(): number {
     return this.#inFlight
   }
@@ -177,8 +177,8 @@ export class SliceLoadRunner {
   }
 
   #addClosedLoopRequests(outstanding: number): void {
-    for (let first = 0; first < outstanding; first += this.#targets.length)
-      for (const [client, target] of this.#targets.slice(0, outstanding - first).entries())
+    for (let added = 0; added < outstanding; added += this.#targets.length)
+      for (const [client, target] of this.#targets.slice(0, outstanding - added).entries())
         this.#newRequest(client, target, null)
     this.#firstInFlight = outstanding
   }
@@ -193,15 +193,15 @@ export class SliceLoadRunner {
 
   #addWindows(loop: OpenOrClosedLoop & { type: 'open' }): void {
     const { workload, seed } = this.#load
-    const clients = this.#targets.length
+    const clientCount = this.#targets.length
     const rng = new Rng(seed).fork('arrivals')
     const startMs = this.#clock.now()
     for (const isWrite of [false, true]) {
       const share = isWrite ? 1 - workloadReadFraction(workload) : workloadReadFraction(workload)
       if (share <= 0) continue
       const sizeMax = isWrite ? WRITTEN_BYTES_MAX / workload.valueBytes : loop.outstandingMax
-      const size = Math.ceil(Math.min(loop.outstandingMax / clients, sizeMax))
-      const perSecond = (loop.perSecond * share) / clients
+      const size = Math.ceil(Math.min(loop.outstandingMax / clientCount, sizeMax))
+      const perSecond = (loop.perSecond * share) / clientCount
       for (const [client, target] of this.#targets.entries()) {
         const arrivals = new OpenLoopArrivalSchedule({
           startMs,
@@ -263,7 +263,7 @@ export class SliceLoadRunner {
       window.free.push(request)
       this.#issueDueIn(window, nowMs)
     } else if (error === null) this.#issueNext(request, nowMs)
-    else this.#clock.after(AFTER_ERROR_MS, () => this.#issueNext(request, this.#clock.now()))
+    else this.#clock.after(ERROR_PAUSE_MS, () => this.#issueNext(request, this.#clock.now()))
     if (this.#phase === 'extended') this.#endIfEnough()
     else if (this.#phase === 'draining') this.#becomeDrainedIfAllAnswered()
   }
@@ -336,6 +336,7 @@ export class SliceLoadRunner {
 
   #watchDrainTimeout(): void {
     const leftMs = this.#lastAnswerMs + DRAIN_TIMEOUT_MS + this.#load.leadInMs - this.#clock.now()
+    // A real timer cannot wait for less than a millisecond.
     if (leftMs < 1) this.#becomeDrained()
     else if (this.#phase === 'draining') this.#clock.after(leftMs, () => this.#watchDrainTimeout())
   }
@@ -344,6 +345,7 @@ export class SliceLoadRunner {
     if (this.#inFlight === 0 && this.nextDueMs === Number.POSITIVE_INFINITY) this.#becomeDrained()
   }
 
+  /** Counts the requests of an open loop that were due, but found no room in their window, as unanswered. */
   #countUnsent(): void {
     const nowMs = this.#clock.now()
     for (const { arrivals, isWrite, client } of this.#windows)

@@ -8,17 +8,18 @@ export type SliceFigures = Pick<
   'perSecond' | 'errors' | 'all' | 'reads' | 'writes' | 'sites' | 'timeline' | 'isCapped'
 >
 
-/** A request that writes anything counts as a write. */
 export interface RequestTimingSample {
+  /** A request that writes anything counts as a write. */
   readonly isWrite: boolean
-  /** The index of the client that has sent it. */
+  /** The index of the client that sent the request. */
   readonly client: number
-  /** When it began. In an open loop, when it was due. */
+  /** The time at which the request began. In an open loop, it is the time at which it was due. */
   readonly startedMs: number
 }
 
+/** The usual length of one interval of a timeline. */
 const INTERVAL_MS = 250
-/** A long timeline has longer intervals, and not more than this many. */
+/** A timeline has at most this many intervals. In a long measurement, each of them is longer. */
 const INTERVALS_MAX = 400
 
 type Outcome = 'succeeded' | 'failed' | 'unanswered'
@@ -62,7 +63,7 @@ export class RequestTally {
   /** The successful requests, each weighted by `#shareInSlice`. */
   #weightedSuccesses = 0
   /** The successful requests that began in the slice. */
-  readonly #completed = { reads: 0, writes: 0 }
+  readonly #successes = { reads: 0, writes: 0 }
 
   constructor({ measureMs, enough, loop, sites = [], hasTimeline }: LoadSpec) {
     const intervals = Math.min(INTERVALS_MAX, Math.max(1, Math.round(measureMs / INTERVAL_MS)))
@@ -88,7 +89,7 @@ export class RequestTally {
   /** Whether as many reads and writes have succeeded as the load asks for. */
   get hasEnough(): boolean {
     const { reads = 0, writes = 0 } = this.#enough ?? {}
-    return this.#completed.reads >= reads && this.#completed.writes >= writes
+    return this.#successes.reads >= reads && this.#successes.writes >= writes
   }
 
   get endMs(): number {
@@ -98,7 +99,7 @@ export class RequestTally {
   succeeded(request: RequestTimingSample, nowMs: number): void {
     this.#weightedSuccesses += this.#shareInSlice(request.startedMs, nowMs)
     this.#add(request, nowMs - request.startedMs, 'succeeded')
-    if (this.#beganInSlice(request)) this.#completed[request.isWrite ? 'writes' : 'reads']++
+    if (this.#beganInSlice(request)) this.#successes[request.isWrite ? 'writes' : 'reads']++
   }
 
   /** In an open loop, a failed request also counts with its latency, because it was due like any other. */
@@ -106,9 +107,7 @@ export class RequestTally {
     this.#add(request, this.#isOpenLoop ? nowMs - request.startedMs : null, 'failed')
   }
 
-  /**
-   * Counts a request with the time that it has waited so far. To leave it out would improve the latencies.
-   */
+  /** Counts a request with its wait so far. Leaving it out would make the latencies look too good. */
   unanswered(request: RequestTimingSample, nowMs: number): void {
     this.#add(request, nowMs - request.startedMs, 'unanswered')
   }
@@ -127,9 +126,9 @@ export class RequestTally {
   }
 
   /**
-   * Returns how much a request adds to the throughput. The requests of a closed loop tend to end together,
-   * and over a long link a slice holds only a few such waves. One wave more or less would change the result
-   * by a third, so a request counts with the share of its duration that lies in the slice.
+   * Returns how much a request adds to the throughput. The requests of a closed loop tend to end in bursts,
+   * and over a long link a slice holds only a few bursts. One burst more or less could change the result by
+   * a third, so a request counts with the share of its duration that lies in the slice.
    */
   #shareInSlice(startedMs: number, endedMs: number): number {
     const { endMs } = this

@@ -26,7 +26,7 @@ export type LoadOperationCallback = (error: string | null) => void
 export interface LoadTarget {
   /**
    * Starts an operation. The operations of one event-loop iteration are sent together at its end, in as few
-   * writes as the protocol allows. `done` is called exactly once, and never synchronously.
+   * socket writes as the protocol allows. `done` is called exactly once, and never synchronously.
    */
   submit(operation: SingleRequestLoadOperation, done: LoadOperationCallback): void
   close(): Promise<void>
@@ -41,12 +41,12 @@ export type LoadTargetSpec =
   | {
       readonly kind: 'catenary'
       readonly connect: SerializableConnectOptions
-      /** Where reads go, and also the writes of a protocol without a leader. */
+      /** Chooses the replica for each read, and also for each write if the protocol has no leader. */
       readonly reads: ReadPolicy
       readonly consistency: 'strong' | 'eventual'
       /** The text with which every key begins. Default: none. */
       readonly prefix?: string
-      /** The way through the relay of delayed links. Default: the client dials directly. */
+      /** The path prefix of this client's sockets at the relay. Default: the client dials directly. */
       readonly via?: string
     }
   /** One client that has several connections to the store, and uses them in turn. */
@@ -77,6 +77,6 @@ export type ThirdPartyLoadTargetSpec =
       readonly wait: number
       /** The file with the CA of the servers' certificates. Default: the client uses no TLS. */
       readonly caFile?: string
-      /** The way through the relay of delayed links. Default: the client dials directly. */
+      /** The path prefix of this client's sockets at the relay. Default: the client dials directly. */
       readonly via?: string
     }

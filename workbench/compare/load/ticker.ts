@@ -2,7 +2,7 @@ import { once } from 'node:events'
 import { Worker } from 'node:worker_threads'
 
 /**
- * The source code of the timer thread. It waits until `cells[0]` holds a time in microseconds, sleeps for
+ * The source code of the timer thread. It waits until `cells[0]` holds a duration in microseconds, sleeps for
  * that long, and then wakes the main thread. `cells[1]` never changes, so a wait on it is a plain sleep.
  */
 const TIMER_THREAD_SOURCE = `
@@ -13,7 +13,7 @@ for (;;) {
   Atomics.wait(cells, 1, 0, Atomics.exchange(cells, 0, 0) / 1000)
 }
 `
-/** Shorter sleeps would cost more CPU time than the requests that they send. */
+/** Shorter sleeps would cost more CPU time than the requests that are sent after them. */
 const SLEEP_MS_MIN = 0.1
 /** A longer wait is divided, so that the thread is soon free for the next load. */
 const SLEEP_MS_MAX = 5
@@ -23,7 +23,7 @@ const SLEEP_MS_MAX = 5
  * the latencies. A sleeping thread wakes the main thread within about 0.1 ms.
  */
 export class OpenLoopTicker {
-  readonly #cells = new Int32Array(new SharedArrayBuffer(8))
+  readonly #cells = new Int32Array(new SharedArrayBuffer(2 * Int32Array.BYTES_PER_ELEMENT))
   readonly #worker = new Worker(TIMER_THREAD_SOURCE, { eval: true, workerData: this.#cells })
   #onTick: (() => number) | null = null
   #isSleeping = false

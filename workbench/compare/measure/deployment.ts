@@ -38,7 +38,7 @@ export class BenchmarkDeployment {
   #quotaGroups: CpuQuotaGroups | null = null
   #cpuPercent: number | null = null
   readonly #stopThrottleByPid = new Map<number, () => void>()
-  /** The last known CPU time of each server. A server that was killed keeps it. */
+  /** The last known CPU time of each server. A server that was killed keeps its entry. */
   readonly #cpuUsByServer = new Map<string, number>()
   readonly #coordinatorCpuUsByPid = new Map<number, number>()
   /** The records that the system holds. */
@@ -73,7 +73,7 @@ export class BenchmarkDeployment {
     await this.#applyToPositions()
   }
 
-  /** Describes how the members differ from their positions. Returns null if they do not. */
+  /** Describes how the members have changed since `findPositions`. Returns null if they have not. */
   async memberChange(): Promise<string | null> {
     return describeMemberChange(this.#members, await this.system.members().catch(() => []))
   }
@@ -94,6 +94,7 @@ export class BenchmarkDeployment {
     await this.#applyToPositions()
   }
 
+  /** Gives each server the sync delay and the links of its current position. */
   async #applyToPositions(): Promise<void> {
     for (const { name, pid } of this.system.servers)
       this.system.setSyncDelay?.({ pid, delayMs: this.#syncDelaysMs[this.#members.indexOf(name)] ?? 0 })
@@ -146,18 +147,22 @@ export class BenchmarkDeployment {
   /** Waits until the servers have finished the work that a slice has left, such as a flush of their store. */
   async settle({ stepMs = SETTLE_STEP_MS, msMax = SETTLE_MS_MAX } = {}): Promise<void> {
     const sampleCpu = () => ({ us: this.cpuUs()?.reduce((sum, us) => sum + us, 0), atMs: performance.now() })
-    const share = SETTLED_SHARE + HEARTBEAT_SHARE * this.#members.length
+    const settledShare = SETTLED_SHARE + HEARTBEAT_SHARE * this.#members.length
     let before = sampleCpu()
     const endMs = before.atMs + msMax
     while (before.us !== undefined && before.atMs < endMs) {
       await sleep(stepMs)
       const after = sampleCpu()
-      if ((after.us ?? 0) - before.us < share * 1000 * (after.atMs - before.atMs)) return
+      if ((after.us ?? 0) - before.us < settledShare * 1000 * (after.atMs - before.atMs)) return
       before = after
     }
   }
 
-  /** @throws if the replica's process has exited. */
+  /**
+   * Slows a replica down, or kills it.
+   *
+   * @throws if the replica's process has exited.
+   */
   inflict(fault: ReplicaFault): void {
     const server = this.system.servers.find(({ name }) => name === this.#members[fault.replica])
     if (server === undefined || server.pid <= 0)

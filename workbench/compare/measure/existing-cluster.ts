@@ -1,5 +1,6 @@
 /**
- * Measures a cluster that somebody else runs. Two load generators take the places of contender and control.
+ * Measures a cluster that somebody else runs. The contender and the control both use this cluster, each with
+ * its own load generator.
  */
 import { randomBytes } from 'node:crypto'
 import { setTimeout as sleep } from 'node:timers/promises'
@@ -25,7 +26,7 @@ import {
 import type { RunningSystemUnderTest, SystemUnderTest } from '../systems/system.ts'
 import { ycsbKeyName } from '../workload/fnv-hash.ts'
 
-/** How to reach a cluster that runs already: the options of the client's `connect`. */
+/** The options of the client's `connect` for a cluster that is already running. */
 export type ExistingClusterOptions = SerializableConnectOptions
 
 /** The settings that need processes of our own. */
@@ -41,7 +42,7 @@ const SETTINGS_NEEDING_OWN_PROCESSES = [
   'slow',
   'kill',
 ] as const
-const DELETES_AT_ONCE = 1000
+const DELETE_BATCH_SIZE = 1000
 /**
  * The writes of a load generator that was interrupted get this long to arrive before the keys are deleted.
  */
@@ -139,7 +140,7 @@ async function fetchClusterFacts(client: Client) {
     replicas: Math.min(...chains.map(({ members }) => members.filter(({ serving }) => serving).length)),
     chains: chains.length,
     durability:
-      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_BY_LEVEL[name].store === cluster.durability) ??
+      DURABILITY_LEVELS.find((name) => CATENARY_DURABILITY_BY_LEVEL[name].setting === cluster.durability) ??
       'durable',
   }
 }
@@ -147,14 +148,14 @@ async function fetchClusterFacts(client: Client) {
 /** Fills in the cluster's settings. Throws an `ExperimentError` if the description contradicts them. */
 function fitToCluster(description: ExperimentDescription, facts: ClusterFacts): ExperimentDescription {
   const { replication, replicas, chains, durability } = facts
-  const fitting = CONTENDERS.filter(
+  const possibleProtocols = CONTENDERS.filter(
     (one) => one.kind === 'catenary' && one.replication === replication && one.deployed === undefined,
   ).map(({ name }) => name)
   const { protocols = [replication] } = description
-  const misfit = protocols.find((name) => !fitting.includes(name))
-  if (misfit !== undefined)
+  const wrongProtocol = protocols.find((name) => !possibleProtocols.includes(name))
+  if (wrongProtocol !== undefined)
     throw new ExperimentError(
-      `protocols: the cluster runs ${replication}, so it can be ${fitting.join(' or ')}, but not ${misfit}`,
+      `protocols: the cluster runs ${replication}, so it can be ${possibleProtocols.join(' or ')}, but not ${wrongProtocol}`,
     )
   const allSettings: readonly ExperimentCaseSettings[] = [description, ...(description.cases ?? [])]
   for (const name of ['replicas', 'chains', 'durability'] as const)
@@ -173,10 +174,10 @@ function asRunningSystem(
   connection: Parameters<typeof catenaryLoadTargetSpec>[0],
 ): RunningSystemUnderTest {
   const { version, replicas, replication, durability } = facts
-  const { description, store } = CATENARY_DURABILITY_BY_LEVEL[durability]
+  const { description, setting } = CATENARY_DURABILITY_BY_LEVEL[durability]
   const flags = [
     `--replication ${replication}`,
-    `--durability ${store}`,
+    `--durability ${setting}`,
     'all else as its operator has set it',
   ]
   return {
@@ -200,19 +201,19 @@ function asRunningSystem(
 
 /**
  * Deletes the records by their names, because not every protocol can scan. Inserted records follow the
- * initial ones in the order of their numbers, so they end where a whole batch is missing.
+ * initial ones in the order of their numbers, so the search ends at the first batch without any.
  */
 async function deleteKeys(client: Client, prefix: string, { points }: Experiment): Promise<void> {
   await sleep(LAST_WRITES_MS)
   const initialCount = Math.max(...points.map(({ workload }) => workload.recordCount))
   const batchFrom = (first: number) =>
-    Array.from({ length: DELETES_AT_ONCE }, (_, i) => prefix + ycsbKeyName(first + i))
+    Array.from({ length: DELETE_BATCH_SIZE }, (_, i) => prefix + ycsbKeyName(first + i))
   const deleteAll = (keys: readonly string[]) => Promise.all(keys.map((key) => client.delete(key)))
 
-  for (let first = 0; first < initialCount; first += DELETES_AT_ONCE)
+  for (let first = 0; first < initialCount; first += DELETE_BATCH_SIZE)
     await deleteAll(batchFrom(first).slice(0, initialCount - first))
 
-  for (let first = initialCount; ; first += DELETES_AT_ONCE) {
+  for (let first = initialCount; ; first += DELETE_BATCH_SIZE) {
     const keys = batchFrom(first)
     const values = await Promise.all(keys.map((key) => client.get(key)))
     const insertedKeys = keys.filter((_, i) => values[i] !== null)

@@ -22,9 +22,9 @@ type SliceMeasurement = Omit<TimeSliceResult, 'contender' | 'isControl' | 'point
 }
 
 /**
- * Applies the conditions of a point, with the placement of this side, and measures one slice. If the members or
- * the leader have changed without a fault, the links were those of other positions. The slice is then taken
- * once more, and its events say so.
+ * Applies the conditions of a point, with the placement of this side, and measures one slice. If the members
+ * or the leader have changed without a fault, the servers had the links of their old positions. The slice is
+ * then measured once more, and its events say so.
  *
  * @throws if the system cannot be reached, refuses every request, or has lost a member for good.
  */

@@ -1,4 +1,5 @@
 /** Runs an experiment on real processes, one system after the other. */
+import { asError } from '../../../runtime/as-error.ts'
 import { openCpuQuotaGroups } from '../cpu-quota.ts'
 import type { Contender } from '../description/contenders.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
@@ -20,8 +21,8 @@ export interface MeasureExperimentOptions {
   readonly recorder: ResultsRecorder
   readonly signal: AbortSignal
   /**
-   * A cluster that runs already, or null to start the systems. Its experiment comes from
-   * `adaptExperimentToExistingCluster`.
+   * A cluster that is already running, or null to start the systems. With a cluster, the experiment must come
+   * from `adaptExperimentToExistingCluster`.
    */
   readonly cluster: ExistingClusterOptions | null
   /** The machines of the replicas, which `checkExperimentFitsHosts` has accepted. Default: this machine. */
@@ -79,10 +80,10 @@ export async function measureExperimentOnSystems(context: MeasurementContext): P
 }
 
 function refusalOf(system: SystemUnderTest, point: MeasurementPoint): string | null {
-  const lacking = system.lacks?.find((type) => point.workload.shares[type] !== undefined)
-  return lacking === undefined
+  const lackedOperation = system.lacks?.find((type) => point.workload.shares[type] !== undefined)
+  return lackedOperation === undefined
     ? system.refusal(point)
-    : `it has no ${lacking}, which ${point.workload.name} needs`
+    : `it has no ${lackedOperation}, which ${point.workload.name} needs`
 }
 
 function systemOf(contender: Contender, hosts: RemoteHosts | null): SystemUnderTest {
@@ -99,7 +100,7 @@ function checkCpuQuota(): void {
     openCpuQuotaGroups().close()
   } catch (error) {
     throw new ExperimentError(
-      `cpu: a limit needs control groups of Linux that this user may write to; leave it out, or add --simulate (${(error as Error).message})`,
+      `cpu: a limit needs control groups of Linux that this user may write to; leave it out, or add --simulate (${asError(error).message})`,
     )
   }
 }

@@ -1,9 +1,9 @@
 /**
  * Decides in which order the systems run, and at which points each is measured before it is stopped.
  *
- * Only one system runs at a time. A system that waits for its turn goes on using the cores and the disk:
- * for heartbeats, leases, delayed writes of its store, and garbage collection. It cannot be suspended
- * meanwhile, because its sessions and leases would expire.
+ * Only one system runs at a time. An idle system would go on using the cores and the disk: for heartbeats,
+ * leases, delayed writes of its store, and garbage collection. It could not be suspended either, because its
+ * sessions and leases would expire.
  */
 import type { Contender } from '../description/contenders.ts'
 import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
@@ -18,6 +18,7 @@ export interface PlannedSide {
 
 /** The run of one system, from its start until it is stopped. */
 export interface MeasurementStage {
+  /** The index of the start. An experiment repeats all its stages once per start, with new processes. */
   readonly start: number
   /** The points in the order of their measurement. Only the last one can have faults. */
   readonly points: readonly MeasurementPoint[]
@@ -55,7 +56,7 @@ export function planMeasurementStages(
 }
 
 /**
- * Groups the points that need the same cluster. The relay of shaped links costs time, so cases with and
+ * Groups the points that need the same cluster. The relay that shapes links costs time, so cases with and
  * without it never share a cluster. A point with a delay of 0 is grouped with the other delays of its case.
  */
 function groupPoints({ cases }: Experiment): MeasurementPoint[][] {
@@ -80,6 +81,7 @@ function assignSidesToClusters(
     isControl: false,
     points: points.filter((point) => canMeasure(contender, point)),
   }))
+  // The control is a second copy of the first contender.
   const controls = sides.slice(0, 1).map((side) => ({ ...side, isControl: true }))
   const mayShare = points.every(({ faults }) => faults.length === 0)
   return groupedBy(
@@ -101,8 +103,8 @@ function groupedBy<Item>(items: readonly Item[], keyOf: (item: Item) => string):
  * Returns the order of the sides in a round, or of the systems in a start. It rotates, and every second round
  * goes backwards, so that no side is always the first, and none always follows the same one.
  */
-export function orderForRound<Item>(sides: readonly Item[], round: number): Item[] {
-  const first = round % Math.max(1, sides.length)
-  const rotated = [...sides.slice(first), ...sides.slice(0, first)]
+export function orderForRound<Item>(items: readonly Item[], round: number): Item[] {
+  const first = round % Math.max(1, items.length)
+  const rotated = [...items.slice(first), ...items.slice(0, first)]
   return round % 2 === 0 ? rotated : [...rotated.slice(0, 1), ...rotated.slice(1).reverse()]
 }

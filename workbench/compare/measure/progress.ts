@@ -15,7 +15,7 @@ export interface StepDurationEstimate {
 const KINDS = ['start', 'warm-up', 'slice'] as const
 
 const REPORT_EVERY_MS = 1000
-/** The first estimates have the same weight as measured steps of this total duration. */
+/** The initial estimates count as much as finished steps of this total duration. */
 const PRIOR_WEIGHT_MS = 1000
 /** Rough estimates, which affect only the progress that is shown. */
 const ESTIMATES = { stageMs: 1000, processMs: 450, extraProcesses: 2, warmUpFactor: 1.1, sliceOverheadMs: 60 }
@@ -56,7 +56,7 @@ export class ProgressEstimator {
   readonly #beganMs = performance.now()
   /** The steps of each stage that has not ended. */
   readonly #stages: StepDurationEstimate[][]
-  /** Sums over the finished steps of each kind. `inStageMs` is the present stage's part of `estimatedMs`. */
+  /** Sums over the finished steps of each kind. `inStageMs` is the current stage's part of `estimatedMs`. */
   readonly #totalsByKind = KINDS.map((kind) => ({
     kind,
     estimatedMs: PRIOR_WEIGHT_MS,
@@ -102,7 +102,7 @@ export class ProgressEstimator {
     for (const { kind, estimatedMs, tookMs, inStageMs } of this.#totalsByKind) {
       const steps = this.#stages.flat().filter((step) => step.kind === kind)
       const factor = tookMs / estimatedMs
-      // A warm-up can take more slices than were estimated.
+      // The difference can be negative, because a warm-up can take more slices than were estimated.
       leftMs += factor * Math.max(0, steps.reduce((sum, step) => sum + step.estimatedMs, 0) - inStageMs)
       if (kind === current.kind) leftMs -= Math.min(currentMs, factor * current.estimatedMs)
     }

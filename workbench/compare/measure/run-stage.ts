@@ -1,6 +1,6 @@
 /**
- * Starts the system of one stage, warms it up, measures its sides in slices, and stops it. A *stage* is one run
- * of one system. A *side* is a contender, or the control, that uses this system (see plan.ts).
+ * Starts the system of one stage, warms it up, measures its sides in slices, and stops it. A *stage* is one
+ * run of one system. A *side* is a contender, or the control, that uses this system (see plan.ts).
  */
 import { mkdirSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -38,8 +38,8 @@ export interface MeasurementContext {
 
 type StageSide = PlannedSide & MeasuredSide
 
-/** The first slice at a point has a longer lead-in, in which the clients connect and learn the latencies. */
-const FIRST_LEAD_IN_MS = 100
+/** The first slice at a point has this much more lead-in, so that clients connect and learn the latencies. */
+const EXTRA_LEAD_IN_MS = 100
 /** How often, and for how long at most, we check whether the servers are idle again after the warm-up. */
 const SETTLING_AFTER_WARM_UP = { stepMs: 500, msMax: 20_000 }
 
@@ -57,7 +57,7 @@ class StageRun {
   readonly #stage: MeasurementStage
   readonly #progress: ProgressEstimator
   readonly #directory: string
-  /** It is empty until the system has started. */
+  /** This list is empty until the system has started. */
   #sides: readonly StageSide[] = []
   /** The contenders whose failed requests have been reported. */
   readonly #reportedContenders = new Set<Contender>()
@@ -75,7 +75,7 @@ class StageRun {
     const interrupt = () => {
       for (const { generator } of this.#sides) void generator.end()
     }
-    // The processes end by themselves when this one exits, but their groups and files would stay.
+    // The servers end by themselves when this process exits, but their cgroups and files would stay.
     const cleanUp = () => {
       for (const { deployment } of this.#sides) deployment.release()
       rmSync(this.#directory, { recursive: true, force: true, maxRetries: 3 })
@@ -88,7 +88,7 @@ class StageRun {
         this.#progressText('starting'),
         () => this.#startAndFill(),
       )
-      this.#context.signal.throwIfAborted()
+      signal.throwIfAborted()
       await this.#warmUp()
       for (const point of this.#stage.points) await this.#measureAt(point)
     } finally {
@@ -109,7 +109,7 @@ class StageRun {
       await this.#attempt(side, async () => {
         await side.deployment.findPositions()
         const [point] = side.points
-        const [load] = buildWarmUpLoads(side.points, 1)
+        const [load] = buildWarmUpLoads(side.points, 1) // only its workload is used, so any duration will do
         if (point !== undefined && load !== undefined) await this.#fill(side, point, load.workload)
       })
   }
@@ -147,15 +147,15 @@ class StageRun {
     }
   }
 
-  /** Writes the records of a workload, unless the system has them. Catenary needs none for mere writes. */
+  /** Writes a workload's records, unless the system has them. Catenary can update keys that are absent. */
   async #fill(side: StageSide, point: MeasurementPoint, workload: WorkloadSpec): Promise<void> {
     const { deployment, contender } = side
     const { records } = deployment
     const isSameSize = records?.valueBytes === workload.valueBytes
     if (isSameSize && records.recordCount >= workload.recordCount) return
-    const onlyWrites = Object.keys(workload.shares).every((type) => type === 'update')
+    const hasOnlyUpdates = Object.keys(workload.shares).every((type) => type === 'update')
     if (!isSameSize) deployment.records = null
-    if (onlyWrites && contender.kind === 'catenary') return
+    if (hasOnlyUpdates && contender.kind === 'catenary') return
     await deployment.setConditions(null)
     await side.generator.fill(deployment.clients(contender, point), workload)
     deployment.records = workload
@@ -184,16 +184,16 @@ class StageRun {
     await this.#sides[0]?.deployment.settle(SETTLING_AFTER_WARM_UP)
   }
 
-  /** Warms the sides up under the load of a point. Returns those whose rate has not become level. */
+  /** Warms the sides up under the load of a point. Returns those whose rate is still climbing. */
   async #warmUpAt(point: MeasurementPoint, sides: readonly StageSide[]): Promise<StageSide[]> {
     const { warmUpMs } = this.#context.experiment
     const load = loadSpecForPoint(point, 0)
     const runUnrecordedSlice = async (side: StageSide) => {
       let perSecond = 0
       await this.#attempt(side, async () => {
-        const slice = () => measureTimeSlice(side, point, load)
+        const run = () => measureTimeSlice(side, point, load)
         const activity = this.#progressText(`warming ${side.contender.name} up under this load`)
-        perSecond = (await this.#progress.during(estimateTimeSliceDuration(point), activity, slice)).perSecond
+        perSecond = (await this.#progress.during(estimateTimeSliceDuration(point), activity, run)).perSecond
       })
       return perSecond
     }
@@ -206,7 +206,7 @@ class StageRun {
   async #measureAt(point: MeasurementPoint): Promise<void> {
     const { experiment, recorder } = this.#context
     const { start } = this.#stage
-    const index = experiment.points.indexOf(point)
+    const pointIndex = experiment.points.indexOf(point)
     const sides = this.#sides.filter(({ points }) => points.includes(point))
     for (const side of sides) await this.#attempt(side, () => this.#fill(side, point, point.workload))
     const coldSides = await this.#warmUpAt(point, sides)
@@ -214,11 +214,11 @@ class StageRun {
     const rounds = experiment.roundsAt(point)
     for (let round = 0; round < rounds; round++) {
       const baseLoad = loadSpecForPoint(point, experiment.seed + start * rounds + round)
-      const load = round > 0 ? baseLoad : { ...baseLoad, leadInMs: baseLoad.leadInMs + FIRST_LEAD_IN_MS }
-      for (const side of orderForRound(sides, (start + index) * rounds + round)) {
+      const load = round > 0 ? baseLoad : { ...baseLoad, leadInMs: baseLoad.leadInMs + EXTRA_LEAD_IN_MS }
+      for (const side of orderForRound(sides, (start + pointIndex) * rounds + round)) {
         const { contender, isControl } = side
         const activity = this.#progressText(
-          `point ${index + 1} of ${experiment.points.length}, ${contender.name}`,
+          `point ${pointIndex + 1} of ${experiment.points.length}, ${contender.name}`,
         )
         await this.#attempt(side, async () => {
           const { firstError, ...measured } = await this.#progress.during(
@@ -227,7 +227,7 @@ class StageRun {
             () => measureTimeSlice(side, point, load),
           )
           this.#context.signal.throwIfAborted()
-          const slice = { contender: contender.name, isControl, point: index, start, round, ...measured }
+          const slice = { contender: contender.name, isControl, point: pointIndex, start, round, ...measured }
           recorder.slice(coldSides.includes(side) ? { ...slice, isCold: true } : slice)
           if (measured.errors > 0 && point.faults.length === 0)
             this.#reportFailedRequestsOnce(side, firstError)
@@ -236,7 +236,7 @@ class StageRun {
     }
   }
 
-  /** Does something with a side. If that fails, the system is stopped, and the next stage begins. */
+  /** Runs `work` for a side. If it fails, the system is stopped, and the rest of the stage is skipped. */
   async #attempt(side: StageSide, work: () => Promise<unknown>): Promise<void> {
     const { signal } = this.#context
     signal.throwIfAborted()

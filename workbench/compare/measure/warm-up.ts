@@ -9,17 +9,20 @@ import { isClimbing } from '../statistics.ts'
 
 /** A warm-up consists of *turns*: short loads of about this length, in which the contenders alternate. */
 const TURN_MS = 500
-/** The turns alternate between these: a high load warms the per-request code, a low one the per-batch code. */
-const OUTSTANDING = [64, 4]
+/** Turns alternate between a high load, for the per-request code, and a low one, for the per-batch code. */
+const OUTSTANDING_BY_TURN = [64, 4]
 const BYTES_IN_FLIGHT_MAX = 4e6
-/** The limits of a turn with an open loop. With large values, few requests may be in flight, so its rate is lower. */
+/** The limits of an open-loop turn. Large values allow fewer requests in flight, and so a lower rate. */
 const OPEN_LOOP = { perSecondMax: 5000, perSecondPerInFlight: 100, outstandingMax: 64 }
 /** *Levelling* is a point's own warm-up, which goes on until the rate no longer climbs. */
 const LEVELLING_TURNS_MIN = 8
 /** A point's own warm-up lasts at most this many times as long as that of the system. */
 const LEVELLING_WARM_UPS_MAX = 6
 
-/** Returns the turns of one side (a contender or the control). They hold all kinds of requests of the points in equal shares. */
+/**
+ * Returns the load of each turn of one side (a contender or the control). Every type of operation that occurs
+ * at the points gets an equal share.
+ */
 export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: number): LoadSpec[] {
   const [first] = points
   if (first === undefined) return []
@@ -35,14 +38,14 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
   const turns = Math.ceil(warmUpMs / TURN_MS)
   const openLoop = points.find(({ loop }) => loop.type === 'open')?.loop
   const loopOf = (turn: number): OpenOrClosedLoop => {
-    // The load generator has code of its own for an open loop.
+    // The load generator's code for an open loop needs a warm-up too. It gets the last of several turns.
     if (openLoop?.type === 'open' && turn === turns - 1 && turn > 0)
       return {
         ...openLoop,
         perSecond: Math.min(OPEN_LOOP.perSecondMax, OPEN_LOOP.perSecondPerInFlight * inFlightMax),
         outstandingMax: Math.min(OPEN_LOOP.outstandingMax, inFlightMax),
       }
-    const outstanding = Math.max(first.clients, OUTSTANDING[turn % OUTSTANDING.length] ?? 1)
+    const outstanding = Math.max(first.clients, OUTSTANDING_BY_TURN[turn % OUTSTANDING_BY_TURN.length] ?? 1)
     return { type: 'closed', outstanding: Math.min(outstanding, inFlightMax) }
   }
   return Array.from({ length: turns }, (_, turn) => ({
@@ -56,8 +59,8 @@ export function buildWarmUpLoads(points: readonly MeasurementPoint[], warmUpMs: 
 }
 
 /**
- * Lets the sides take turns until the rate of each has been level once. All get the same number of turns.
- * Only the later half of the turns so far is compared, so a slow climb is seen over ever longer times.
+ * Lets the sides take turns until each rate has stopped climbing once. All get the same number of turns.
+ * The check looks at the later half of the turns so far. That span grows, so it also finds a slow climb.
  *
  * @param runTurn - puts load on a side for a short time, and returns its rate.
  * @returns the sides that were still getting faster after `turnsMax` turns.
@@ -78,15 +81,15 @@ export async function warmUpUntilLevel<Side>(
 }
 
 /**
- * Whether a point needs one unrecorded slice on its delayed links. The warm-up has none, and servers and clients
- * need some round trips to adapt: leases get longer, and a client begins to listen for the tail's answers.
+ * Whether a point needs one unrecorded slice on its delayed links. The warm-up runs without delays. Servers
+ * and clients need some round trips to adapt: leases get longer, and clients begin to listen at the tail.
  */
 export const needsSliceToAdapt = ({ network, faults }: MeasurementPoint, warmUpMs: number): boolean =>
   warmUpMs > 0 && faults.length === 0 && network.links.some(({ delayMs }) => delayMs > 0)
 
 /**
  * Returns how many unrecorded slices a point gets under its own load and CPU limit, or null if its rate does
- * not depend on the compiler.
+ * not depend on the JIT compiler or the warm-up is too short for levelling.
  */
 export function levellingTurnsAt(
   point: MeasurementPoint,

@@ -1,4 +1,4 @@
-/** Says before a run why its machines may decide the result, so that nobody waits for a useless run. */
+/** Warns before a run that its machines may distort the result, so that nobody waits for a useless run. */
 import type { Experiment } from '../description/experiment.ts'
 
 /** Other programs disturb a run if they use more than this share of the cores. */
@@ -18,8 +18,8 @@ export function warningsOfSharedCores({ points }: Experiment, cores: number): st
   const crowded = points.filter(({ replicas, cpuPercent, network, loop }) => {
     const isSaturating =
       loop.type === 'closed' && loop.outstanding > 1 && Object.keys(network.bandwidths).length === 0
-    // The load generator needs a core, too.
-    return (isSaturating || cpuPercent !== null) && (replicas * (cpuPercent ?? 100)) / 100 + 1 > cores
+    const neededCores = (replicas * (cpuPercent ?? 100)) / 100 + 1 // one more for the load generator
+    return (isSaturating || cpuPercent !== null) && neededCores > cores
   })
   if (crowded.length === 0) return []
   return [

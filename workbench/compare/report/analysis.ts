@@ -18,12 +18,14 @@ import type { ExperimentResults, TimeSliceResult } from '../results.ts'
 import { isClimbing, type MedianAndRange, medianAndRange, medianOrZero } from '../statistics.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
-/** The control holds at a point if its figure is, in the median, within this share of the first copy's. */
+/** The control holds at a point if its median figure is within this share of the first contender's. */
 export const CONTROL_TOLERANCE = 0.1
-/** A smaller difference never names a winner, even if the control shows none. */
+/** Figures that differ by less than this factor always tie, even if the control shows no deviation. */
 const NOISE_MIN = 1.03
 /** A system is overloaded if it answers less than this share of the offered requests. */
 const ANSWERED_SHARE_MIN = 0.93
+/** A rate that climbs from slice to slice may be chance, unless it does so in at least this many starts. */
+const CLIMBING_STARTS_MIN = 3
 
 /** The metrics that are searched for a winner's *price*: the metric in which a rival beats it most. */
 const PRICE_METRICS = [
@@ -35,7 +37,7 @@ const PRICE_METRICS = [
   'write-median',
   'write-p99',
 ] as const
-/** A longer time is a price only if the difference is this share of the winner's mean request, or more. */
+/** A higher latency is a price only if the difference is at least this share of the winner's mean latency. */
 const PRICE_SHARE_MIN = 0.1
 
 /** The requests on which the figures of one contender at one point rest, in all starts together. */
@@ -43,7 +45,7 @@ export interface SampleSize {
   readonly reads: number
   readonly writes: number
   readonly starts: number
-  /** Whether some slice ended at its longest time, with too few requests. */
+  /** Whether some slice reached its time limit with too few requests. */
   readonly isCapped: boolean
 }
 
@@ -145,7 +147,7 @@ export class ResultsAnalysis {
 
   /**
    * Whether some contender was still getting faster at a point: at the end of its warm-up, or from slice to
-   * slice in each of three or more starts. Its figures then measure its compiler.
+   * slice in every start. Its figures then depend on the progress of its JIT compiler.
    */
   isClimbing(point: MeasurementPoint): boolean {
     if (this.experiment.costs !== null || !isCpuBound(point)) return false
@@ -154,9 +156,8 @@ export class ResultsAnalysis {
       const starts = [...new Set(slices.map(({ start }) => start))]
       const ratesIn = (start: number) =>
         slices.flatMap((slice) => (slice.start === start ? slice.perSecond : []))
-      return (
-        slices.some(({ isCold }) => isCold) || (starts.length > 2 && starts.map(ratesIn).every(isClimbing))
-      )
+      if (slices.some(({ isCold }) => isCold)) return true
+      return starts.length >= CLIMBING_STARTS_MIN && starts.map(ratesIn).every(isClimbing)
     })
   }
 
@@ -168,6 +169,7 @@ export class ResultsAnalysis {
   noise(experimentCase: ExperimentCase, point: MeasurementPoint, metric: MetricName): number | null {
     const deviationAt = (at: MeasurementPoint) => {
       const ratios = this.#controlRatios(at, metric)
+      // A single ratio says too little about the noise.
       return ratios.length < 2 ? [] : [Math.max(...ratios.map((ratio) => Math.max(ratio, 1 / ratio)))]
     }
     const [deviation] = deviationAt(point)
@@ -199,15 +201,15 @@ export class ResultsAnalysis {
       isBehind(other)
         ? !isBehind(best)
         : this.#beats(experimentCase, point, { metric, better: best, worse: other })
-    // The leaders reach down to the last contender that ties with the best, and include all above it.
+    // The leaders are all contenders down to the last one that ties with the best.
     const tiedCount = others.map(isBeaten).lastIndexOf(false) + 1
     return { leaders: [best, ...others.slice(0, tiedCount)], runnerUp: others[tiedCount] ?? null }
   }
 
   /**
-   * Returns the metric in which some rival beats a winner by the largest factor, or null if no rival beats it in
-   * any. A metric that the table shows is preferred. The control need not hold there, because a price that is left
-   * out would flatter the winner. The factor must still exceed the control's deviation.
+   * Returns the largest lead that a rival has over the winner in any metric, or null if there is none. A
+   * metric that the table shows is preferred. The control need not hold in that metric, because a price that
+   * is left out would flatter the winner. The factor must still exceed the control's deviation.
    */
   price(experimentCase: ExperimentCase, point: MeasurementPoint, winner: Contender): Lead | null {
     const rivals = this.contenders.filter((rival) => rival !== winner && !this.isOverloaded(point, rival))
@@ -224,7 +226,7 @@ export class ResultsAnalysis {
     return largestFirst.find(({ metric }) => experimentCase.show.includes(metric)) ?? largestFirst[0] ?? null
   }
 
-  /** Returns the figures of two contenders. Their factor is that of the medians which tables and bars show. */
+  /** Compares two contenders by their medians, which are the figures that the tables and bars show. */
   lead(point: MeasurementPoint, pair: ContenderPair): Lead {
     const medianOf = (contender: Contender) =>
       this.figure(point, contender, pair.metric)?.median ?? Number.NaN

@@ -15,6 +15,7 @@ import type { MachineDescription } from '../results.ts'
 import { medianAndRange } from '../statistics.ts'
 import { workloadReadFraction } from '../workload/workloads.ts'
 import { CONTROL_TOLERANCE, type ResultsAnalysis } from './analysis.ts'
+import { METRIC_DEFINITIONS } from './metrics.ts'
 
 const STALE_WARNING = 'may be stale'
 
@@ -41,8 +42,8 @@ function routeText({ route, clients, replicas }: MeasurementPoint): string {
 
 /**
  * Returns the title and the labels of a case's horizontal axis. If a fixed rate of writes is spread evenly
- * over more and more keys, the labels also give the rate of each key, because that decides how often it is
- * dirty.
+ * over more and more keys, the labels also give the write rate of one key, because that rate decides how
+ * often the key is dirty.
  */
 export function axisOf({ varies, points: [point] }: ExperimentCase): {
   title: string
@@ -51,10 +52,10 @@ export function axisOf({ varies, points: [point] }: ExperimentCase): {
   const { title, text } = SWEEP_PARAMETERS[varies ?? 'replicas']
   if (varies !== 'records' || point?.loop.type !== 'open' || point.workload.keys.type !== 'uniform')
     return { title, text }
-  const writes = point.loop.perSecond * (1 - workloadReadFraction(point.workload))
+  const writesPerSecond = point.loop.perSecond * (1 - workloadReadFraction(point.workload))
   return {
     title: 'keys (writes of each key)',
-    text: (keys) => `${text(keys)} (${Number((writes / keys).toPrecision(2))}/s)`,
+    text: (keys) => `${text(keys)} (${Number((writesPerSecond / keys).toPrecision(2))}/s)`,
   }
 }
 
@@ -115,11 +116,11 @@ export function describeResultsProvenance({ results, experiment }: ResultsAnalys
   if (servers !== null) where = `against the cluster at ${servers.join(', ')}`
   else if (hosts !== undefined)
     where = `with each replica on a host of its own: ${hosts.map((host) => `${host.address} (${machineText(host)})`).join(', ')}`
-  const links = experiment.points.every(({ network }) => hasNoDelaysOrLimits(network))
+  const relayText = experiment.points.every(({ network }) => hasNoDelaysOrLimits(network))
     ? ''
     : ' A relay shapes the links.'
-  const samples = starts === 1 ? 'the slices of one start' : `${starts} starts`
-  return `MEASURED ${where}, ${began.slice(0, 10)}, commit ${commit}.${links} Median and range of ${samples}.`
+  const samplesText = starts === 1 ? 'the slices of one start' : `${starts} starts`
+  return `MEASURED ${where}, ${began.slice(0, 10)}, commit ${commit}.${relayText} Median and range of ${samplesText}.`
 }
 
 const machineText = (machine: MachineDescription | null) =>
@@ -144,17 +145,24 @@ export function describeSampleSizes(analysis: ResultsAnalysis): string {
   return `Each figure rests on ${kinds.join(' and ') || 'no request'}.${warning}`
 }
 
-/** Says for how many of the shown figures the first contender agreed with its second copy. */
+/** Says for how many of the shown figures the first contender agreed with the control. */
 export function describeControlRunAgreement(analysis: ResultsAnalysis): string {
   const agreements = analysis.experiment.cases.flatMap(({ show, points }) =>
-    points.flatMap((point) => show.flatMap((metric) => analysis.controlHolds(point, metric) ?? [])),
+    points.flatMap((point) =>
+      show.flatMap((metric) => {
+        const holds = analysis.controlHolds(point, metric)
+        return holds === null ? [] : [{ metric, holds }]
+      }),
+    ),
   )
   if (agreements.length === 0) return 'The control was not measured, so no winner is named.'
   const control = `a second ${analysis.experiment.contenders[0]?.title}`
-  const failed = agreements.filter((holds) => !holds).length
-  return failed === 0
+  const failed = agreements.filter(({ holds }) => !holds)
+  const titles = new Set(failed.map(({ metric }) => METRIC_DEFINITIONS[metric].title))
+  const others = failed.length < agreements.length ? ' The other figures are not affected.' : ''
+  return failed.length === 0
     ? `The control holds at every point: ${control} was within ${100 * CONTROL_TOLERANCE} % of the first.`
-    : `THE CONTROL FAILS for ${failed} of ${agreements.length} figures, which name no winner: ${control} was not within ${100 * CONTROL_TOLERANCE} % of the first.`
+    : `THE CONTROL FAILS for ${failed.length} of ${agreements.length} figures (${listOf([...titles])}): ${control} was not within ${100 * CONTROL_TOLERANCE} % of the first, so no winner is named there.${others}`
 }
 
 export const formatRatio = (ratio: number): string => ratio.toFixed(2)

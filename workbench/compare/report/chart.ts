@@ -32,8 +32,8 @@ const LEGEND = {
   labelBaseline: 4,
   gapBelow: 10,
 }
-/** A chart has at most as many lines as there are line styles, so that no two lines look alike. */
-const LINES_MAX = SERIES_STYLES.length
+/** A line chart has at most as many series as there are styles, so that no two series look alike. */
+const SERIES_MAX = SERIES_STYLES.length
 /** These contenders always get the style with their index in `SERIES_STYLES`. */
 const FIXED_STYLE_CONTENDERS = ['craq', 'raft-lease', 'raft-followers', 'abd', 'hermes', 'raft-quorum-leases']
 
@@ -43,20 +43,20 @@ export function renderSvgCharts(analysis: ResultsAnalysis): string[] {
   if (first === undefined) return []
   return analysis.experiment.cases.flatMap((experimentCase) =>
     analysis.measuredMetrics(experimentCase).flatMap((metric) => {
-      // The first contender is in every chart, as the common measure.
+      // The first contender is in every chart, as the common reference.
       const othersPerChart = isBarChart({ experimentCase, metric })
         ? Math.max(1, others.length)
-        : LINES_MAX - 1
+        : SERIES_MAX - 1
       return Array.from({ length: Math.max(1, Math.ceil(others.length / othersPerChart)) }, (_, i) => {
-        const lines = assignStyles([first, ...others.slice(i * othersPerChart, (i + 1) * othersPerChart)])
-        return renderChart({ analysis, experimentCase, metric, lines })
+        const series = assignStyles([first, ...others.slice(i * othersPerChart, (i + 1) * othersPerChart)])
+        return renderChart({ analysis, experimentCase, metric, series })
       })
     }),
   )
 }
 
 function renderChart(panel: ChartPanel): string {
-  const { analysis, experimentCase, metric, lines } = panel
+  const { analysis, experimentCase, metric, series } = panel
   const { description, costs } = analysis.experiment
   const { title: metricTitle, better } = METRIC_DEFINITIONS[metric]
   const title = experimentCase.name || (description.title ?? '')
@@ -70,10 +70,10 @@ function renderChart(panel: ChartPanel): string {
 
   sheet.write(title, { fill: TEXT_COLOUR, 'font-weight': 'bold', 'font-size': 14 }, TITLE_WIDTH_SHARE)
   sheet.write(subtitle, { fill: TEXT_COLOUR })
-  if (!isBarChart(panel)) sheet.add(renderLegend(lines, sheet.width))
+  if (!isBarChart(panel)) sheet.add(renderLegend(series, sheet.width))
   sheet.add(drawing)
-  // A timeline does not show the figures of the whole slice, so a reader could not find them there.
-  if (isBarChart(panel) && point !== undefined && better !== 'neither' && lines.length > 1)
+  // Only bars show the figures of the whole slice, which this sentence quotes. A timeline does not.
+  if (isBarChart(panel) && point !== undefined && better !== 'neither' && series.length > 1)
     sheet.write(describeContest({ analysis, experimentCase, point, metric }))
   sheet.write(drawing.footnotes.join(' '))
   return svgDocument(
@@ -83,13 +83,13 @@ function renderChart(panel: ChartPanel): string {
   )
 }
 
-/** Gives the usual protocols the same style in every chart, and the others those that are left. */
-function assignStyles(contenders: readonly Contender[]): ChartPanel['lines'] {
+/** Gives the usual protocols the same style in every chart, and gives the others the unused styles. */
+function assignStyles(contenders: readonly Contender[]): ChartPanel['series'] {
   const fixedStyleOf = ({ name }: Contender) => SERIES_STYLES[FIXED_STYLE_CONTENDERS.indexOf(name)]
   const free = SERIES_STYLES.filter(
     (style) => !contenders.some((contender) => fixedStyleOf(contender) === style),
   )
-  // Only bars can have more contenders than there are styles, and they use none.
+  // Only a bar chart can have more contenders than there are styles, and it ignores the styles.
   return contenders.flatMap((contender, i) => {
     const style = fixedStyleOf(contender) ?? free.shift() ?? SERIES_STYLES[i % SERIES_STYLES.length]
     return style === undefined ? [] : [{ contender, style }]
@@ -116,7 +116,7 @@ class Sheet implements Block {
     this.height += height
   }
 
-  /** Adds wrapped text. A larger font needs a `widthShare` below 1, because wrapping assumes the normal one. */
+  /** Adds wrapped text. Wrapping assumes the normal font, so a larger font needs a `widthShare` below 1. */
   write(text: string, attributes = {}, widthShare = 1): void {
     if (text === '') return
     const lines = wrapTextToPixelWidth(text, this.width * widthShare)
@@ -125,10 +125,10 @@ class Sheet implements Block {
   }
 }
 
-function renderLegend(lines: ChartPanel['lines'], widthMax: number): Block {
+function renderLegend(series: ChartPanel['series'], widthMax: number): Block {
   let x = 0
   let y = LEGEND.top
-  const parts = lines.flatMap(({ contender, style }) => {
+  const parts = series.flatMap(({ contender, style }) => {
     const label = contenderLabel(contender)
     const width = LEGEND.entryPadding + label.length * SVG_CHARACTER_WIDTH_PX
     if (x + width > widthMax) {

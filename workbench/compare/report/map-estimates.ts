@@ -1,7 +1,7 @@
 /**
- * The content of the map, by the formulas: how CRAQ's reads compare with a rival's at each rate of writes and
- * each skew, and who wins for each published workload. map.ts draws it for the documents, and the teaching page
- * draws it for the regions that a reader chooses.
+ * Estimates the content of a heat map with the formulas: how CRAQ's reads compare with a rival's at each rate
+ * of writes and each skew, and who wins for each published workload. map.ts draws the map for the documents,
+ * and the teaching page draws it for the regions that a reader chooses.
  */
 import { CONTENDERS } from '../description/contenders.ts'
 import type { ExperimentCaseSettings } from '../description/description.ts'
@@ -19,7 +19,7 @@ export interface MapSubject {
   readonly rival: (typeof MAP_RIVALS)[number]
 }
 
-/** A position on the map, from its upper left corner. Both are shares of its side, from 0 to 1. */
+/** A position from the map's upper left corner, as shares of its width and height (0 to 1). */
 export interface MapPosition {
   readonly x: number
   readonly y: number
@@ -53,7 +53,7 @@ const WRITE_DECADES = 4
 const SKEW_MAX = 2.8
 export const MAP_WRITE_TICKS = Array.from({ length: WRITE_DECADES + 1 }, (_, decade) => 10 ** decade)
 export const MAP_SKEW_TICKS = [0, 0.5, 1, 1.5, 2, 2.5]
-/** The colours need a share of reads only to place the replicas. */
+/** The share of reads that every cell assumes. It affects only where the replicas are placed. */
 const CELL_READ_PERCENT = 95
 /** Times that differ by less than this factor tie. */
 const TIE_FACTOR = 1.1
@@ -111,10 +111,10 @@ export function estimateMapDot(subject: MapSubject, workload: MapWorkload): MapD
   return { ...position, winner: winnerOf(estimate(subject, workload).ratioOf('mean')) }
 }
 
-/** Returns where a workload lies. One beyond an axis lies at its end. */
+/** Returns the position of a workload. A workload outside the map is moved to the nearest edge. */
 export function mapPositionOf(at: { readonly writesPerSecond: number; readonly skew: number }): MapPosition {
-  const within = (share: number) => Math.min(1, Math.max(0, share))
-  return { x: within(Math.log10(at.writesPerSecond) / WRITE_DECADES), y: 1 - within(at.skew / SKEW_MAX) }
+  const clamp = (share: number) => Math.min(1, Math.max(0, share))
+  return { x: clamp(Math.log10(at.writesPerSecond) / WRITE_DECADES), y: 1 - clamp(at.skew / SKEW_MAX) }
 }
 
 /** Returns the rival's name for a sentence, such as `Raft (leader reads)`. */

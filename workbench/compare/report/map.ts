@@ -33,11 +33,11 @@ import {
 } from './svg.ts'
 
 export interface MapOptions extends MapSubject {
-  /** The side of a coloured cell, which must divide 40. The time to draw a map grows with the number of cells. */
+  /** The side of a square cell. It must divide the plot's width and height. Smaller cells take longer. */
   readonly cellPx: number
 }
 
-/** The maps of COMPARISON, by the names of their files. */
+/** The maps of COMPARISON.md, by the names of their files. */
 export const PUBLISHED_MAPS: Readonly<Record<string, MapOptions>> = {
   'map-raft.svg': { regions: ['us-east-1', 'eu-west-1', 'ap-northeast-1'], rival: 'raft-lease', cellPx: 8 },
   'map-quorum-leases.svg': {
@@ -75,7 +75,7 @@ export function renderMap(options: MapOptions): string {
   const dots = PUBLISHED_WORKLOAD_NAMES.map((workload) => estimateMapDot(options, { workload }))
   const rivalName = nameMapRival(options.rival)
   const title = `CRAQ against ${rivalName}`
-  const writeTimes = (side: 'craq' | 'rival') => describeRangeMs(cells.map(({ writeUs }) => writeUs[side]))
+  const writeTimes = (who: 'craq' | 'rival') => describeRangeMs(cells.map(({ writeUs }) => writeUs[who]))
   const caption = `The mean write takes ${writeTimes('craq')} with CRAQ, and ${writeTimes('rival')} with ${rivalName}.`
   const captionLines = wrapTextToPixelWidth(caption, WIDTH - PLOT.left)
   const captionTop = PLOT.bottom + AXIS.captionBelow

@@ -18,7 +18,7 @@ interface MetricDefinition {
   readonly better: 'higher' | 'lower' | 'neither'
   /** Returns the value, or null if the slice had no such request. */
   of(slice: TimeSliceResult, point: MeasurementPoint): number | null
-  /** Returns the value for one site, or for one interval of a timeline. Absent if those do not have it. */
+  /** Returns the value for one site, or for one interval of a timeline. Only some metrics have one. */
   ofPart?(part: RequestStatistics): number | null
   text(value: number): string
 }

@@ -31,7 +31,7 @@ export interface ChartPanel {
   readonly analysis: ResultsAnalysis
   readonly experimentCase: ExperimentCase
   readonly metric: MetricName
-  readonly lines: readonly { readonly contender: Contender; readonly style: SeriesStyle }[]
+  readonly series: readonly { readonly contender: Contender; readonly style: SeriesStyle }[]
 }
 
 export interface RenderedChartPanel {
@@ -56,8 +56,8 @@ const BAR = {
   gapBelow: 8,
   valueGap: 6,
   valueWidth: 70,
-  winner: '#0063a6',
-  other: '#aab3bd',
+  winnerColour: '#0063a6',
+  otherColour: '#aab3bd',
 }
 
 const FOOTNOTES = {
@@ -114,12 +114,13 @@ function expectationsOf({ analysis, experimentCase, metric }: ChartPanel, conten
 }
 
 function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
-  const { analysis, experimentCase, metric, lines } = panel
+  const { analysis, experimentCase, metric, series } = panel
   const parameter = axisOf(experimentCase)
-  const values = lines.flatMap(({ contender }) => [
+  const values = series.flatMap(({ contender }) => [
     ...samplesOf(panel, contender).flatMap(({ figure }) => [figure.min, figure.max]),
     ...expectationsOf(panel, contender).map(([, value]) => value),
   ])
+  // The axis of a ratio is never logarithmic.
   const y = valueAxisScale(
     values,
     [PLOT.bottom, PLOT.top],
@@ -132,9 +133,9 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
   const footnotes = new Set<string>(y.isLogarithmic ? [FOOTNOTES.logarithmic] : [])
   const at = (value: number, figure: number): SvgPoint => [x.at(value), y.at(figure)]
 
-  const series = lines.flatMap(({ contender, style }, i) => {
+  const curves = series.flatMap(({ contender, style }, i) => {
     // Later marks are smaller, so that equal figures do not hide each other.
-    const scale = 1 + SWEEP.markerScaleStep * (lines.length / 2 - i)
+    const scale = 1 + SWEEP.markerScaleStep * (series.length / 2 - i)
     const samples = samplesOf(panel, contender)
     const expected = expectationsOf(panel, contender).map((position) =>
       svgCross(at(...position), style.colour),
@@ -160,7 +161,7 @@ function renderSweep(panel: ChartPanel, width: number): RenderedChartPanel {
     )
   if (warnings.length > 0) footnotes.add(FOOTNOTES.controlFails)
   const axes = renderAxes({ x, y, width, metric, title: parameter.title, xText: parameter.text })
-  return { parts: [...axes, ...series, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
+  return { parts: [...axes, ...curves, ...warnings], height: HEIGHT, footnotes: [...footnotes] }
 }
 
 const controlWarning = (position: SvgPoint) =>
@@ -193,12 +194,12 @@ function timelineOf(
 }
 
 function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
-  const { metric, lines } = panel
-  const values = lines.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
+  const { metric, series } = panel
+  const values = series.flatMap(({ contender }) => timelineOf(panel, contender)).map(({ median }) => median)
   const y = valueAxisScale(values, [PLOT.bottom, PLOT.top + FAULT_LABEL.headroom])
   const x = valueAxisScale([point.sliceMs / 1000], [PLOT.left, width - PLOT.marginRight])
 
-  const series = lines.flatMap(({ contender, style }, i) => {
+  const curves = series.flatMap(({ contender, style }, i) => {
     const samples = timelineOf(panel, contender)
     if (samples.length === 0) return []
     const path = samples.map((sample): SvgPoint => [x.at(sample.x), y.at(sample.median)])
@@ -206,8 +207,8 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
       svgLine(path, style.colour, { 'stroke-width': 1.6, 'stroke-linejoin': 'round' }),
       ...path.flatMap((position, k) => {
         const hasErrors = samples[k]?.hasErrors === true
-        // The lines take turns with their marks, so that these do not hide each other.
-        return hasErrors || k % lines.length === i
+        // The series get their marks in rotation, so that the marks do not hide each other.
+        return hasErrors || k % series.length === i
           ? [svgMarker(position, style, { isHollow: hasErrors })]
           : []
       }),
@@ -237,14 +238,14 @@ function renderTimeline(panel: ChartPanel, point: MeasurementPoint, width: numbe
 
   const title = 'time at which a request was due'
   const axes = renderAxes({ x, y, width, metric, title, xText: (seconds) => `${seconds} s` })
-  const hasErrors = lines.some(({ contender }) =>
+  const hasErrors = series.some(({ contender }) =>
     timelineOf(panel, contender).some((sample) => sample.hasErrors),
   )
   const footnotes = [
     ...(y.isLogarithmic ? [FOOTNOTES.logarithmic] : []),
     ...(hasErrors ? [FOOTNOTES.failed] : []),
   ]
-  return { parts: [...axes, ...faults, ...series], height: HEIGHT, footnotes }
+  return { parts: [...axes, ...faults, ...curves], height: HEIGHT, footnotes }
 }
 
 function renderAxes(options: {
@@ -257,15 +258,16 @@ function renderAxes(options: {
 }): string[] {
   const { x, y, metric, title, xText } = options
   const right = options.width - PLOT.marginRight
-  const rule = (height: number, colour: string) =>
+  const horizontalLine = (yPx: number, colour: string) =>
     svgLine(
       [
-        [PLOT.left, height],
-        [right, height],
+        [PLOT.left, yPx],
+        [right, yPx],
       ],
       colour,
     )
   const centred = { 'text-anchor': 'middle' }
+  // A label is left out if it would overlap the previous one.
   let lastLabelRight = 0
   const labels = x.ticks.flatMap((tick) => {
     const halfWidth = (xText(tick).length * SVG_CHARACTER_WIDTH_PX) / 2
@@ -275,18 +277,18 @@ function renderAxes(options: {
   })
   return [
     ...y.ticks.flatMap((tick) => [
-      rule(y.at(tick), GRID_COLOUR),
+      horizontalLine(y.at(tick), GRID_COLOUR),
       svgText([PLOT.left - AXIS.labelGap, y.at(tick) + CENTRED_BASELINE], tickText(metric, tick), {
         'text-anchor': 'end',
       }),
     ]),
-    rule(PLOT.bottom, DIM_TEXT_COLOUR),
+    horizontalLine(PLOT.bottom, DIM_TEXT_COLOUR),
     ...labels,
     svgText([(PLOT.left + right) / 2, PLOT.bottom + AXIS.titleBelow], title, centred),
   ]
 }
 
-/** Formats a round number without the zeros after its point. */
+/** Formats the value of a tick without trailing zeros after the decimal point. */
 const tickText = (metric: MetricName, tick: number) =>
   tick === 0 ? '0' : METRIC_DEFINITIONS[metric].text(tick).replace(/\.0+(?!\d)|(?<=\.[1-9])0+(?!\d)/, '')
 
@@ -294,8 +296,8 @@ const tickText = (metric: MetricName, tick: number) =>
 
 /** Draws a bar for each contender below its name. Only the winners have a colour. */
 function renderBars(panel: ChartPanel, point: MeasurementPoint, width: number): RenderedChartPanel {
-  const { analysis, experimentCase, metric, lines } = panel
-  const rows = lines.flatMap(({ contender }) => {
+  const { analysis, experimentCase, metric, series } = panel
+  const rows = series.flatMap(({ contender }) => {
     const figure = analysis.figure(point, contender, metric)
     return figure === null ? [] : [{ contender, figure }]
   })
@@ -310,7 +312,7 @@ function renderBars(panel: ChartPanel, point: MeasurementPoint, width: number): 
     return [
       svgText([0, middle - BAR.labelAbove], contenderLabel(contender), font),
       svgRect([0, middle - BAR.thickness / 2], [at(figure.median), middle + BAR.thickness / 2], {
-        fill: isWinner ? BAR.winner : BAR.other,
+        fill: isWinner ? BAR.winnerColour : BAR.otherColour,
       }),
       svgLine(
         [

@@ -55,10 +55,10 @@ export function buildComparisonReport(results: ExperimentResults, name: string):
     ...advice.map(formatAdvice),
     ...remarks,
     ...charts.map(([file]) => `![${title}](${encodeURI(file)})`),
-    ...[...tables, ...buildEstimateTables(analysis.experiment)].flatMap(({ title, head, rows, notes }) => [
-      `**${title}**`,
-      formatMarkdownTable(head, rows),
-      ...notes,
+    ...[...tables, ...buildEstimateTables(analysis.experiment)].flatMap((table) => [
+      `**${table.title}**`,
+      formatMarkdownTable(table.head, table.rows),
+      ...table.notes,
     ]),
   ]
   const files = {

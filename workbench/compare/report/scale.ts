@@ -12,32 +12,31 @@ type Span = readonly [from: number, to: number]
 const TICKS_MAX = 6
 const ROUND_STEPS = [1, 2, 2.5, 5]
 const ROUNDING_ERROR = 1e-9
+/** By default, an axis is linear unless its largest value is more than this many times its smallest. */
+const RATIO_MAX = 25
 /** A logarithmic axis extends beyond its values by this factor. */
 const LOG_MARGIN = 1.2
 /** The powers of ten from 0.001 to 10^12. */
 const DECADES = Array.from({ length: 16 }, (_, i) => 10 ** (i - 3))
-/** The values of a parameter differ widely from this ratio on. */
+/** A parameter's values differ widely if the largest is at least this many times the smallest above 0. */
 const WIDE_RATIO = 10
 
 const interpolate = ([from, to]: Span, share: number) => from + share * (to - from)
 
-/**
- * Returns a scale that begins at zero, or a logarithmic one if the values differ by more than `logFrom`
- * times.
- */
-export function valueAxisScale(values: readonly number[], span: Span, logFrom = 25): AxisScale {
+/** Returns a linear scale from zero, or a logarithmic one if the values differ by more than `ratioMax`. */
+export function valueAxisScale(values: readonly number[], span: Span, ratioMax = RATIO_MAX): AxisScale {
   const positive = values.filter((value) => value > 0 && Number.isFinite(value))
   const low = Math.min(...positive)
   const high = Math.max(...positive, 0)
-  return high > logFrom * low
+  return high > ratioMax * low
     ? logarithmic([low / LOG_MARGIN, high * LOG_MARGIN], span)
     : linear(high || 1, span)
 }
 
 function linear(high: number, span: Span): AxisScale {
-  const rough = high / (TICKS_MAX - 1)
-  const power = 10 ** Math.floor(Math.log10(rough))
-  const step = power * (ROUND_STEPS.find((factor) => factor * power >= rough) ?? 10)
+  const stepMin = high / (TICKS_MAX - 1)
+  const power = 10 ** Math.floor(Math.log10(stepMin))
+  const step = power * (ROUND_STEPS.find((factor) => factor * power >= stepMin) ?? 10)
   const steps = Math.ceil(high / step - ROUNDING_ERROR)
   const ticks = Array.from({ length: steps + 1 }, (_, i) => Number((i * step).toPrecision(6)))
   return { at: (value) => interpolate(span, value / (steps * step)), ticks }
@@ -55,8 +54,8 @@ function logarithmic([low, high]: readonly [number, number], span: Span): AxisSc
 }
 
 /**
- * Returns a scale with a tick at each of the values, which are in ascending order. If they differ widely, it
- * is logarithmic, or, if one of them is zero, has equal distances between them.
+ * Returns a scale with a tick at each of the values, which are in ascending order. If they differ widely, the
+ * scale is logarithmic. Zero has no logarithm, so such values are spaced evenly if they include it.
  */
 export function parameterAxisScale(values: readonly number[], span: Span): AxisScale {
   const low = values[0] ?? 0

@@ -83,7 +83,7 @@ export const SERIES_STYLES: readonly SeriesStyle[] = [
   { colour: '#33383f', corners: 5, turn: 0 },
 ]
 
-/** A polygon with few corners needs a larger radius to look equally large, so it gets more of `extraRadius`. */
+/** A polygon with few corners looks smaller, so its radius grows by `extraRadius` divided by its corners. */
 const MARKER = { radius: 3.2, extraRadius: 5 }
 const CROSS_HALF_WIDTH = 4
 

@@ -1,6 +1,6 @@
 /**
- * The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. A table has a
- * column for each contender, and a row for each figure at each point.
+ * The tables of a report, as rows of text. The terminal and the Markdown file show the same ones. A table has
+ * a column for each contender, and a row for each figure at each point.
  */
 
 import { listOf } from '../../../runtime/list-text.ts'
@@ -47,7 +47,7 @@ interface Column {
 
 /** A process or machine that is busy for more than this share of the time was probably the bottleneck. */
 const BUSY_SHARE = 0.9
-/** A busy relay delivers late long before it is the bottleneck. */
+/** The relay has a lower threshold, because it delays messages long before it is the bottleneck. */
 const RELAY_BUSY_SHARE = BUSY_SHARE / 2
 /** Further contenders go into another table, so that each table fits a terminal. */
 const CONTENDERS_PER_TABLE = 4
@@ -103,7 +103,7 @@ function titleOf(experimentCase: ExperimentCase): string {
   return `${name === '' ? 'Conditions' : name}: ${describeSharedConditions(experimentCase).join(', ')}`
 }
 
-/** If the clients are at several sites, the first figure of reads and that of writes get a row for each. */
+/** If the clients are at several sites, the first read metric and write metric also get a row per site. */
 function rowsOf({ points, show }: ExperimentCase): Row[] {
   const metricsBySite = ['read-', 'write-'].map((kind) => show.find((metric) => metric.startsWith(kind)))
   return points.flatMap((point) => {
@@ -123,19 +123,19 @@ function tablesOf(
 ): ReportTable[] {
   const { title, rows, columns, control, notes } = parts
   const axis = axisOf(experimentCase)
-  const value: Column = {
+  const parameterColumn: Column = {
     title: axis.title,
     cellOf: (row) =>
       row === rows.find(({ point }) => point === row.point) ? axis.text(row.point.x ?? 0) : '',
   }
-  const figure: Column = {
+  const metricColumn: Column = {
     title: '',
     cellOf: ({ metric, site }) => (site === undefined ? METRIC_DEFINITIONS[metric].title : `– in ${site}`),
   }
-  const labels = experimentCase.varies === null ? [figure] : [value, figure]
-  const count = Math.ceil(columns.length / CONTENDERS_PER_TABLE)
-  return Array.from({ length: count }, (_, i) => {
-    const isLast = i === count - 1
+  const labels = experimentCase.varies === null ? [metricColumn] : [parameterColumn, metricColumn]
+  const tableCount = Math.ceil(columns.length / CONTENDERS_PER_TABLE)
+  return Array.from({ length: tableCount }, (_, i) => {
+    const isLast = i === tableCount - 1
     const shown = [
       ...labels,
       ...columns.slice(i * CONTENDERS_PER_TABLE, (i + 1) * CONTENDERS_PER_TABLE),
@@ -206,7 +206,7 @@ function undecidedNotes(analysis: ResultsAnalysis, experimentCase: ExperimentCas
   )
 }
 
-/** Returns each different note once. One that does not hold at all points begins with those where it does. */
+/** Returns each distinct note once. If a note applies only to some points, it begins with a list of them. */
 function notesByPoint(
   experimentCase: ExperimentCase,
   noteAt: (point: MeasurementPoint) => string | null,

@@ -1,4 +1,4 @@
-/** The sentences that name a winner. Each factor in them is the quotient of two figures that they also give. */
+/** Writes the sentences that name a winner. A sentence that gives a factor also gives its two figures. */
 
 import { listOf } from '../../../runtime/list-text.ts'
 import type { Contender } from '../description/contenders.ts'
@@ -9,7 +9,7 @@ import type { Lead, ResultsAnalysis } from './analysis.ts'
 import { axisOf, contenderInSentence } from './captions.ts'
 import { METRIC_DEFINITIONS } from './metrics.ts'
 
-/** One figure of all contenders: a row of a table, or a chart of bars. */
+/** The comparison of all contenders by one metric at one point: a row of a table, or a bar chart. */
 export interface Contest {
   readonly analysis: ResultsAnalysis
   readonly experimentCase: ExperimentCase
@@ -20,13 +20,16 @@ export interface Contest {
 export type ContestOutcome =
   | {
       readonly type: 'won'
+      /** The best contender, followed by those that tie with it. */
       readonly leaders: readonly [Contender, ...Contender[]]
       readonly runnerUp: Contender
     }
   /** `reason` completes a sentence after "because", and `remedy` is a sentence that names a flag. */
   | { readonly type: 'undecided'; readonly reason: string; readonly remedy: string }
 
-const MORE_SAMPLES = 'A higher --starts or --seconds may decide it.'
+const MORE_SAMPLES = 'A higher --starts or --seconds may decide it (see --help-all).'
+const ONLY_CRAQ_FOR_PRODUCTION =
+  'In Catenary, only CRAQ is meant for production. The other protocols exist for comparison.'
 
 export const canHaveWinner = (metric: MetricName): boolean => METRIC_DEFINITIONS[metric].better !== 'neither'
 
@@ -43,7 +46,7 @@ export function decideContest({ analysis, experimentCase, point, metric }: Conte
     : undecided('the differences are within the noise', MORE_SAMPLES)
 }
 
-/** Returns the caption of a chart of bars. */
+/** Returns the caption of a bar chart. */
 export function describeContest(contest: Contest): string {
   const outcome = decideContest(contest)
   if (outcome.type === 'undecided') return `There is no winner, because ${outcome.reason}.`
@@ -69,8 +72,9 @@ function describeMargin(
 }
 
 /**
- * Returns three sentences: which contender to choose, by how much it wins, and what that costs. The first figure
- * of the case decides. If a parameter varies, the last two sentences are about its highest value with a winner.
+ * Says which contender to choose, by how much it wins, and what that costs. The case's first metric that
+ * can have a winner decides. If a parameter varies, the margin and the price are taken at the highest value
+ * that has a winner.
  *
  * @returns no sentences if there is nothing to choose.
  */
@@ -99,13 +103,28 @@ export function adviseOnCase(analysis: ResultsAnalysis, experimentCase: Experime
   const choices = [...valuesByChoice].map(([choice, values]) =>
     isSweep ? `${choice} at ${listOf(values)}` : choice,
   )
+  const choosesProtocolForComparison = contests.some(
+    (each) => each.outcome.type === 'won' && each.outcome.leaders.some(existsForComparison),
+  )
   return [
     isSweep
       ? `By the ${title}, the choice for each value of "${axis.title}" is: ${choices.join('; ')}.`
       : `Choose ${choices.join('')}, by the ${title}.`,
     `${isSweep ? `At ${axis.text(contest.point.x ?? 0)}, ` : ''}${describeMargin(contest, outcome)}`,
-    describePrice(contest, outcome.leaders[0]),
+    ...outcome.leaders.slice(1).map((tied) => describeTie(contest, tied)),
+    ...outcome.leaders.map((leader) => describePrice(contest, leader)),
+    ...(choosesProtocolForComparison ? [ONLY_CRAQ_FOR_PRODUCTION] : []),
   ]
+}
+
+const existsForComparison = (contender: Contender): boolean =>
+  contender.kind === 'catenary' && contender.replication !== 'craq'
+
+function describeTie({ analysis, point, metric }: Contest, tied: Contender): string {
+  const { text, better: direction } = METRIC_DEFINITIONS[metric]
+  const median = analysis.figure(point, tied, metric)?.median ?? Number.NaN
+  const verb = direction === 'higher' ? 'reaches' : 'takes'
+  return `${contenderInSentence(tied)} ${verb} ${text(median)}, which counts as a tie.`
 }
 
 function listFigures({ analysis, experimentCase, point, metric }: Contest): string {
@@ -120,13 +139,14 @@ function listFigures({ analysis, experimentCase, point, metric }: Contest): stri
 
 function describePrice({ analysis, experimentCase, point }: Contest, winner: Contender): string {
   const name = contenderInSentence(winner)
+  // The last replica is the least likely to lead. If writes wait even for it, they wait for every replica.
   const waitsForLast = (contender: Contender) =>
     writesWaitForFaultyReplica(contender, point, point.replicas - 1)
   const stallsMore =
     waitsForLast(winner) && analysis.contenders.some((rival) => waitsForLast(rival) === false)
   const price = analysis.price(experimentCase, point, winner)
   const drawbacks = [
-    ...(price === null ? [] : [describeDrawback(price)]),
+    ...(price === null ? [] : [describeRivalLead(price)]),
     ...(stallsMore ? ['its writes pause if any one replica fails'] : []),
   ]
   return drawbacks.length === 0
@@ -134,7 +154,7 @@ function describePrice({ analysis, experimentCase, point }: Contest, winner: Con
     : `The price of ${name} is that ${drawbacks.join(', and that ')}.`
 }
 
-function describeDrawback({ metric, better, figures }: Lead): string {
+function describeRivalLead({ metric, better, figures }: Lead): string {
   const { title, text } = METRIC_DEFINITIONS[metric]
   return `its ${title} is ${text(figures.worse)}, against ${text(figures.better)} with ${contenderInSentence(better)}`
 }

@@ -1,7 +1,7 @@
 /** Splits a text into words. A number stays together with its unit. */
 export const wordsOf = (text: string): string[] => text.split(/\s+(?!(?:[mµ]?s|%|[kM]?B)(?![a-z]))/)
 
-/** Breaks a text into lines of at most this many characters. A longer word gets a line of its own. */
+/** Breaks a text into lines of at most `columns` characters. A longer word gets a line of its own. */
 export function wrapText(text: string, columns: number): string[] {
   const lines: string[] = []
   for (const word of wordsOf(text)) {

@@ -12,7 +12,7 @@ import type { MeasurementPoint } from '../description/experiment.ts'
 import { findLinkConditions } from '../description/network.ts'
 import { type BandwidthLimitedLink, BandwidthLimitedLinks } from './bandwidth-limited-links.ts'
 
-/** Is told what the machines do, so that a page can draw it. Hosts have their names in the experiment. */
+/** Observes the machines, so that a page can draw their work. Hosts are named as in the experiment. */
 export interface MachineWatcher {
   /** A message has passed its link's limits, and begins its latency. `arrivesUs` leaves out the jitter. */
   onMessage(message: {
@@ -22,7 +22,7 @@ export interface MachineWatcher {
     leftUs: number
     arrivesUs: number
   }): void
-  /** A replica sends or receives `batch`. If that is null, it puts values into its store. */
+  /** A replica sends or receives `batch`. If `batch` is null, the replica puts values into its store. */
   onWork(work: { host: string; batch: MessageBatch | null; fromUs: number; untilUs: number }): void
 }
 
@@ -32,7 +32,7 @@ export interface SimulatedHost {
   readonly name: string
   readonly process: SimProcess
   readonly isReplica: boolean
-  /** The CPU time that the host has used. It does not grow faster if the host is slow. */
+  /** The CPU time that the host has used. It is counted without `slowness`. */
   cpuUs: number
   /** All work takes this many times as long. */
   slowness: number
@@ -75,10 +75,10 @@ export class SimulatedMachines implements TransmissionCostModel {
   }
 
   /**
-   * Charges the sender for a message. It leaves when its sender has done all earlier work, so no effect precedes
-   * its cost.
+   * Charges the sender for a message. The message leaves only when the sender has done all earlier work, so
+   * that no work has an effect before its time has passed.
    *
-   * @returns a function that charges the receiver, or null if the message is free, as a coordinator's are.
+   * @returns a function that charges the receiver, or null for a free message, such as a coordinator's.
    */
   carry(message: Parameters<TransmissionCostModel['carry']>[0], leave: () => void): (() => void) | null {
     const path = this.#paths.get(message.from)?.get(message.to)
@@ -120,7 +120,7 @@ export class SimulatedMachines implements TransmissionCostModel {
     if (count > 0) this.#chargeCpu(host, count * this.#costs.storeUs, null)
   }
 
-  /** Keeps a replica busy. @returns the time at which it has done this work. */
+  /** Keeps a replica busy; the work of clients is free. @returns the time at which the work is done. */
   #chargeCpu(host: SimulatedHost, us: number, batch: MessageBatch | null): number {
     if (!host.isReplica) return this.#scheduler.nowUs
     host.cpuUs += us

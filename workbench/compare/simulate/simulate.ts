@@ -22,9 +22,9 @@ interface ContenderStart {
   readonly start: number
 }
 
-/** The event loop gets its turn at this interval, so that progress is shown and Ctrl-C is noticed. */
+/** The simulation yields to the event loop at this interval, to show progress and to notice Ctrl-C. */
 const YIELD_MS = 50
-/** Every record is written before the load begins, so a simulation has at most this many, and this large. */
+/** Every record is written before the load begins, so their number and total size are limited. */
 const RECORDS_MAX = { count: 100_000, bytes: 100e6 }
 
 /**
@@ -69,19 +69,20 @@ class Simulation {
   async #measure(contenderStart: ContenderStart, group: readonly MeasurementPoint[]): Promise<void> {
     const { contender, isControl, start } = contenderStart
     const { recorder, signal } = this.#options
-    const hasRecords = group.some(({ workload }) => workload.shares.update !== 1)
+    // A workload that only overwrites keys does not need them to exist.
+    const needsRecords = group.some(({ workload }) => workload.shares.update !== 1)
     let run: SimulatedBenchmarkRun | null = null
     this.#activity = `${contender.title}${isControl ? ' (control)' : ''}, start ${start + 1}`
     for (const point of group) {
       const index = this.#points.indexOf(point)
-      const placed = placeReplicas(contender, point)
+      const placedPoint = placeReplicas(contender, point)
       for (let round = 0; round < this.#experiment.roundsAt(point); round++) {
         try {
           if (run === null || !run.isReusable) {
-            run = this.#newRun(contenderStart, placed, `${index} ${round}`)
-            await run.begin({ hasRecords })
+            run = this.#newRun(contenderStart, placedPoint, `${index} ${round}`)
+            await run.begin({ needsRecords })
           }
-          const measurement = await run.measure(placed, { hasFullLength: this.#hasGivenLength(index) })
+          const measurement = await run.measure(placedPoint, { hasGivenLength: this.#hasGivenLength(index) })
           recorder.slice({ contender: contender.name, isControl, point: index, start, round, ...measurement })
         } catch (error) {
           signal.throwIfAborted()

@@ -1,4 +1,4 @@
-/** Sends the load of an experiment to a testbed, and takes its slices. */
+/** Sends the load of an experiment to a testbed, and measures its slices. */
 import { asRequestId } from '../../../protocol/ids.ts'
 import type { ReplicaStatus } from '../../../protocol/status.ts'
 import type { Rng } from '../../sim/kernel/rng.ts'
@@ -21,13 +21,13 @@ export type SimulatedTimeSliceResult = Omit<
   'contender' | 'isControl' | 'point' | 'start' | 'round'
 >
 
-/** The members are looked at, and the caller may interrupt the run, after each step of this length. */
+/** After each step of this length, the run checks for changed members, and the caller may interrupt it. */
 const STEP_MS = 10
 const CLOCK_RESOLUTION_MS = 0.001
-/** The lead-in lasts for this long, plus the time that a request takes. */
+/** The load runs for this long, plus the latency of one request, before the measurement begins. */
 const LEAD_IN_MS = 5
-/** Records are loaded in waves of at most this many, and of at most this many bytes. */
-const WAVE = { records: 500, bytes: 4e6 }
+/** Records are loaded in waves. These are the limits of one wave. */
+const WAVE_MAX = { records: 500, bytes: 4e6 }
 
 /** One start of one contender. It can measure several points that differ only in their load. */
 export class SimulatedBenchmarkRun {
@@ -56,38 +56,38 @@ export class SimulatedBenchmarkRun {
     }
   }
 
-  /** Starts the cluster, and writes every record once if `hasRecords`. @throws {Error} either has failed. */
-  async begin({ hasRecords }: { readonly hasRecords: boolean }): Promise<void> {
+  /** Starts the cluster, and writes each record if `needsRecords`. @throws {Error} either step has failed. */
+  async begin({ needsRecords }: { readonly needsRecords: boolean }): Promise<void> {
     await this.#testbed.begin()
-    if (hasRecords) await this.#loadRecords()
+    if (needsRecords) await this.#loadRecords()
     this.#testbed.applyConditions()
   }
 
   /**
-   * Measures one slice. It may be shorter than the point says, unless `hasFullLength` is set or the point
+   * Measures one slice. It may be shorter than `point.sliceMs`, unless `hasGivenLength` is set or the point
    * has faults.
    *
    * @throws {Error} the cluster has failed, or does not answer even a few requests.
    */
   async measure(
     point: MeasurementPoint,
-    { hasFullLength }: { readonly hasFullLength: boolean },
+    { hasGivenLength }: { readonly hasGivenLength: boolean },
   ): Promise<SimulatedTimeSliceResult> {
     const latencyMs = await this.#prime(point)
     const load = {
       ...loadSpecForPoint(point, this.#rng.below(2 ** 31)),
       leadInMs: LEAD_IN_MS + latencyMs,
     }
-    return this.#runSlice(load.hasTimeline ? load : withSimulatedLength(load, point, { hasFullLength }))
+    return this.#runSlice(load.hasTimeline ? load : withSimulatedLength(load, point, { hasGivenLength }))
   }
 
   async #loadRecords(): Promise<void> {
     const { workload } = this.#options.point
     const generator = new WorkloadOperationGenerator(workload, this.#rng.fork('records'))
-    const count = Math.min(WAVE.records, Math.ceil(WAVE.bytes / workload.valueBytes))
+    const waveLength = Math.min(WAVE_MAX.records, Math.ceil(WAVE_MAX.bytes / workload.valueBytes))
     const targets = this.#targets().slice(0, 1)
-    for (let first = 0; first < workload.recordCount; first += count) {
-      const length = Math.min(count, workload.recordCount - first)
+    for (let first = 0; first < workload.recordCount; first += waveLength) {
+      const length = Math.min(waveLength, workload.recordCount - first)
       await this.#sendWave(
         targets,
         Array.from({ length }, (_, i) => generator.insertOf(first + i)),
@@ -170,10 +170,11 @@ export class SimulatedBenchmarkRun {
     }
 
     const figures = runner.finish()
-    const hadFaults = load.hasTimeline
+    const hadFaults = load.hasTimeline // only a slice with faults has a timeline
     const hasAllSucceeded = runner.inFlight === 0 && figures.errors === 0
     if (hadFaults || events.length > 0 || !hasAllSucceeded) this.isReusable = false
-    // The lead-in and the last answers count too, because a batch is charged long before it is answered.
+    // The requests before and after the measurement count too, because the CPU time of a batch is charged
+    // long before the batch is answered.
     const { succeeded } = runner
     const cpuUs =
       succeeded === 0 ? null : testbed.replicas.map((one) => roundToHundredths(one.cpuUs / succeeded))
@@ -190,7 +191,7 @@ export class SimulatedBenchmarkRun {
 
   /** Slices of the same workload share their generator, so that no insert is repeated. */
   #generatorFor({ workload }: LoadSpec): WorkloadOperationGenerator {
-    const key = JSON.stringify(workload) // the name does not tell the skew
+    const key = JSON.stringify(workload) // workloads with different skews share a name
     const generator =
       this.#generators.get(key) ?? new WorkloadOperationGenerator(workload, this.#rng.fork(workload.name))
     this.#generators.set(key, generator)

@@ -5,28 +5,29 @@ import { workloadReadFraction } from '../workload/workloads.ts'
 
 /** An open loop offers about this many requests in a slice. */
 const REQUESTS_PER_SLICE = 1000
-/** Between sites, the time of reads depends on a few writes of popular keys. So a slice has more writes there. */
-const WRITES_BETWEEN_SITES = 400
+/** With sites, a few writes of popular keys decide the read latency, so a slice needs this many writes. */
+const WRITES_WITH_SITES = 400
 /** A client with many requests in flight reads from one replica for 20 ms, so a slice is longer than that. */
 const SLICE_MS_MIN = 40
 /** A slice lasts for at least this many delays of its slowest link. */
 const DELAYS_MIN = 4
-/** An open loop waits for its rarer kind of request until it has offered this many, or for this long. */
+/** An open loop that still lacks reads or writes extends its slice only up to these limits. */
 const EXTENSION_MAX = { requests: 15_000, ms: 60_000 }
 
 /**
- * Returns the load with the lengths of a simulated slice. Like a real slice, it goes on until it has enough reads
- * and writes. Simulating it takes real time for each request, so its length is mostly bounded by requests.
+ * Returns the load with the minimum and maximum length of a simulated slice. Like a real slice, a simulated
+ * one goes on until it has enough reads and writes. Each simulated request costs real time, so most limits
+ * count requests.
  *
- * @param options.hasFullLength - whether the experiment has set `measureMs` itself. It is then kept.
+ * @param options.hasGivenLength - whether the experiment has set `measureMs`, which is then kept.
  */
 export function withSimulatedLength(
   load: LoadSpec,
   point: MeasurementPoint,
-  { hasFullLength }: { readonly hasFullLength: boolean },
+  { hasGivenLength }: { readonly hasGivenLength: boolean },
 ): LoadSpec {
   const { enough, loop } = load
-  const measureMs = hasFullLength ? load.measureMs : simulatedSliceMsMin(point)
+  const measureMs = hasGivenLength ? load.measureMs : simulatedSliceMsMin(point)
   if (enough === undefined || loop.type === 'closed') return { ...load, measureMs }
   const msMax = Math.max(measureMs, extendedMsMax(loop.perSecond))
   return { ...load, measureMs, enough: { ...enough, msMax } }
@@ -41,6 +42,6 @@ function simulatedSliceMsMin({ network, loop, workload, sliceMs }: MeasurementPo
   const usualMs = Math.min(sliceMs, Math.max(SLICE_MS_MIN, offeredMs, ...delaysMs))
   const writeShare = 1 - workloadReadFraction(workload)
   if (loop.type === 'closed' || writeShare === 0 || Object.keys(network.sites).length === 0) return usualMs
-  const writesMs = (1000 * WRITES_BETWEEN_SITES) / (writeShare * loop.perSecond)
+  const writesMs = (1000 * WRITES_WITH_SITES) / (writeShare * loop.perSecond)
   return Math.max(usualMs, Math.min(writesMs, extendedMsMax(loop.perSecond)))
 }

@@ -35,7 +35,7 @@ export interface TestbedReplica extends SimulatedHost {
 
 export interface TestbedClient {
   readonly name: string
-  /** The policy with which its reads follow the point's route. So do its writes, if any member takes them. */
+  /** The policy that implements the point's route. It also applies to writes, if any member takes them. */
   readonly policy: ReadPolicy
   readonly processes: readonly SimProcess[]
   submit(...request: Parameters<SimClient['submit']>): void
@@ -51,7 +51,7 @@ const DURABILITIES = {
 const JITTER = 0.2
 /** If batching is on, an idle process handles the events of this many microseconds together. */
 const ITERATION_US = 10
-/** The default of `catenary coordinator`. */
+/** The same session timeout as `catenary coordinator` has by default. */
 const SESSION_TIMEOUT_MS = 2000
 
 /**
@@ -67,7 +67,7 @@ const SESSION_TIMEOUT_MS = 2000
  */
 export class SimulatedTestbed {
   readonly cluster: SimCluster
-  /** The replicas by their position in the first chain at the end of `begin`. Before that it is empty. */
+  /** The replicas by their position in the first chain at the end of `begin`. It is empty until then. */
   replicas: readonly TestbedReplica[] = []
   clients: readonly TestbedClient[] = []
   readonly #options: TestbedOptions
@@ -153,7 +153,7 @@ export class SimulatedTestbed {
     for (const from of names) for (const to of names) network.delay(from, to, machines.delayUs(from, to))
   }
 
-  /** Schedules the faults of the point. Their times count from `afterMs` after now. */
+  /** Schedules the faults of the point. `afterMs` is added to the time of each. */
   startFaults(afterMs = 0): void {
     for (const fault of this.#options.point.faults) {
       const replica = this.replicas[fault.replica]
@@ -178,17 +178,17 @@ export class SimulatedTestbed {
     return this.cluster.members(chain).flatMap((server) => nameOf(server) ?? [])
   }
 
-  /** A client that keeps to some replicas has one process for each of them, as on real machines. */
+  /** Starts a client. If it uses only some replicas, it gets one process for each, as on real machines. */
   #startClient(index: number): TestbedClient {
     const { contender, point } = this.#options
     const { positions, seeksFastest } = routeOfClient(contender, point, index)
     const name = clientNameAtIndex(index)
     const near = this.replicas.filter((_, position) => positions.includes(position))
-    const keepsToNearReplicas =
+    const usesOnlyNearReplicas =
       contender.readsAt === 'any' && !seeksFastest && near.length < this.replicas.length
-    const zones = keepsToNearReplicas ? near.map(({ server }) => server.name) : [null]
+    const zones = usesOnlyNearReplicas ? near.map(({ server }) => server.name) : [null]
     const simClients = zones.map((zone) => this.#startProcess(zone === null ? name : `${name}-${zone}`, zone))
-    const anyReplicaPolicy = keepsToNearReplicas || seeksFastest ? 'nearest' : 'spread'
+    const anyReplicaPolicy = usesOnlyNearReplicas || seeksFastest ? 'nearest' : 'spread'
     let submitCount = 0
     return {
       name,
@@ -196,7 +196,7 @@ export class SimulatedTestbed {
       processes: simClients.map(({ process }) => process),
       submit: (operation, callbacks) => {
         const simClient = simClients[submitCount++ % simClients.length]
-        // Without batching, this is an iteration of its own, so the request travels alone.
+        // Without batching, each `run` is a separate iteration, so the request travels alone.
         simClient?.process.run(() => simClient.submit(operation, callbacks))
       },
     }
@@ -215,7 +215,7 @@ export class SimulatedTestbed {
       codec: false,
       caches: false,
       lostRecalls: 0,
-      // The fast path saves only CPU time, which the model of costs sets. So all protocols take the same path.
+      // The fast path would only save CPU time, and here the cost model sets that time.
       hasFastPath: false,
       listens: this.#options.listens,
     })

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import { pathToFileURL } from 'node:url'
 import { resolvePackageFilePath } from '../../../runtime/package-file.ts'
 
-/** A file of the built program: `buildOutputPath('cli/main.js')`. */
+/** Returns the path of a file of the built program, as in `buildOutputPath('cli/main.js')`. */
 export const buildOutputPath = (path: string): string => resolvePackageFilePath(`dist/${path}`)
 
 export const missingBuildOutputMessage = (path: string): string | null =>

@@ -25,17 +25,17 @@ import type {
 
 const ENTRY = 'cli/main.js'
 /**
- * The time from a change until the store is written. The default of five seconds would end in a slice with
- * another load, or of another contender. A batch that is full is still written at once.
+ * How long a server waits before it writes a change to its store. With the default of five seconds, that
+ * work would disturb a later slice, of another load or contender. A full batch is still written at once.
  */
 const STORE_DELAY_MS = 600_000
 
 export const CATENARY_DURABILITY_BY_LEVEL: Readonly<
-  Record<SystemUnderTestOptions['durability'], { store: Durability; description: string }>
+  Record<SystemUnderTestOptions['durability'], { setting: Durability; description: string }>
 > = {
-  durable: { store: 'sync', description: 'sync: every replica that a write waits for has synced it' },
-  relaxed: { store: 'interval', description: 'interval: in the page cache, which is synced every 100 ms' },
-  memory: { store: 'memory', description: 'memory: never synced' },
+  durable: { setting: 'sync', description: 'sync: every replica that a write waits for has synced it' },
+  relaxed: { setting: 'interval', description: 'interval: in the page cache, which is synced every 100 ms' },
+  memory: { setting: 'memory', description: 'memory: never synced' },
 }
 export const CATENARY_CLIENT_DESCRIPTION = 'Catenary’s public client, with one connection to each server'
 
@@ -81,7 +81,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
     moreOptionsOf: (name) => [`--zone=${name}`],
     settings: [
       ['scale', '--replicas', `${replicas}`, '--yes'],
-      ['settings', '--durability', durability.store, '--yes'],
+      ['settings', '--durability', durability.setting, '--yes'],
     ],
     signal,
   })
@@ -93,7 +93,7 @@ async function startNodes(options: SystemUnderTestOptions): Promise<RunningSyste
     throw error
   }
   const statuses = () => Promise.all(cluster.nodes.map((node) => node.status()))
-  const flags = ['catenary node, with TLS', `--durability ${durability.store}`]
+  const flags = ['catenary node, with TLS', `--durability ${durability.setting}`]
   const client = CATENARY_CLIENT_DESCRIPTION
   return {
     record: {
@@ -141,15 +141,15 @@ async function startSeparateProcesses(
       chains,
       replication: replicas,
       protocol: replication,
-      durability: durability.store,
+      durability: durability.setting,
       transport: broker?.url ?? 'tcp',
       env,
       logLevel: 'warn',
       ownZones: true,
       signal: options.signal,
       ...(deployed === 'redis' && { redis: 'cluster' }),
-      ...(links !== null && { site: links.siteOf }),
-      ...(hosts !== null && { site: placeOnHosts(hosts, env) }),
+      ...(links !== null && { hostOf: links.hostOf }),
+      ...(hosts !== null && { hostOf: placeOnHosts(hosts, env) }),
     })
     started = cluster
     const ports = cluster.servers.map(({ name }) => [name, [cluster.port(name), cluster.redisPort(name)]])
@@ -157,7 +157,7 @@ async function startSeparateProcesses(
     await cluster.start()
     if (isProtocolOnly) await setDemoteSlow(cluster, { isOn: false })
 
-    const flags = describeFlags(variant, durability.store)
+    const flags = describeFlags(variant, durability.setting)
     const client =
       deployed === 'redis' ? 'RESP2, pipelined on one connection to each server' : CATENARY_CLIENT_DESCRIPTION
     const version = packageVersion()
@@ -225,7 +225,7 @@ async function setDemoteSlow(cluster: LocalCluster, { isOn }: { isOn: boolean })
   await operator.setDemoteSlow(isOn).finally(() => operator.close())
 }
 
-/** @throws if all servers serve, but one of them leads more than its share of the Raft groups. */
+/** @throws if all servers are serving, but one of them leads more than its share of the Raft groups. */
 function membersWithSpreadLeaders(statuses: readonly (DataServerStatus | null)[]): string[] {
   const members = servingMembersInOrder(statuses)
   const leaders = statuses.flatMap(
@@ -261,11 +261,11 @@ export function servingMembersInOrder(statuses: readonly (DataServerStatus | nul
   return [...members.filter((server) => server === leader), ...members.filter((server) => server !== leader)]
 }
 
-type NativeSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
+type CatenaryTargetSpec = Extract<LoadTargetSpec, { kind: 'catenary' }>
 
-/** A client keeps to one server by naming its zone, because each server has a zone of its own name. */
+/** Describes a load client. To use only one server, it names the zone that has that server's name. */
 export function catenaryLoadTargetSpec(
-  connection: Pick<NativeSpec, 'connect' | 'via' | 'prefix'>,
+  connection: Pick<CatenaryTargetSpec, 'connect' | 'via' | 'prefix'>,
   { members, near, seeksFastest, reading }: LoadClientRouting,
 ): LoadTargetSpec {
   const { readsAt = 'any', consistency = 'strong' } = reading ?? {}

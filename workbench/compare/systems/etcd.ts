@@ -1,7 +1,4 @@
-/**
- * etcd, a Raft group. Linearizable reads use ReadIndex; serializable reads use a member's local
- * state.
- */
+/** etcd as a system to compare. Linearizable reads use ReadIndex; serializable reads use local state. */
 
 import {
   cachedExecutableOutput,
@@ -72,6 +69,7 @@ const COMMON_DEFINITION = {
   },
   async leads(member) {
     const answer = await fetchJson(`${clientUrl(member)}/v3/maintenance/status`, {})
+    // etcd omits `leader` while there is none. No member has the id 0.
     const { header, leader = '0' } = answer as { header?: { member_id?: string }; leader?: string }
     return header?.member_id === leader
   },

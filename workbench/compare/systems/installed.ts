@@ -21,13 +21,13 @@ const outputs = new Map<string, string>()
 /** Returns the output of a program, or null if it is missing or fails. The result is cached. */
 export function cachedExecutableOutput(program: string, args: readonly string[]): string | null {
   const PATH = searchPathWithSbin()
-  const commandLine = [PATH, program, ...args].join(' ')
-  const known = outputs.get(commandLine)
+  const cacheKey = [PATH, program, ...args].join(' ')
+  const known = outputs.get(cacheKey)
   if (known !== undefined) return known
   const options = { env: { ...process.env, PATH }, encoding: 'utf8', timeout: 10_000 } as const
   const { status, stdout, stderr } = spawnSync(program, args, options)
   if (status !== 0) return null
-  outputs.set(commandLine, `${stdout}${stderr}`)
+  outputs.set(cacheKey, `${stdout}${stderr}`)
   return `${stdout}${stderr}`
 }
 

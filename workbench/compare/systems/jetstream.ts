@@ -19,12 +19,13 @@ import { createThirdPartySystemUnderTest, type ThirdPartyMember } from './third-
 
 const BUCKET = 'bench'
 const READY_MS = 30_000
+const CONNECT_TIMEOUT_MS = 5000
 /** The first version with direct gets. */
 const VERSION_MIN: ExecutableVersion = [2, 9, 0]
 /** The first version in which `sync_interval` can be set, including to `always`. */
-const SYNC_ALWAYS: ExecutableVersion = [2, 10, 0]
+const SYNC_ALWAYS_VERSION_MIN: ExecutableVersion = [2, 10, 0]
 /** The oldest version in which we have seen that only one of several updates of a revision wins. */
-const ONE_UPDATE_WINS: ExecutableVersion = [2, 10, 27]
+const ONE_UPDATE_WINS_VERSION_MIN: ExecutableVersion = [2, 10, 27]
 const REPLICAS_MAX = 5
 const PORT_INDEX = { client: 0, cluster: 1, http: 2 }
 
@@ -51,8 +52,8 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
   lacks: ['scan'],
   refusal({ durability, replicas }) {
     if (replicas > REPLICAS_MAX) return `a stream has at most ${REPLICAS_MAX} replicas`
-    if (durability !== 'durable' || isInstalledAtLeast(SYNC_ALWAYS)) return null
-    return `nats-server ${formatExecutableVersion(version())} cannot sync every write; install ${formatExecutableVersion(SYNC_ALWAYS)} or later, or use the durability relaxed`
+    if (durability !== 'durable' || isInstalledAtLeast(SYNC_ALWAYS_VERSION_MIN)) return null
+    return `nats-server ${formatExecutableVersion(version())} cannot sync every write; install ${formatExecutableVersion(SYNC_ALWAYS_VERSION_MIN)} or later, or use the durability relaxed`
   },
   missing: async () => missingOrOutdatedExecutableMessage('nats-server', version(), VERSION_MIN),
   portsPerMember: 3,
@@ -79,7 +80,7 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
     const answer = await fetchJson(`http://127.0.0.1:${ports[PORT_INDEX.http]}/healthz`)
     return (answer as { status?: unknown } | null)?.status === 'ok'
   },
-  prepare: makeBucket,
+  prepare: createBucket,
   /** If there is only one server, it is the leader, although JetStream does not report it as such. */
   async leads({ name, ports }) {
     const status = (await fetchJson(
@@ -93,7 +94,7 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
   describe: ({ durability, replicas }) => ({
     ...releaseVersionAndYear('nats-server', version()),
     reads: `not linearizable: any replica answers from its own copy (direct get)${
-      isInstalledAtLeast(ONE_UPDATE_WINS) || replicas === 1
+      isInstalledAtLeast(ONE_UPDATE_WINS_VERSION_MIN) || replicas === 1
         ? ''
         : '; in 2.9.10, several updates of one revision can also all win, which 2.10.27 has mended'
     }`,
@@ -112,12 +113,12 @@ export const jetStreamSystemUnderTest = createThirdPartySystemUnderTest({
  * Creates the stream that backs the bucket. Retries, because the servers refuse until they have elected a
  * leader.
  */
-async function makeBucket(
+async function createBucket(
   members: readonly ThirdPartyMember[],
   options: SystemUnderTestOptions,
 ): Promise<void> {
   const servers = members.map(({ ports }) => `127.0.0.1:${ports[PORT_INDEX.client]}`)
-  const connection = await connect({ servers, timeout: 5000 })
+  const connection = await connect({ servers, timeout: CONNECT_TIMEOUT_MS })
   const stream = {
     name: `KV_${BUCKET}`,
     subjects: [`$KV.${BUCKET}.>`],

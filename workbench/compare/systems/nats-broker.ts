@@ -24,6 +24,7 @@ export async function startNatsBroker(directory: string): Promise<NatsBroker> {
     portsPerMember: 1,
     readyMs: 10_000,
     command: ({ ports: [port] }: ThirdPartyMember) => ['nats-server', '-a', '127.0.0.1', '-p', String(port)],
+    // A NATS server greets each new connection with `INFO`.
     isReady: async ({ ports: [port = 0] }: ThirdPartyMember) =>
       (await sendTcpRequest(port, '', () => true)).startsWith('INFO'),
   }

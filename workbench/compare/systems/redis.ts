@@ -1,6 +1,6 @@
 /**
- * Redis or Valkey as a single server, or as a master whose writes are synced on every replica. The latter runs
- * with or without TLS.
+ * Redis or Valkey as a single server, or as a master whose writes are synced on every replica. The master
+ * and its replicas run with or without TLS.
  */
 
 import { randomBytes } from 'node:crypto'
@@ -25,6 +25,9 @@ import {
 const VERSION_MIN: ExecutableVersion = [5, 0, 0]
 /** The first version with WAITAOF. */
 const WAITAOF_VERSION_MIN: ExecutableVersion = [7, 2, 0]
+const FIRST_SYNC_TIMEOUT_MS = 30_000
+/** The socket waits longer than WAITAOF, so that the answer of WAITAOF still arrives. */
+const FIRST_SYNC_SOCKET_TIMEOUT_MS = 35_000
 const WAITAOF_ADVICE =
   'a Redis with WAITAOF (7.2 or later) is not installed: put redis-server 8 or valkey-server 9 on the PATH; conda-forge has both'
 
@@ -89,10 +92,10 @@ const COMMON_DEFINITION = {
   leads: async (member) => (await redisInfo(plainPort(member))).includes('role:master'),
 } satisfies Partial<ThirdPartyStoreDefinition>
 
-/** One server, however many replicas the other systems have. It shows what replication costs at all. */
+/** One server, however many replicas the other systems have. It is the baseline without replication. */
 export const singleRedisSystemUnderTest = createThirdPartySystemUnderTest({
   ...COMMON_DEFINITION,
-  size: () => 1,
+  memberCount: () => 1,
   refusal: ({ faults }) =>
     faults.some(({ type, replica }) => type === 'kill' || replica > 0)
       ? 'it has only one server, so its only possible fault is a slow n1'
@@ -119,10 +122,10 @@ const WAITAOF_DEFINITION = {
     return null
   },
   missing: async () => (findInstalledServer().hasWaitAof ? null : WAITAOF_ADVICE),
-  /** A replica syncs nothing until it has written its first file, some time after its link is up. */
+  /** Waits until every replica syncs. A replica begins to sync only some time after its link is up. */
   async prepare([master, ...replicas]) {
-    const request = `SET ready 1\r\nDEL ready\r\nWAITAOF 1 ${replicas.length} 30000\r\nQUIT\r\n`
-    const answer = await sendTcpRequest(plainPort(master), request, () => false, 35_000)
+    const request = `SET ready 1\r\nDEL ready\r\nWAITAOF 1 ${replicas.length} ${FIRST_SYNC_TIMEOUT_MS}\r\nQUIT\r\n`
+    const answer = await sendTcpRequest(plainPort(master), request, () => false, FIRST_SYNC_SOCKET_TIMEOUT_MS)
     if (!answer.includes(`:1\r\n:${replicas.length}\r\n`))
       throw new Error(`redis: the replicas do not sync: ${JSON.stringify(answer)}`)
   },
@@ -143,7 +146,7 @@ export const redisWaitAofSystemUnderTest = createThirdPartySystemUnderTest(WAITA
 
 const TLS_SETTINGS = ['--tls-replication yes', '--tls-auth-clients no']
 
-/** Clients and replicas use TLS, as they do with Catenary's nodes, and the certificates are of the same kind. */
+/** Clients and replicas use TLS, with the same kind of certificates as Catenary's nodes. */
 export const redisWaitAofTlsSystemUnderTest = createThirdPartySystemUnderTest({
   ...WAITAOF_DEFINITION,
   portsPerMember: 2,
@@ -183,7 +186,7 @@ async function writeTlsFiles(options: SystemUnderTestOptions): Promise<void> {
     await writeFile(tlsFile(options, part), issued[part] ?? '', { mode: 0o600 })
 }
 
-/** @throws where the server is still loading. */
+/** @throws if the server is still loading its data. */
 async function redisInfo(port: number): Promise<string> {
   const answer = await sendTcpRequest(port, 'INFO replication\r\nQUIT\r\n', (received) =>
     received.endsWith('+OK\r\n'),

@@ -35,11 +35,12 @@ export interface SystemUnderTestOptions {
   readonly relayedClients?: readonly string[]
   /** Whether some disk will be made slow. The system then has `setSyncDelay`. */
   readonly hasSlowDisk?: boolean
-  /** Ends the wait for the start early. */
+  /** Aborts the start. */
   readonly signal?: AbortSignal
 }
 
 export interface RunningSystemUnderTest {
+  /** The description of the system that is recorded in the results. */
   readonly record: Omit<SystemDescription, 'id' | 'title'>
   /** The processes of the replicas. The runner limits, measures, slows down and kills them by their ids. */
   readonly servers: readonly { readonly name: string; readonly pid: number }[]
@@ -64,7 +65,7 @@ export interface RunningSystemUnderTest {
     readonly pid: number
     setNetwork(network: NetworkConditions, members: readonly string[]): Promise<void>
   }
-  /** Lets the system replace slow members from now on, if it was started without that. */
+  /** Lets the system replace slow members from now on, if demotion was off at its start. */
   demoteSlowMembers?(): Promise<void>
   /** Ends all processes that were started, in any state. Never throws. */
   stop(): Promise<void>
@@ -76,12 +77,10 @@ export interface LoadClientRouting {
   readonly name: string
   /** The result of `members`. */
   readonly members: readonly string[]
-  /**
-   * The servers among which it spreads the requests that any replica can take. This follows from the route.
-   */
+  /** The servers among which the client spreads the requests that any replica can take. */
   readonly near: readonly string[]
-  /** Whether a client that measures latencies finds the fastest member by itself, in place of `near`. */
+  /** Whether the client ignores `near` and looks for the fastest member, if it can measure latencies. */
   readonly seeksFastest?: boolean
-  /** How it reads, if the system has several ways. Default: strong reads at any replica. */
+  /** How the client reads, if the system has several ways. Default: strong reads at any replica. */
   readonly reading?: Pick<CatenaryContender, 'readsAt' | 'consistency'>
 }

@@ -10,7 +10,7 @@ export class ThirdPartyServerGroup {
     this.#readyTimeoutMs = readyTimeoutMs
   }
 
-  get running(): ThirdPartyServerProcess[] {
+  get runningProcesses(): ThirdPartyServerProcess[] {
     return this.processes.filter((process) => process.running)
   }
 
@@ -47,8 +47,6 @@ export class ThirdPartyServerGroup {
   #findProcess(name: string): ThirdPartyServerProcess {
     const found = this.processes.find((process) => process.name === name)
     if (found !== undefined) return found
-    throw new Error(
-      `no server ${name}: there are ${this.processes.map((process) => process.name).join(', ')}`,
-    )
+    throw new Error(`no server ${name}: there are ${this.processes.map((one) => one.name).join(', ')}`)
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Manages one third-party server process: starts it, waits until it is ready, reports failures, and stops it.
+ * Manages one third-party server process: starts it, waits until it is ready, reports failures, and ends it.
  */
 
 import { type ChildProcess, spawn } from 'node:child_process'
@@ -18,8 +18,9 @@ export const THIRD_PARTY_SERVER_INSTALL_HINT = 'scripts/install-test-servers.sh 
 /** The time between SIGTERM and SIGKILL. */
 const SIGTERM_GRACE_MS = 400
 const POLL_MS = 25
-const LOG_TAIL_BYTES = 1500
-const PORT_TAKEN = /address already in use|BindException|Could not create server TCP listening socket/i
+const LOG_TAIL_CHARACTERS = 1500
+/** The servers report a port that is in use only in their logs, each in its own words. */
+const PORT_IN_USE = /address already in use|BindException|Could not create server TCP listening socket/i
 
 export interface ThirdPartyServerCommand {
   readonly name: string
@@ -89,7 +90,7 @@ export class ThirdPartyServerProcess {
       child.once('error', () => resolve())
     })
     this.#exit.then(() => runningChildren.delete(child))
-    // A missing program is reported only now, as an asynchronous error.
+    // A missing program is reported by an event; `spawn` does not throw.
     await once(child, 'spawn').catch((error: NodeJS.ErrnoException) => {
       this.#spawnError = error
     })
@@ -126,13 +127,13 @@ export class ThirdPartyServerProcess {
     if (this.running) return
     const tail = this.logTail()
     const exitStatus = this.#child?.signalCode ?? `code ${this.#child?.exitCode}`
-    const taken = `: one of its ports is in use by another process (${ports.join(', ')})`
-    throw new Error(`${this.name}${PORT_TAKEN.test(tail) ? taken : ` ended with ${exitStatus}`}${tail}`)
+    const portInUse = `: one of its ports is in use by another process (${ports.join(', ')})`
+    throw new Error(`${this.name}${PORT_IN_USE.test(tail) ? portInUse : ` ended with ${exitStatus}`}${tail}`)
   }
 
   /** Returns the last lines of the server's log, to be appended to an error message. */
   logTail(): string {
-    const tail = readFileOrEmpty(this.#logFile).slice(-LOG_TAIL_BYTES).trim()
+    const tail = readFileOrEmpty(this.#logFile).slice(-LOG_TAIL_CHARACTERS).trim()
     return tail === '' ? '' : `\n${tail}`
   }
 

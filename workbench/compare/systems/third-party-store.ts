@@ -19,8 +19,8 @@ export interface ThirdPartyMember {
 }
 
 /**
- * `refusal` gives only the store's own reasons. No third-party store has several chains, or delayed or
- * narrowed links.
+ * Describes how to run one store. `refusal` gives only this store's own reasons. Several chains, slow disks,
+ * and delayed or narrowed links are refused for all third-party stores.
  */
 export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'> {
   /** The beginning of the members' names. */
@@ -28,8 +28,8 @@ export interface ThirdPartyStoreDefinition extends Omit<SystemUnderTest, 'start'
   readonly portsPerMember: number
   readonly readyMs: number
   /** The number of server processes. Default: one for each replica. */
-  readonly size?: (options: SystemUnderTestOptions) => number
-  /** The program and its arguments. It may write files into the member's folder first. */
+  readonly memberCount?: (options: SystemUnderTestOptions) => number
+  /** Returns the program and its arguments. It may write files into the member's folder first. */
   command(
     member: ThirdPartyMember,
     all: readonly ThirdPartyMember[],
@@ -63,7 +63,7 @@ export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefin
     const addressOf = (server = '') => `127.0.0.1:${members.find(({ name }) => name === server)?.ports[0]}`
     return {
       record: { kind: 'peer', replicas: members.length, ...definition.describe(options) },
-      servers: group.running.map(({ name, pid }) => ({ name, pid })),
+      servers: group.runningProcesses.map(({ name, pid }) => ({ name, pid })),
       async members() {
         // A member that does not serve gets null, and is left out.
         const leads = await Promise.all(members.map((member) => definition.leads(member).catch(() => null)))
@@ -91,13 +91,13 @@ export function createThirdPartySystemUnderTest(definition: ThirdPartyStoreDefin
 export async function startThirdPartyServers(
   definition: Pick<
     ThirdPartyStoreDefinition,
-    'id' | 'portsPerMember' | 'readyMs' | 'size' | 'command' | 'isReady' | 'prepare'
+    'id' | 'portsPerMember' | 'readyMs' | 'memberCount' | 'command' | 'isReady' | 'prepare'
   >,
   options: SystemUnderTestOptions,
 ): Promise<{ group: ThirdPartyServerGroup; members: readonly ThirdPartyMember[] }> {
-  const size = definition.size?.(options) ?? options.replicas
-  const ports = await findFreePorts(definition.portsPerMember * size)
-  const members = Array.from({ length: size }, (_, index): ThirdPartyMember => {
+  const memberCount = definition.memberCount?.(options) ?? options.replicas
+  const ports = await findFreePorts(definition.portsPerMember * memberCount)
+  const members = Array.from({ length: memberCount }, (_, index): ThirdPartyMember => {
     const name = `${definition.id}-${index + 1}`
     const memberPorts = ports.slice(
       index * definition.portsPerMember,

@@ -19,9 +19,7 @@ const READS = {
   sync: 'a sync precedes each read; that is linearizable only until a leader is deposed, because the leader answers it without a majority',
 } as const
 
-/**
- * From Debian's packages `zookeeper` and `libslf4j-java`. The first jar lists its other dependencies itself.
- */
+/** The jars of Debian's packages `zookeeper` and `libslf4j-java`. The first lists its other dependencies. */
 const JAR = '/usr/share/java/zookeeper.jar'
 const LOGGER_JAR = '/usr/share/java/slf4j-simple.jar'
 /** `ZOOKEEPER_CLASSPATH` chooses another installation, such as the `lib/*` of Apache's own archive. */
@@ -30,16 +28,16 @@ const classPath = () => customClassPath() ?? [JAR, LOGGER_JAR].join(delimiter)
 const MAIN_CLASS = 'org.apache.zookeeper.server.quorum.QuorumPeerMain'
 const VERSION_MIN: ExecutableVersion = [3, 5, 0]
 const PORT_INDEX = { client: 0, quorum: 1, election: 2 }
-/** Generous, because three JVMs may have to start on two busy cores. */
+/** This timeout is long, because three JVMs may have to start on two busy cores. */
 const READY_MS = 60_000
 
-interface JavaOptions {
+interface ZooKeeperTuning {
   readonly heap: readonly string[]
   readonly tickMs: number
 }
 
 /** ZooKeeper keeps its last 500 writes in memory. The heap must hold them even at one megabyte each. */
-const DEFAULT_JAVA_OPTIONS: JavaOptions = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
+const DEFAULT_TUNING: ZooKeeperTuning = { heap: ['-Xms256m', '-Xmx2g'], tickMs: 2000 }
 
 function missingInstallationMessage(): string | null {
   const absent =
@@ -59,7 +57,7 @@ const version = () =>
       '',
   )
 
-const settings = ({ tickMs }: JavaOptions): string[] => [
+const settings = ({ tickMs }: ZooKeeperTuning): string[] => [
   `tickTime=${tickMs}`,
   'initLimit=10',
   'syncLimit=5',
@@ -68,14 +66,14 @@ const settings = ({ tickMs }: JavaOptions): string[] => [
   '4lw.commands.whitelist=srvr,mntr',
 ]
 
-const javaFlags = ({ heap }: JavaOptions, { durability }: SystemUnderTestOptions): string[] => [
+const javaFlags = ({ heap }: ZooKeeperTuning, { durability }: SystemUnderTestOptions): string[] => [
   ...heap,
   `-Dzookeeper.forceSync=${durability === 'memory' ? 'no' : 'yes'}`,
 ]
 
-/** @param java - options for the JVMs. Default: those that the comparison uses. */
+/** @param tuning - the heap size and the tick. Default: those that the comparison uses. */
 export const createZooKeeperStoreDefinition = (
-  java: JavaOptions = DEFAULT_JAVA_OPTIONS,
+  tuning: ZooKeeperTuning = DEFAULT_TUNING,
   reads: keyof typeof READS = 'stale',
 ): ThirdPartyStoreDefinition => ({
   id: 'zookeeper',
@@ -95,14 +93,14 @@ export const createZooKeeperStoreDefinition = (
       `dataDir=${directory}/data`,
       'clientPortAddress=127.0.0.1',
       `clientPort=${ports[PORT_INDEX.client]}`,
-      ...settings(java),
+      ...settings(tuning),
       ...(all.length === 1 ? [] : serverLines),
     ]
     await mkdir(`${directory}/data`)
     await writeFile(`${directory}/data/myid`, `${index + 1}\n`)
     await writeFile(`${directory}/zoo.cfg`, `${lines.join('\n')}\n`)
     const logLevel = '-Dorg.slf4j.simpleLogger.defaultLogLevel=warn'
-    const flags = [...javaFlags(java, options), logLevel, '-cp', classPath()]
+    const flags = [...javaFlags(tuning, options), logLevel, '-cp', classPath()]
     return ['java', ...flags, MAIN_CLASS, `${directory}/zoo.cfg`]
   },
   isReady: async ({ ports }) => (await fetchZooKeeperMode(ports[PORT_INDEX.client])) !== null,
@@ -118,7 +116,7 @@ export const createZooKeeperStoreDefinition = (
       options.durability === 'memory'
         ? 'never synced (forceSync=no)'
         : 'synced on a majority before it is acknowledged (forceSync=yes, the default)',
-    flags: [...javaFlags(java, options), ...settings(java)],
+    flags: [...javaFlags(tuning, options), ...settings(tuning)],
     client:
       'two pipelined sessions with each member, in turn: one for reads and one for writes, because a read waits for the earlier writes of its session',
   }),
@@ -126,7 +124,7 @@ export const createZooKeeperStoreDefinition = (
 })
 
 export const createZooKeeperSystemUnderTest = (reads: keyof typeof READS): SystemUnderTest =>
-  createThirdPartySystemUnderTest(createZooKeeperStoreDefinition(DEFAULT_JAVA_OPTIONS, reads))
+  createThirdPartySystemUnderTest(createZooKeeperStoreDefinition(DEFAULT_TUNING, reads))
 
 /** Returns `leader`, `follower` or `standalone`, or null while the member does not serve. */
 export async function fetchZooKeeperMode(clientPort = 0): Promise<string | null> {

@@ -43,7 +43,7 @@ export function fnvHash64(value: number, into: Hash64): void {
   into.low = low
 }
 
-/** The hash modulo a count of at most 2^37. It takes in 16 bits at a time, to stay below 2^53. */
+/** Returns the hash modulo a count of at most 2^37. It adds 16 bits at a time, to stay below 2^53. */
 export function hashModulo({ high, low }: Hash64, count: number): number {
   const first = high % count
   const second = (first * 0x10000 + (low >>> 16)) % count
@@ -54,8 +54,8 @@ export const hashToDecimal = ({ high, low }: Hash64): string =>
   high === 0 ? String(low) : String((BigInt(high) << 32n) | BigInt(low))
 
 /**
- * Name of a record: `user` and the hash of its number, so that the order of the names is not the order of
- * insertion (YCSB's `insertorder=hashed`).
+ * Returns the key of a record: `user` and the hash of its number, so that the order of the keys is not the
+ * order of insertion (YCSB's `insertorder=hashed`).
  */
 export function ycsbKeyName(record: number): string {
   const hash: Hash64 = { high: 0, low: 0 }

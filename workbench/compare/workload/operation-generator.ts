@@ -18,7 +18,8 @@ const TYPES = ['read', 'update', 'insert', 'scan', 'read-modify-write'] as const
 const ROUNDING_TOLERANCE = 1e-9
 /**
  * Each block of this many operations has the shares of the workload, in a random order. With independent
- * draws, a slice with 100 writes would be off by a tenth, and so would a throughput that the writes limit.
+ * draws, a slice that should have 100 writes would have about 10 more or fewer. If the writes limit the
+ * throughput, it would vary just as much.
  */
 const OPERATIONS_PER_BLOCK = 100
 
@@ -119,7 +120,7 @@ export class WorkloadOperationGenerator {
     }
   }
 
-  /** The insert that brings a record into the store. */
+  /** Returns the insert that brings a record into the store. */
   insertOf(record: number): SingleRequestLoadOperation {
     return { type: 'insert', key: ycsbKeyName(record), value: this.#value(record) }
   }
@@ -130,8 +131,8 @@ export class WorkloadOperationGenerator {
   }
 
   /**
-   * Draws a fraction by stratified sampling. One random number serves twice: the whole part of `at` chooses an
-   * unused stratum, and its fractional part is the position within that stratum.
+   * Draws a fraction by stratified sampling. One random number serves twice: the integer part of `at` chooses
+   * an unused stratum, and its fractional part is the position within that stratum.
    */
   #drawInBlock(): number {
     if (this.#strata.length === 0) this.#strata = Array.from({ length: OPERATIONS_PER_BLOCK }, (_, i) => i)

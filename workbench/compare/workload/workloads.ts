@@ -33,7 +33,7 @@ function readWriteName(readPercent: number): string {
   return `${readPercent} % reads`
 }
 
-/** Share of the operations that only read. */
+/** Returns the fraction of the operations that only read. */
 export const workloadReadFraction = ({ shares }: WorkloadSpec): number =>
   (shares.read ?? 0) + (shares.scan ?? 0)
 

@@ -1,6 +1,6 @@
 /**
- * Draws numbers by Zipf's law: the probability of rank i is proportional to 1 / i^skew. `drawZipfRank` is exact
- * for any skew. `ZipfianGenerator` is the approximation that YCSB uses, which calls the skew its constant.
+ * Draws numbers by Zipf's law: the probability of rank i is proportional to 1 / i^skew. `drawZipfRank` is
+ * exact for any skew. `ZipfianGenerator` is the approximation that YCSB uses. YCSB calls the skew "constant".
  */
 
 export interface UniformRng {
@@ -31,9 +31,9 @@ export function zipfianZetaSum(to: number, constant: number, from = 0): number {
 }
 
 /**
- * Returns a rank from 1 to `count` by rejection-inversion (Hörmann and Derflinger, ACM TOMACS 1996). It draws a
- * point under the curve 1 / x^skew, and rounds it to a rank. The area around a rank is a little larger than that
- * rank's weight, so a point in the excess is drawn again.
+ * Returns a rank from 1 to `count` by rejection-inversion (Hörmann and Derflinger, ACM TOMACS 1996). It
+ * draws a point under the curve 1 / x^skew, and rounds it to a rank. The area around a rank is a little
+ * larger than that rank's weight, so a point in the excess is drawn again.
  */
 export function drawZipfRank(rng: UniformRng, { count, skew }: { count: number; skew: number }): number {
   const power = 1 - skew
@@ -99,9 +99,9 @@ export class ZipfianGenerator {
 
   next(rng: UniformRng): number {
     const fraction = rng.fraction()
-    const share = fraction * this.#zeta
-    if (share < 1) return 0
-    if (share < this.#weightOfFirstTwo) return Math.min(1, this.#count - 1)
+    const weight = fraction * this.#zeta
+    if (weight < 1) return 0
+    if (weight < this.#weightOfFirstTwo) return Math.min(1, this.#count - 1)
     const item = Math.floor(this.#count * (this.#eta * fraction - this.#eta + 1) ** this.#alpha)
     return Math.min(item, this.#count - 1)
   }

@@ -23,7 +23,7 @@ const HEIGHT = 190
 /** The possible intervals between labels on the time axis, in seconds. */
 const TIME_LABEL_STEPS = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600]
 
-/** A line chart over time. Its title gives the newest values to screen readers. */
+/** A line chart over time. Its `aria-label` gives the newest values to screen readers. */
 export function TimeSeriesChart({ title, unit, times, lines }: ChartProps) {
   const container = useRef<HTMLDivElement>(null)
   const plot = useRef<uPlot | null>(null)

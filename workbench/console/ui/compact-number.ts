@@ -1,6 +1,6 @@
-/** From this share of a unit on, a number would be rounded to 1000 of the smaller unit. */
+/** A number uses a unit once it reaches this share of it. Otherwise 999,700 would be written as `1000k`. */
 const ROUNDS_TO_UNIT = 0.9995
-/** From here on, one decimal place would give `10.0`. */
+/** Numbers of at least this size get no decimal place. Otherwise 9.97 would be written as `10.0`. */
 const ROUNDS_TO_TEN = 9.95
 
 /** Writes a number where there is little room: `0.4`, `17`, `1.2k`, `34k`, `5.6M`. */

@@ -15,11 +15,11 @@ export function HealthPage() {
       </p>
     )
   const { problems, head, rows, command } = health
-  const count = problems.length === 1 ? 'One problem needs' : `${problems.length} problems need`
+  const problemsNeed = problems.length === 1 ? 'One problem needs' : `${problems.length} problems need`
   return (
     <section class="live-health" aria-label="health">
       <div class={problems.length === 0 ? 'well' : 'ill'} aria-live="polite">
-        <h3>{problems.length === 0 ? 'All is well.' : `${count} an operator.`}</h3>
+        <h3>{problems.length === 0 ? 'All is well.' : `${problemsNeed} an operator.`}</h3>
         <ul>
           {problems.map((problem) => (
             <li key={problem}>{withCodeSpans(problem)}</li>

@@ -12,12 +12,9 @@ import type {
 export interface LinkTraffic {
   readonly from: string
   readonly to: string
-  /**
-   * The rates on this link. `entriesPerSecond` counts the entries that the successor received.
-   * `acksPerSecond` counts the entries that were acknowledged to the predecessor as committed. Null if a
-   * server did not answer the poll.
-   */
+  /** The rate at which the successor receives entries, or null if it is unknown. */
   readonly entriesPerSecond: number | null
+  /** The rate at which the predecessor learns that entries are committed, or null if it is unknown. */
   readonly acksPerSecond: number | null
   /** The time from sending an entry until it is known to have arrived. */
   readonly hopMs: number | null
@@ -28,21 +25,21 @@ export interface LinkTraffic {
 /** @param before - an earlier snapshot of the same cluster, or null if there is none yet. */
 export function computeLinkTraffic(
   before: LiveClusterSnapshot | null,
-  now: LiveClusterSnapshot,
+  after: LiveClusterSnapshot,
   chain: LiveChainConfig,
 ): readonly LinkTraffic[] {
   const names = chain.members.map(({ server }) => server)
   return names.slice(1).map((to, i) => {
     const from = names[i] ?? to
-    const successor = findLiveReplica(now, from, chain)?.successor ?? null
+    const successor = findLiveReplica(after, from, chain)?.successor ?? null
     const isLinked = successor !== null && successor.server === to
     return {
       from,
       to,
-      entriesPerSecond: replicaCounterRatePerSecond(before, now, { server: to, chain }, ({ last }) => last),
+      entriesPerSecond: replicaCounterRatePerSecond(before, after, { server: to, chain }, ({ last }) => last),
       acksPerSecond: replicaCounterRatePerSecond(
         before,
-        now,
+        after,
         { server: from, chain },
         ({ commit }) => commit,
       ),
@@ -58,22 +55,22 @@ export function computeLinkTraffic(
  */
 export function replicaCounterRatePerSecond(
   before: LiveClusterSnapshot | null,
-  now: LiveClusterSnapshot,
+  after: LiveClusterSnapshot,
   { server, chain }: { readonly server: string; readonly chain: LiveChainConfig },
   readCounter: (replica: LiveReplicaStatus) => number,
 ): number | null {
-  if (before === null || now.atMs <= before.atMs) return null
-  const serverBefore = serverOf(before, server)
-  const serverNow = serverOf(now, server)
+  if (before === null || after.atMs <= before.atMs) return null
+  const serverBefore = findServer(before, server)
+  const serverAfter = findServer(after, server)
   const replicaBefore = findLiveReplica(before, server, chain)
-  const replicaNow = findLiveReplica(now, server, chain)
-  if (replicaBefore === null || replicaNow === null || serverBefore?.incarnation !== serverNow?.incarnation)
-    return null
-  const increase = readCounter(replicaNow) - readCounter(replicaBefore)
-  return increase < 0 ? null : (increase * 1000) / (now.atMs - before.atMs)
+  const replicaAfter = findLiveReplica(after, server, chain)
+  const hasRestarted = serverBefore?.incarnation !== serverAfter?.incarnation
+  if (replicaBefore === null || replicaAfter === null || hasRestarted) return null
+  const increase = readCounter(replicaAfter) - readCounter(replicaBefore)
+  return increase < 0 ? null : (increase * 1000) / (after.atMs - before.atMs)
 }
 
-const serverOf = ({ servers }: LiveClusterSnapshot, name: string): LiveServerStatus | null =>
+const findServer = ({ servers }: LiveClusterSnapshot, name: string): LiveServerStatus | null =>
   servers.find((server) => server.name === name) ?? null
 
 export const findLiveReplica = (
@@ -81,4 +78,4 @@ export const findLiveReplica = (
   server: string,
   { chain }: LiveChainConfig,
 ): LiveReplicaStatus | null =>
-  serverOf(snapshot, server)?.replicas.find((replica) => replica.chain === chain) ?? null
+  findServer(snapshot, server)?.replicas.find((replica) => replica.chain === chain) ?? null

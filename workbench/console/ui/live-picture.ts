@@ -59,7 +59,7 @@ export function withLiveFacts(picture: Picture, facts: LiveFacts): Picture {
 export function processControl(
   name: string,
   { controls, act }: LiveFacts,
-): (Control & { readonly action: string }) | null {
+): (Control & { readonly action: 'kill' | 'restart' }) | null {
   const process = controls?.processes.find((each) => each.name === name)
   if (process === undefined) return null
   const action = process.runs ? 'kill' : 'restart'
@@ -107,7 +107,7 @@ function serverRowsOf(
   { snapshot, before, chain, isDetailed }: LiveFacts,
 ): Row[] {
   const total = (count: 'dirty' | 'keys') => replicas.reduce((sum, replica) => sum + replica[count], 0)
-  const queries =
+  const queriesPerSecond =
     chain &&
     replicaCounterRatePerSecond(before, snapshot, { server: name, chain }, (each) => each.versionQueries)
   const keys = total('keys')
@@ -115,12 +115,14 @@ function serverRowsOf(
     rates !== null && plainText(`${formatCompactNumber(rates.readsPerSecond)} reads/s`, 'read'),
     rates !== null && plainText(`${formatCompactNumber(rates.writesPerSecond)} writes/s`, 'write'),
     isDetailed && total('dirty') > 0 && plainText(`${formatCompactNumber(total('dirty'))} dirty`, 'dirty'),
-    isDetailed && !!queries && plainText(`asks the tail ${formatCompactNumber(queries)}/s`, 'query'),
+    isDetailed &&
+      !!queriesPerSecond &&
+      plainText(`asks the tail ${formatCompactNumber(queriesPerSecond)}/s`, 'query'),
     storage !== 'ok' && plainText(`disk: ${storage}`, 'bad'),
   ]
-  const stored: Row = [
+  const keyCountRow: Row = [
     { type: 'value', tone: 'clean', text: formatCompactNumber(keys) },
     plainText(keys === 1 ? 'key' : 'keys'),
   ]
-  return [...(replicas.length > 0 ? [stored] : []), ...lines.flatMap((line) => rowIfAny([line]))]
+  return [...(replicas.length > 0 ? [keyCountRow] : []), ...lines.flatMap((line) => rowIfAny([line]))]
 }

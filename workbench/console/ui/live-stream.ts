@@ -25,12 +25,13 @@ export interface LiveStreamState {
   readonly earlierSnapshots: readonly LiveClusterSnapshot[]
   /** The length of a fresh lease, estimated as the longest remaining time seen so far. */
   readonly leaseLengthMs: number
+  /** The lines that say what has happened in the cluster, oldest first. */
   readonly story: readonly LiveStoryLine[]
   readonly samples: readonly RatesAndLatenciesSample[]
   readonly controls: LiveProcessControls | null
 }
 
-const STORY_MAX = 500
+const STORY_LINES_MAX = 500
 /** The number of samples that a chart keeps: five minutes at two polls per second. */
 const SAMPLES_MAX = 600
 
@@ -81,7 +82,7 @@ function applyEvent(old: LiveStreamState, event: LiveStreamEvent, isFirstEvent: 
       old.snapshot === null ? [] : [...old.earlierSnapshots, old.snapshot].slice(-EARLIER_SNAPSHOTS_MAX),
     leaseLengthMs: Math.max(old.leaseLengthMs, ...snapshot.servers.map(({ leaseMs }) => leaseMs)),
     controls,
-    story: isFirstEvent ? story : [...old.story, ...story].slice(-STORY_MAX),
+    story: isFirstEvent ? story : [...old.story, ...story].slice(-STORY_LINES_MAX),
     samples: [...old.samples, { atMs: snapshot.atMs, rates: snapshot.rates }].slice(-SAMPLES_MAX),
   }
 }

@@ -43,7 +43,7 @@ export function LiveView({ state }: { readonly state: LiveStreamState }) {
   )
 }
 
-/** The details that the essay's drawing shows. */
+/** The layers of the figure while “Details” is off. */
 const PLAIN_LAYERS: Layers = { names: true, leases: true, coordinators: 'all' }
 
 /** The figure is redrawn this often, so that each lease keeps running down between two polls. */
@@ -93,13 +93,13 @@ function LiveFigure({
       {controls?.busy != null && <p class="live-note">No buttons yet: {controls.busy}.</p>}
       <ChainSelector configs={view.configs} chosen={chosen} onChoose={setChosen} />
       <Figure picture={withLiveFacts(picture, facts)} label="The processes of the cluster" />
-      {isDetailed && chain !== null && <ChainLine chain={chain} />}
-      {snapshot.unidentified.length > 0 && <Unidentified facts={facts} />}
+      {isDetailed && chain !== null && <ChainSummary chain={chain} />}
+      {snapshot.unidentified.length > 0 && <UnidentifiedProcesses facts={facts} />}
     </>
   )
 }
 
-function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChainConfig }) {
+function ChainSummary({ chain: { chain, epoch, joining, members } }: { readonly chain: LiveChainConfig }) {
   return (
     <p class="live-note">
       Chain <b>{chain}</b> is in epoch {epoch} and has {counted(members.length, 'member')}. A link shows the
@@ -110,7 +110,7 @@ function ChainLine({ chain: { chain, epoch, joining, members } }: { readonly cha
 }
 
 /** Lists the processes that have never answered. Their kind is unknown, so the figure cannot draw them. */
-function Unidentified({ facts }: { readonly facts: LiveFacts }) {
+function UnidentifiedProcesses({ facts }: { readonly facts: LiveFacts }) {
   return (
     <ul class="live-unidentified" aria-label="processes that have not answered yet">
       {facts.snapshot.unidentified.map(({ name, address, error }) => {

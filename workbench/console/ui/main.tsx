@@ -18,7 +18,7 @@ import { LiveView } from './live-view.tsx'
 
 function LivePage({ route }: { readonly route: Route }) {
   const { tab } = route
-  // A browser has few connections to one server, so the cluster is followed only after it was asked for.
+  // A browser has few connections to one server, so the event stream is opened only when it is needed.
   const [hasSeenCluster, setHasSeenCluster] = useState(false)
   if (tab === 'cluster' && !hasSeenCluster) setHasSeenCluster(true)
   const cluster = useLiveStream(hasSeenCluster)
@@ -48,7 +48,7 @@ function show(route: Route): void {
   render(<LivePage route={route} />, document.getElementById('app') ?? document.body)
 }
 
-/** Shows a route, and puts it into the address bar. Back returns to the present one, unless it is replaced. */
+/** Shows a route, and puts it into the address bar. With `replace`, the browser's history does not grow. */
 function navigate(route: Route, { replace = false } = {}): void {
   const fragment = formatRoute(route)
   if (replace || fragment === location.hash) history.replaceState(null, '', fragment)
@@ -60,19 +60,19 @@ function navigate(route: Route, { replace = false } = {}): void {
 function openAddress(): void {
   const parsed = parseFragment(location.hash)
   if (parsed === null) return location.replace(`/course${location.search}${location.hash}`)
-  // A user whose link was refused pastes the address with the secret, and still wants to see the linked key.
+  // An address with only the secret keeps the route. A user may paste it after a link to a key was refused.
   const route = parsed.route ?? shownRoute
   if (parsed.secret === null) return show(route)
   rememberSecret(parsed.secret)
   navigate(route, { replace: true })
 }
 
-const dark = matchMedia('(prefers-color-scheme: dark)')
+const prefersDark = matchMedia('(prefers-color-scheme: dark)')
 function followSystemTheme(): void {
-  document.documentElement.dataset['theme'] = dark.matches ? 'dark' : 'light'
+  document.documentElement.dataset['theme'] = prefersDark.matches ? 'dark' : 'light'
 }
 
-dark.addEventListener('change', followSystemTheme)
+prefersDark.addEventListener('change', followSystemTheme)
 addEventListener('hashchange', openAddress)
 addEventListener('beforeunload', askBeforeDiscardingUnsaved)
 followSystemTheme()

@@ -10,7 +10,7 @@ const INDEFINITE_NOTE = ' The write may have happened.'
  */
 export const rememberSecret = (secret: string): void => localStorage.setItem(SECRET_ITEM, secret)
 
-/** @throws {Error} with a sentence for the user. A condition that does not hold is not an error. */
+/** @throws {Error} with a sentence for the user. Status 412 (Precondition Failed) is not an error. */
 export async function requestOrThrow(
   url: string,
   init: RequestInit & { headers?: Record<string, string> } = {},

@@ -1,6 +1,6 @@
 import type { LiveTable } from '../snapshot.ts'
 
-/** Shows a table that a command has made. It scrolls if it is too wide or too long. */
+/** Shows a table that the page's web server has sent. It scrolls if it is too wide or too long. */
 export const Table = ({ head, rows }: LiveTable) => (
   <div class="live-table">
     <table>

@@ -7,7 +7,7 @@ export interface GraderClientRequest {
   /** The replica that gets the request. */
   readonly at: string
   readonly key: string
-  /** The value of a put; null for a get. */
+  /** The value that a put writes, or null if the request is a get. */
   readonly put: string | null
   /** The logical time at which the request began. Each request and each answer advances that time by one. */
   readonly call: number

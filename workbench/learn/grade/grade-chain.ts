@@ -16,10 +16,10 @@ const OPEN_REQUESTS_MAX = 3
 const SEVERAL_KEYS_ONE_IN = 4
 /** One in this many requests may go to a replica that does not have to serve it. */
 const ANY_REPLICA_ONE_IN = 4
-/** The chance that a link is slow during one epoch, by what it carries. */
+/** The chance that a link is slow during one epoch. Links from the manager carry the configurations. */
 const SLOW_LINK_PERCENT = { config: 65, message: 15 }
-/** A slow link may deliver in one of this many steps. */
-const SLOW_LINK_STEPS = 20
+/** A slow link may deliver in only one in this many steps. */
+const SLOW_LINK_DELIVERY_ONE_IN = 20
 /**
  * The grader shrinks a failed run by removing needless steps, but only if the run has at most this many. The
  * time to shrink a run grows with the square of its length.
@@ -45,19 +45,20 @@ export async function runRandomChainTest(
   const cluster = new StudentCluster(submission)
   const { record, clients } = cluster
   const pickMove = createMovePicker(cluster, new Rng(seed), { lab: submission.lab, operations })
-  const runFrom = async (first: GraderMove | undefined) => {
+  const runUntilQuietFrom = async (first: GraderMove | undefined) => {
     for (let move = first; move !== undefined && !record.isBroken; move = pickMove())
       await cluster.makeMove(move)
   }
   await cluster.start()
-  await runFrom(pickMove())
+  await runUntilQuietFrom(pickMove())
 
   // At the end, check that the chain still works: read every key, then write one key and read it again. These
   // requests are sent one at a time.
   const servableRequests = (type: GraderMove['type']) =>
     cluster.possibleRequests.filter((move) => move.type === type && cluster.mustServe(move))
   const gets = servableRequests('get')
-  for (const move of [...gets, servableRequests('put').at(-1), gets.at(-1)]) await runFrom(move)
+  for (const move of [...gets, servableRequests('put').at(-1), gets.at(-1)]) await runUntilQuietFrom(move)
+  // The run is complete if the last put and get were answered, and the put reached the get's replica.
   const [put, get] = clients.requests.slice(-2)
   record.isComplete =
     !record.isBroken &&
@@ -115,7 +116,7 @@ function createRandomDelays(rng: Rng): (move: GraderMove, epoch: number) => bool
     const link = `${epoch} ${move.at} ${move.type === 'deliver' ? move.from : 'manager'}`
     const slowPercent = move.type === 'config' ? SLOW_LINK_PERCENT.config : SLOW_LINK_PERCENT.message
     if (!isSlow.has(link)) isSlow.set(link, rng.below(100) < slowPercent)
-    return !isSlow.get(link) || rng.below(SLOW_LINK_STEPS) === 0
+    return !isSlow.get(link) || rng.below(SLOW_LINK_DELIVERY_ONE_IN) === 0
   }
 }
 

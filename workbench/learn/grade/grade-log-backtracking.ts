@@ -86,7 +86,7 @@ async function converge(submission: RunnableSubmission, record: LogBacktrackingR
   const roundsMax = roundsAllowed({ leader, follower })
   for (let round = 1; ; round++) {
     const { nextIndex } = record.current
-    const answer = await append(submission, messageAt(leader, nextIndex), record)
+    const answer = await deliverAppendEntries(submission, messageAt(leader, nextIndex), record)
     if (answer === null) return false
     if (answer.reply.success) break
     record.deliver('leader', 'refused')
@@ -114,9 +114,9 @@ async function converge(submission: RunnableSubmission, record: LogBacktrackingR
       )
   }
   const log = record.current.follower
-  if (!isSame(log, leader))
+  if (!areLogsEqual(log, leader))
     record.violate('log-matching', `after a success the follower holds ${logText(log)}`)
-  return isSame(log, leader)
+  return areLogsEqual(log, leader)
 }
 
 /** Delivers an old message again. The message matches the follower's log, so it must not remove any entry. */
@@ -126,15 +126,19 @@ async function repeatOldMessage(
 ): Promise<void> {
   const log = record.current.follower
   record.note('The logs agree, but an old message is still on its way')
-  const answer = await append(submission, messageAt(log.slice(0, -1), 1), record)
+  const answer = await deliverAppendEntries(submission, messageAt(log.slice(0, -1), 1), record)
   if (answer === null) return
-  if (!isSame(answer.log, log))
+  if (!areLogsEqual(answer.log, log))
     record.violate('old-message', `it agreed with the log, and the follower now holds ${logText(answer.log)}`)
   record.isComplete = true
 }
 
-/** Delivers an AppendEntries to the follower, and checks its reply. Returns null if the student's code failed. */
-async function append(submission: RunnableSubmission, message: AppendEntries, record: LogBacktrackingRecord) {
+/** Delivers the message to the follower, and checks its reply. Returns null if the student's code failed. */
+async function deliverAppendEntries(
+  submission: RunnableSubmission,
+  message: AppendEntries,
+  record: LogBacktrackingRecord,
+) {
   const log = record.current.follower
   const { prevIndex, prevTerm, entries } = message
   record.deliver('follower', `prevIndex ${prevIndex}, prevTerm ${prevTerm}, ${logText(entries)}`)
@@ -188,15 +192,15 @@ const pairOf = (leader: readonly number[], follower: readonly number[]): LogPair
 })
 
 /** Creates log entries from a list of terms. Entries with the same index and term are equal in both logs. */
-const entriesOf = (terms: readonly number[], who: string, leader: readonly number[]): LogEntry[] =>
+const entriesOf = (terms: readonly number[], suffix: string, leader: readonly number[]): LogEntry[] =>
   terms.map((term, i) => ({
     term,
-    command: leader[i] === term ? `${term}.${i + 1}` : `${term}.${i + 1}${who}`,
+    command: leader[i] === term ? `${term}.${i + 1}` : `${term}.${i + 1}${suffix}`,
   }))
 
 /**
- * Creates a random leader's log and follower's log with a common prefix. Each later term appears in only one
- * of the two logs. Otherwise the logs would be impossible in Raft, where each term has a single leader.
+ * Creates random logs with a common prefix for the leader and the follower. Each later term appears in only
+ * one of them. Otherwise the logs would be impossible in Raft, where each term has a single leader.
  */
 function randomPair(rng: Rng, length: number): LogPair {
   const shared: number[] = []
@@ -211,7 +215,7 @@ function randomPair(rng: Rng, length: number): LogPair {
   const longerLog = [leader, follower, null][rng.below(3)]
   const extraCount = rng.below(3)
   if (shared.length > 0) for (let i = 0; i < extraCount; i++) longerLog?.push(term)
-  for (let runs = rng.below(length + 1); runs > 0; runs--) {
+  for (let termsLeft = rng.below(length + 1); termsLeft > 0; termsLeft--) {
     term++
     const log = rng.below(2) === 0 ? leader : follower
     for (let i = 1 + rng.below(3); i > 0; i--) log.push(term)
@@ -221,7 +225,8 @@ function randomPair(rng: Rng, length: number): LogPair {
   return pairOf(leader, follower)
 }
 
-const isSame = (a: readonly LogEntry[], b: readonly LogEntry[]) => a.length === b.length && isPrefix(a, b)
+const areLogsEqual = (a: readonly LogEntry[], b: readonly LogEntry[]) =>
+  a.length === b.length && isPrefix(a, b)
 const isPrefix = (a: readonly LogEntry[], b: readonly LogEntry[]) =>
   a.every(({ term, command }, i) => b[i]?.term === term && b[i]?.command === command)
 const logText = (log: readonly LogEntry[]) =>

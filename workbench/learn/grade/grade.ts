@@ -60,6 +60,7 @@ export async function gradeSubmission(
     }
     if (record.endsGrading) break
   }
+  // If the grading ended early, the code crashes or hangs, and shrinking would take too long.
   if (lab !== 4 && runs === runners.length)
     for (const [id, violation] of shortest) shortest.set(id, await shrinkFailedRun(submission, id, violation))
 
@@ -132,11 +133,12 @@ export function formatGrade(grade: Grade): string {
   ].join('\n')
 }
 
+/** A longer run is printed without its middle. */
 const LINES_MAX = 200
 
 function violationLines({ text, detail, steps }: GradedProperty): string[] {
   const lines = steps.flatMap((step, i) =>
-    formatRecordedStepLines(step).map((line, at) => `${String(at === 0 ? i : '').padStart(4)}  ${line}`),
+    formatRecordedStepLines(step).map((line, j) => `${String(j === 0 ? i : '').padStart(4)}  ${line}`),
   )
   if (lines.length > LINES_MAX)
     lines.splice(LINES_MAX / 2, lines.length - LINES_MAX, '      (--json has the steps between)')

@@ -50,7 +50,7 @@ export interface LabPageApiResponses {
   readonly random: readonly RecordedTestStep[]
 }
 
-const RANDOM_OPERATIONS = 6
+const REQUESTS_PER_RUN = 6
 
 export class LabPageBackend {
   readonly #load: () => Promise<LoadedSubmission>
@@ -70,7 +70,7 @@ export class LabPageBackend {
 
   /**
    * Starts the current version of the student's file.
-   * @throws {NotGradableError} the board cannot show the file.
+   * @throws {NotGradableError} the file cannot be loaded.
    */
   async open(): Promise<LoadedSubmission> {
     this.close()
@@ -95,7 +95,7 @@ export class LabPageBackend {
       if (type === 'replay' && Array.isArray(moves))
         return submission.lab === 4
           ? replayLogBacktracking(submission, moves)
-          : replay(new StudentCluster(submission), moves)
+          : replayChainRun(new StudentCluster(submission), moves)
       throw new Error('the type of a request is load, random, or replay with a list of moves')
     })
     this.#queue = answer.catch(() => {})
@@ -105,7 +105,7 @@ export class LabPageBackend {
   async #nextRandomRun(submission: LoadedSubmission): Promise<readonly RecordedTestStep[]> {
     this.#seed++
     if (submission.lab !== 4) {
-      const record = await runRandomChainTest(submission, { seed: this.#seed, operations: RANDOM_OPERATIONS })
+      const record = await runRandomChainTest(submission, { seed: this.#seed, operations: REQUESTS_PER_RUN })
       return record.steps
     }
     // Pick test cases from the end of the list, because the last ones have the longest logs.
@@ -115,7 +115,7 @@ export class LabPageBackend {
   }
 }
 
-async function replay(cluster: StudentCluster, moves: readonly unknown[]): Promise<LabPageState> {
+async function replayChainRun(cluster: StudentCluster, moves: readonly unknown[]): Promise<LabPageState> {
   const { record, nodes, clients } = cluster
   await cluster.start()
   for (const move of moves) if (!(await cluster.repeat(move))) break

@@ -41,9 +41,7 @@ export type StudentReplicaEffect =
 
 /** A turn is everything that a student's replica did in response to one event. */
 export interface StudentTurn {
-  /**
-   * The replica's outputs, such as messages and replies. The last one marks the end of the turn.
-   */
+  /** The replica's outputs, such as messages and replies. The last one marks the end of the turn. */
   readonly effects: readonly StudentReplicaEffect[]
   /** The lines that the replica printed to its console. */
   readonly printed: readonly string[]
@@ -83,16 +81,16 @@ const having =
   (value) =>
     Object.entries(tests).every(([name, test]) => test(fieldOf(value, name)))
 
-const NUMBER: FieldRule = [Number.isInteger, 'a whole number']
+const WHOLE_NUMBER: FieldRule = [Number.isInteger, 'a whole number']
 const FIELDS: Readonly<Record<StudentReplicaEffect['type'], Readonly<Record<string, FieldRule>>>> = {
   hello: { lab: [(lab) => [1, 2, 3, 4].includes(lab as number), '1, 2, 3 or 4'] },
   send: {
     to: [isString, 'the name of a replica'],
     message: [(message) => message !== undefined, 'a JSON value'],
   },
-  reply: { request: NUMBER, value: [optional(isString), 'a string or null'] },
-  refuse: { request: NUMBER },
-  'caught-up': { epoch: NUMBER },
+  reply: { request: WHOLE_NUMBER, value: [optional(isString), 'a string or null'] },
+  refuse: { request: WHOLE_NUMBER },
+  'caught-up': { epoch: WHOLE_NUMBER },
   done: {
     log: [listOf(Number.isInteger), 'a list of request numbers'],
     versions: [
@@ -104,7 +102,7 @@ const FIELDS: Readonly<Record<StudentReplicaEffect['type'], Readonly<Record<stri
     log: [listOf(having({ term: Number.isInteger, command: isString })), 'a list of entries'],
     reply: [having({ success: isBoolean }), 'an object whose "success" is true or false'],
   },
-  'next-index': { nextIndex: NUMBER },
+  'next-index': { nextIndex: WHOLE_NUMBER },
   error: { text: [isString, 'a string'] },
 }
 
@@ -135,9 +133,9 @@ export function parseEffectLine(line: string): ParsedEffectLine {
   return { type: 'valid', effect: effect as StudentReplicaEffect }
 }
 
-const CHARACTERS_MAX = 400
+const LINE_CHARACTERS_MAX = 400
 
 /** Prepares a student's line for a terminal: truncates it and removes control characters. */
 export const sanitizeForTerminal = (line: string): string =>
-  line.slice(0, CHARACTERS_MAX).replace(/[\0-\x08\n-\x1f\x7f-\x9f]/g, '?') +
-  (line.length > CHARACTERS_MAX ? '…' : '')
+  line.slice(0, LINE_CHARACTERS_MAX).replace(/[\0-\x08\n-\x1f\x7f-\x9f]/g, '?') +
+  (line.length > LINE_CHARACTERS_MAX ? '…' : '')

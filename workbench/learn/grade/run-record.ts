@@ -48,6 +48,7 @@ export class TestRunRecord {
    */
   endsGrading = false
 
+  /** True if the run cannot go on, because the student's code has failed. */
   get isBroken(): boolean {
     return this.endsGrading || this.violations.has('runs')
   }
@@ -69,20 +70,20 @@ export class TestRunRecord {
    * Records what a replica printed while it handled one event, and checks that its turn ended with an
    * effect of the expected `type`.
    *
-   * @returns that effect. Otherwise it records a violation and returns null.
+   * @returns that effect. If the turn ended differently, it records a violation and returns null.
    */
   recordTurn<Type extends StudentReplicaEffect['type']>(
-    who: string,
+    replicaName: string,
     turn: StudentTurn,
     type: Type,
   ): (StudentReplicaEffect & { type: Type }) | null {
-    this.steps.at(-1)?.printed.push(...turn.printed.map((line) => `${who} prints: ${line}`))
+    this.steps.at(-1)?.printed.push(...turn.printed.map((line) => `${replicaName} prints: ${line}`))
     this.endsGrading ||= turn.isDead
     const last = turn.isDead ? turn.effects.at(-1) : turn.effects.find(isLastEffectOfTurn)
     if (last?.type === type) return last as StudentReplicaEffect & { type: Type }
     const why =
       last?.type === 'error' ? last.text : `ended its turn with "${last?.type}" instead of "${type}"`
-    this.violate('runs', `${who} ${why}`)
+    this.violate('runs', `${replicaName} ${why}`)
     return null
   }
 }

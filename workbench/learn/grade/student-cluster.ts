@@ -1,7 +1,7 @@
 /**
  * A small simulated network of a student's replicas, with FIFO links, one crash, and reconfigurations. It
  * advances by one move at a time. All graded properties are checked after each move, so a run that
- * a student steps through by hand gets the same checks as a run of the grader.
+ * a student steps through on the page gets the same checks as a run of the grader.
  */
 import { unreachable } from '../../../protocol/invariants.ts'
 import { checkLinearizability } from '../../sim/checker/check.ts'
@@ -80,9 +80,9 @@ export class StudentCluster {
   get changes(): GraderMove[] {
     const { members, joining } = this.config
     if (this.#submission.lab !== 3 || joining !== null) return []
-    const victims = this.nodes.every(({ alive }) => alive) ? members : []
+    const crashCandidates = this.nodes.every(({ alive }) => alive) ? members : []
     return [
-      ...victims.flatMap((at) =>
+      ...crashCandidates.flatMap((at) =>
         [false, true].map((losesSent) => ({ type: 'crash', at, losesSent }) as const),
       ),
       ...(this.nodes.some(({ name }) => name === JOINER) ? [] : [{ type: 'join', at: JOINER } as const]),
@@ -120,7 +120,7 @@ export class StudentCluster {
     const isQuiet = this.arrivals.length === 0
     // In lab 3, a new member may lack an acknowledged write until the messages in flight have arrived.
     if (isQuiet || this.#submission.lab !== 3) this.#checkAcknowledged()
-    if (isQuiet) this.#checkFinished()
+    if (isQuiet) this.#checkNothingIsPending()
   }
 
   node(name: string): StudentNodeState {
@@ -257,8 +257,8 @@ export class StudentCluster {
   #finishRequest(name: string, id: number, state: 'answered' | 'refused', value: string | null): void {
     const request = this.clients.finishRequest(id, state, value)
     const isRead = state === 'answered' && request?.put === null
-    const what = isRead ? `: ${sanitizeForTerminal(value ?? 'nothing')}` : ''
-    this.record.note(`${name} ${state === 'answered' ? 'answers' : 'refuses'} #${id}${what}`)
+    const valueText = isRead ? `: ${sanitizeForTerminal(value ?? 'nothing')}` : ''
+    this.record.note(`${name} ${state === 'answered' ? 'answers' : 'refuses'} #${id}${valueText}`)
     if (request === null)
       this.record.violate('once', `${name} ${state} #${id}, for which no client was waiting`)
     if (state === 'refused' && this.#submission.lab !== 3)
@@ -313,7 +313,7 @@ export class StudentCluster {
     }
   }
 
-  #checkFinished(): void {
+  #checkNothingIsPending(): void {
     const [open] = this.clients.open
     if (open !== undefined)
       this.record.violate(

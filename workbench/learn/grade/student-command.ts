@@ -103,7 +103,7 @@ function findTypeScriptCompiler(path: string): string | null {
       const compiler = join(found, '..', 'bin', 'tsc')
       if (existsSync(compiler)) return compiler
     } catch {
-      // the compiler is not installed there
+      // The compiler is not installed there.
     }
   }
   return null

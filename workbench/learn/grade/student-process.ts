@@ -1,9 +1,9 @@
 /**
- * One process of a student's program. A turn always ends, even if the program
- * hangs or crashes. The result then contains the error.
+ * One process of a student's program. A turn always ends, even if the program hangs or crashes. The result
+ * then contains the error.
  */
 import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process'
-import { setImmediate as nextLoop } from 'node:timers/promises'
+import { setImmediate as nextIteration } from 'node:timers/promises'
 import {
   isLastEffectOfTurn,
   parseEffectLine,
@@ -21,7 +21,7 @@ export class StudentProcess {
   #effects: StudentReplicaEffect[] = []
   #unfinishedLine = ''
   #printed = ''
-  #characters = 0
+  #turnCharacters = 0
   /** Why the process has ended; null while it runs. */
   #exitReason: string | null = null
   /**
@@ -62,8 +62,8 @@ export class StudentProcess {
     // The program has finished its response, but text that it printed earlier may still be in the stderr
     // pipe. Wait for one full iteration of the event loop to read that text, so that it is attributed to this
     // step and not the next.
-    await nextLoop()
-    await nextLoop()
+    await nextIteration()
+    await nextIteration()
     if (this.#exitReason !== null) this.#effects.push({ type: 'error', text: this.#exitReason })
     const turn = {
       effects: this.#effects,
@@ -72,7 +72,7 @@ export class StudentProcess {
     }
     this.#effects = []
     this.#printed = ''
-    this.#characters = 0
+    this.#turnCharacters = 0
     return turn
   }
 
@@ -109,8 +109,8 @@ export class StudentProcess {
   }
 
   #enforceOutputLimit(text: string): void {
-    this.#characters += text.length
-    if (this.#characters <= TURN_CHARACTERS_MAX) return
+    this.#turnCharacters += text.length
+    if (this.#turnCharacters <= TURN_CHARACTERS_MAX) return
     this.#effects = []
     this.end('wrote more than a million characters for one event. Is there an endless loop?')
   }

@@ -7,7 +7,7 @@ export interface PageDocument {
   readonly file: string
 }
 
-/** These are built into the page, so that links to them work without a network and without other files. */
+/** The documents that are built into the page. Links to them work without a network or other files. */
 export const PAGE_DOCUMENTS: readonly PageDocument[] = [
   {
     fragment: 'zookeeper-in-depth',

@@ -7,7 +7,7 @@ import { PAGE_DOCUMENTS } from './documents.ts'
 /** Matches a chapter's title and the summary line below it. The page displays both already. */
 const TITLE_AND_SUMMARY = /^# .*\n\s*(\*[^*]+\*\n)?/
 
-function table(this: Renderer, token: Tokens.Table): string {
+function renderTableInDiv(this: Renderer, token: Tokens.Table): string {
   return `<div class="table">${Renderer.prototype.table.call(this, token)}</div>`
 }
 
@@ -27,7 +27,7 @@ function fragmentOfFile(path: string): string | undefined {
   return chapterNumber ?? PAGE_DOCUMENTS.find((document) => document.file === file)?.fragment
 }
 
-/** Matches an image with the link around it, if it has one. It captures its path and its other attributes. */
+/** Matches an image with the link around it, if it has one. The groups are its path and other attributes. */
 const IMAGE = /(?:<a href="[^"]*">)?<img src="([^"]+)"([^>]*)>(?:<\/a>)?/g
 
 /** Turns a Markdown file of the repository into HTML for the page. */
@@ -39,7 +39,7 @@ function renderMarkdownForPage(text: string, path: string): string {
       heading({ tokens, depth }) {
         return `<h${depth + 1}>${this.parser.parseInline(tokens)}</h${depth + 1}>\n`
       },
-      /** A link to a file that the page shows stays within the page. One to another file becomes plain text. */
+      /** A link to a file that the page shows stays within the page. Other file links become plain text. */
       link({ href, tokens }) {
         const text = this.parser.parseInline(tokens)
         if (/^https?:/.test(href)) return `<a href="${href}" rel="noopener" target="_blank">${text}</a>`
@@ -47,10 +47,10 @@ function renderMarkdownForPage(text: string, path: string): string {
         if (fragment === undefined) return `<span class="file-link" title="${href}">${text}</span>`
         return `<a href="#${fragment}">${text}</a>`
       },
-      table,
+      table: renderTableInDiv,
     },
   })
-  // Drawings become a part of the page. Screenshots are left out, because each would make it a tenth larger.
+  // Drawings become a part of the page. Screenshots are left out: each would add a tenth to the page's size.
   return markdown
     .parse(text.replace(TITLE_AND_SUMMARY, ''), { async: false })
     .replace(IMAGE, (_, source: string, attributes: string) =>
@@ -85,14 +85,14 @@ const siteMarkdown = new Marked({
       if (file !== undefined) return `<a href="${siteName(file)}.html">${text}</a>`
       return /^https?:/.test(href) ? false : text
     },
-    table,
+    table: renderTableInDiv,
   },
 })
 
 /** Turns a text of docs/learning/guide into HTML for the exported site. */
 export const renderGuideMarkdownForSite = (text: string): string => siteMarkdown.parse(text, { async: false })
 
-/** Returns the styles of the exported guide. It has no script, so the system chooses its colours. */
+/** Returns the styles of the exported guide. It has no script, so it follows the system's dark mode. */
 function siteStyles(): string {
   const read = (path: string) => readFileSync(join(import.meta.dirname, path), 'utf8')
   const drawing = read('drawing/drawing.css').replace(

@@ -14,6 +14,7 @@ function oneFile(): Plugin {
       const texts = { css: '', js: '' }
       for (const [name, file] of Object.entries(bundle)) {
         if (file.type === 'chunk') texts.js += file.code
+        // site.css stays a file, because the exported pages of the site link to it.
         else if (name.endsWith('.css') && name !== 'site.css') texts.css += String(file.source)
         else continue
         delete bundle[name]
@@ -37,7 +38,7 @@ const PAGES: Readonly<Record<string, string>> = {
   'student-page': 'ui/student',
 }
 
-/** Builds one page: `--mode` names it, and its folder in dist/. */
+/** Builds one page. `--mode` is the name of the page, and also of its folder in dist/. */
 export default defineConfig(({ mode }) => ({
   root: join(import.meta.dirname, PAGES[mode] ?? '.'),
   base: './',

@@ -1,4 +1,4 @@
-/** Joins a member of an ABD group to the data server (`--replication abd`, `abd-no-write-back`). */
+/** Runs a member of an ABD group in a data server (`--replication abd`, `abd-no-write-back`). */
 import { newFailure, validateReadFields, validateWriteFields } from '../../../chain/commands/validation.ts'
 import { CHAIN_LIMITS } from '../../../chain/extensions/limits.ts'
 import type { ChainLimits } from '../../../chain/limits.ts'
@@ -42,7 +42,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   #members: readonly ServerId[] = []
   #currentIncarnation: Incarnation
   #nowMs = asMillis(0)
-  #hasFailed = false
+  #hasStorageFailed = false
 
   constructor(options: AbdHostOptions) {
     super(options, createCachingCodec())
@@ -64,8 +64,8 @@ export class AbdHost extends RegisterHost<AbdMessage> {
 
   get status(): ReplicaStatus {
     const { abd, config } = this
-    // The first record is the mark on the disk. A member that restarts before it is synced can never serve,
-    // so the group must not look complete until then.
+    // The first record marks the disk as a member's (see `createAbdState`). A member that restarts before
+    // that record is synced can never serve, so the group must not look complete until then.
     const serving = abd?.refusal === null && this.registers.durable > 0
     return {
       chain: this.chain,
@@ -102,7 +102,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       case 'tick':
         return this.#step(event)
       case 'storage-failed':
-        this.#hasFailed = true
+        this.#hasStorageFailed = true
         return this.#step(event)
       case 'config':
         return this.#onConfig(event.config)
@@ -132,11 +132,11 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   #onConfig(config: ChainConfig): void {
     const self = config.members.findIndex(({ server }) => server === this.server.id)
     const foundingIncarnation = config.members[self]?.incarnation
-    if (this.abd !== null || foundingIncarnation === undefined || this.#hasFailed) return
+    if (this.abd !== null || foundingIncarnation === undefined || this.#hasStorageFailed) return
     this.config = config
     this.#members = config.members.map(({ server }) => server)
     // A process gets a new incarnation with each session at the coordinators. It is the founder if the
-    // configuration names any of them.
+    // configuration names any of its incarnations.
     const firstIncarnation = this.server.options.incarnation
     const isFounder =
       firstIncarnation <= foundingIncarnation && foundingIncarnation <= this.#currentIncarnation
@@ -157,7 +157,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       )
   }
 
-  /** Every read is a strong one, which also keeps the promises of the weaker kinds. */
+  /** Treats every read as a strong read, which also satisfies the weaker consistency levels. */
   #onRead({ request, command }: Extract<ReplicaHostEvent, { type: 'read' }>): void {
     const refusal = validateReadFields(command, this.#limits)
     if (refusal !== null) return this.reply(request, refusal)

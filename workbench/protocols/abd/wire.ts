@@ -17,8 +17,8 @@ export function encodeAbdMessage(message: AbdMessage): Uint8Array {
   writer.count(round)
   writer.count(serial)
   writer.millis(sentAtMs)
-  if (message.type === 'query') writer.list(message.items, writeQuery)
-  else if (message.type === 'store') writer.list(message.items, writeKeyed)
+  if (message.type === 'query') writer.list(message.items, writeRegisterQuery)
+  else if (message.type === 'store') writer.list(message.items, writeKeyedRegister)
   else writer.flag(message.settles)
   if (message.type === 'answer') writer.list(message.registers, encodeRegisterFields)
   return writer.end()
@@ -42,9 +42,9 @@ function readMessage(reader: FieldReader): AbdMessage {
   }
   switch (kind) {
     case KIND.query:
-      return { type: 'query', header, items: reader.list(readQuery) }
+      return { type: 'query', header, items: reader.list(readRegisterQuery) }
     case KIND.store:
-      return { type: 'store', header, items: reader.list(readKeyed) }
+      return { type: 'store', header, items: reader.list(readKeyedRegister) }
     case KIND.answer:
       return { type: 'answer', header, settles: reader.flag(), registers: reader.list(decodeRegisterFields) }
     case KIND.ack:
@@ -54,23 +54,23 @@ function readMessage(reader: FieldReader): AbdMessage {
   }
 }
 
-function writeQuery(writer: FieldWriter, { key, known }: RegisterQuery): void {
+function writeRegisterQuery(writer: FieldWriter, { key, known }: RegisterQuery): void {
   writer.key(key)
   writer.flag(known !== null)
   if (known !== null) encodeTagFields(writer, known)
 }
 
-const readQuery = (reader: FieldReader): RegisterQuery => ({
+const readRegisterQuery = (reader: FieldReader): RegisterQuery => ({
   key: reader.key(),
   known: reader.flag() ? decodeTagFields(reader) : null,
 })
 
-function writeKeyed(writer: FieldWriter, { key, register }: KeyedRegister): void {
+function writeKeyedRegister(writer: FieldWriter, { key, register }: KeyedRegister): void {
   writer.key(key)
   encodeRegisterFields(writer, register)
 }
 
-const readKeyed = (reader: FieldReader): KeyedRegister => ({
+const readKeyedRegister = (reader: FieldReader): KeyedRegister => ({
   key: reader.key(),
   register: decodeRegisterFields(reader),
 })

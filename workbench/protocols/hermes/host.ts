@@ -23,7 +23,7 @@ import { HERMES_CODEC } from './wire.ts'
 export class HermesHost extends RegisterHost<HermesMessage> implements HermesOutbox {
   readonly state: HermesState
   /** Whether this iteration has had a read, for which the server must keep its lease. */
-  #hadReader = false
+  #hadRead = false
 
   constructor(options: ReplicaHostOptions) {
     super(options, HERMES_CODEC)
@@ -31,15 +31,15 @@ export class HermesHost extends RegisterHost<HermesMessage> implements HermesOut
   }
 
   protected run(event: HermesEvent): void {
-    if (event.type === 'read') this.#hadReader = true
+    if (event.type === 'read') this.#hadRead = true
     step(this.state, event, this)
   }
 
   override flush(): void {
     super.flush()
     // A read-modify-write that changes nothing is a read, too. Without a lease, it waits in `unconfirmed`.
-    if (this.#hadReader || this.state.unconfirmed.length > 0) this.server.options.onReader?.(false)
-    this.#hadReader = false
+    if (this.#hadRead || this.state.unconfirmed.length > 0) this.server.options.onReader?.(false)
+    this.#hadRead = false
   }
 
   report(report: ReplicaReport): void {

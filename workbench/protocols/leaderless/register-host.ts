@@ -3,8 +3,9 @@ import { BaseHost, type ProtocolEvent, payloadToWalRecord } from '../../../serve
 import { RegisterStore } from './register-store.ts'
 
 /**
- * The part of a host that joins `RegisterStore` to the server's log and store. A subclass only calls `put`. The
- * writes are logged at the end of the iteration, and `registers.durable` has grown when `run` gets `durable`.
+ * The part of a host that connects a `RegisterStore` to the server's log and store. A subclass only changes
+ * `registers`. This class logs the changes at the end of the iteration, and it updates `registers.durable`
+ * before `run` gets the `durable` event.
  */
 export abstract class RegisterHost<
   Message,

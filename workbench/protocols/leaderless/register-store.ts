@@ -1,7 +1,7 @@
 /**
- * The durable registers of one replica in a protocol without a leader. A write goes to the server's log, and
- * to the store once the log has synced it. So the store holds only synced writes, and the others are in
- * memory. The members have no common log: each one numbers its own records.
+ * The registers of one replica in a protocol without a leader. A write goes to the server's log, and to the
+ * store once the log has synced it. So the store holds only synced writes, and the others are in memory. The
+ * members have no common log: each one numbers its own records.
  */
 import type { CleanStore } from '../../../chain/store/clean-store.ts'
 import { FieldReader } from '../../../protocol/codec/field-reader.ts'
@@ -80,10 +80,11 @@ export class RegisterStore {
   /** The number of the newest record that `takeRecords` has returned. */
   #lastTakenRecord: number
   #durable: number
-  /** The number of the newest record that clears. Until it is synced, the store's content is void. */
+  /** The number of the newest record that clears. Until it is synced, the store's content is ignored. */
   #lastClearRecord = 0
   #unsyncedBytes = 0
   #summary: Summary
+  /** The summary in the store, which covers only the synced records. Null if the store has none. */
   #storedSummary: Summary | null
 
   constructor(store: CleanStore) {
@@ -132,6 +133,7 @@ export class RegisterStore {
 
   /** The number of synced keys that have a value. */
   get keyCount(): number {
+    // The store also counts the tombstones, and the row of the summary.
     const summary = this.#storedSummary
     return this.#store.keyCount - (summary === null ? 0 : summary.tombstones + 1)
   }
@@ -141,7 +143,7 @@ export class RegisterStore {
     return this.#summary.memberEpoch
   }
 
-  // Durability. An answer that relies on a write may leave once `durable` has reached its sync point.
+  // Durability. An answer that relies on a write may be sent once `durable` has reached its sync point.
 
   /** The number of the newest synced record. */
   get durable(): number {
@@ -165,7 +167,7 @@ export class RegisterStore {
 
   // Writing.
 
-  /** Stores a register if its tag is higher than that of the key's newest one. Returns whether it was. */
+  /** Stores a register if its tag is higher than that of the key's newest one. Returns true if stored. */
   put(key: Key, register: TaggedRegister): boolean {
     const unsynced = this.#unsynced.get(key)
     const old = unsynced?.register ?? this.synced(key)
@@ -188,7 +190,7 @@ export class RegisterStore {
     return true
   }
 
-  /** Records that the replica serves in this epoch. That reaches the disk after all earlier writes. */
+  /** Records that the replica serves in this epoch. The epoch reaches the disk after all earlier writes. */
   setMemberEpoch(memberEpoch: Epoch): void {
     if (memberEpoch === this.memberEpoch) return
     this.#summary = { ...this.#summary, memberEpoch }
@@ -233,12 +235,10 @@ export class RegisterStore {
     }
   }
 
-  /**
-   * Applies the records that the log had at the start, unless the store has them. Call it before any write.
-   */
+  /** Applies the records that the log had at startup, unless the store has them. Call it before any write. */
   restore(records: readonly RegisterLogRecord[]): void {
     // Whether the records so far give the whole state. They do not if the log was trimmed and the store is
-    // lost. Then only a later record that clears is a new beginning.
+    // lost. The state is then whole again only from a later record that clears.
     let isWhole = true
     let last = this.#durable
     for (const record of records) {
@@ -254,9 +254,9 @@ export class RegisterStore {
     if (!isWhole) this.clear()
   }
 
-  #apply({ number, clears, writes: registers, summary }: Batch): void {
+  #apply({ number, clears, writes: batchWrites, summary }: Batch): void {
     if (clears) this.#store.clear()
-    const writes = registers.map(({ key, register }) => storeWrite(key, encodeStoredRegister(register)))
+    const writes = batchWrites.map(({ key, register }) => storeWrite(key, encodeStoredRegister(register)))
     if (clears || summary !== this.#storedSummary)
       writes.push(storeWrite(SUMMARY_KEY, encodeSummary(summary)))
     this.#store.apply({ epoch: ENTRY_EPOCH, seq: asSeq(number), origin: null, writes, sessions: null })

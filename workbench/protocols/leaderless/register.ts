@@ -3,7 +3,7 @@
 import type { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import type { FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import type { ReadResult, VersionedValue, WriteResult } from '../../../protocol/commands.ts'
-import { asMillis, NO_SEQ } from '../../../protocol/ids.ts'
+import { NEVER_EXPIRES, NO_SEQ } from '../../../protocol/ids.ts'
 import { decodeTagFields, encodeTagFields, type LogicalTimestampTag, NO_TAG, versionOfTag } from './tag.ts'
 
 export interface TaggedRegister {
@@ -12,7 +12,7 @@ export interface TaggedRegister {
    * Null is a tombstone. It stays for ever, because a late write with a lower tag must not revive the key.
    */
   readonly value: Uint8Array | null
-  /** Whether a read-modify-write made the value. Only Hermes has those. */
+  /** Whether a read-modify-write made the value. Only Hermes has such writes. */
   readonly isRmw: boolean
 }
 
@@ -31,10 +31,8 @@ export const decodeRegisterFields = (reader: FieldReader): TaggedRegister => ({
   isRmw: reader.flag(),
 })
 
-const NO_EXPIRY = asMillis(0)
-
 export const registerToVersionedValue = ({ tag, value }: TaggedRegister): VersionedValue | null =>
-  value === null ? null : { value, version: versionOfTag(tag), expiresAtWallMs: NO_EXPIRY }
+  value === null ? null : { value, version: versionOfTag(tag), expiresAtWallMs: NEVER_EXPIRES }
 
 /** Returns the answer to a `get`. It names no position in a log, because the members have no common one. */
 export const registerToReadResult = (register: TaggedRegister): ReadResult => ({
@@ -69,7 +67,7 @@ export function encodeStoredRegister({ tag, value, isRmw }: TaggedRegister): Uin
   return bytes
 }
 
-/** Decodes a stored value. The register shares its bytes. */
+/** Decodes a stored value. The register's value is a view of `bytes`, not a copy. */
 export function decodeStoredRegister(bytes: Uint8Array): TaggedRegister {
   const offset = bytes.length - TRAILER_BYTES
   const flags = bytes[bytes.length - 1] ?? 0
@@ -105,14 +103,13 @@ function readUint48(bytes: Uint8Array, offset: number): number {
 }
 
 const SLAB_BYTES = 8192
+const SMALL_VALUE_BYTES_MAX = SLAB_BYTES / 4
 let slab = new ArrayBuffer(SLAB_BYTES)
 let slabUsed = 0
 
-/**
- * Small values share one buffer, because an ArrayBuffer for each would cost more than the rest of a write.
- */
+/** Small values share one buffer, because an ArrayBuffer for each costs more than the rest of a write. */
 function allocate(length: number): Uint8Array {
-  if (length > SLAB_BYTES / 4) return new Uint8Array(length)
+  if (length > SMALL_VALUE_BYTES_MAX) return new Uint8Array(length)
   if (slabUsed + length > SLAB_BYTES) {
     slab = new ArrayBuffer(SLAB_BYTES)
     slabUsed = 0

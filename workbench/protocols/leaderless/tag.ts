@@ -4,13 +4,13 @@ import type { FieldReader } from '../../../protocol/codec/field-reader.ts'
 import type { FieldWriter } from '../../../protocol/codec/field-writer.ts'
 import { asSeq, type Seq } from '../../../protocol/ids.ts'
 
-/** Tags are ordered by their counters, and the other fields break ties. Each write of a key has its own. */
+/** Each write of a key has its own tag. Tags are ordered by counter, and the other fields break ties. */
 export interface LogicalTimestampTag {
-  /** A logical clock. It is higher than that of every write of the key that had ended before this one. */
+  /** A logical clock. It is higher than that of every write of the key that ended before this one began. */
   readonly counter: number
   /**
-   * A number that changes when the writer restarts, because it may then have forgotten a counter that it has
-   * used. ABD takes the server's incarnation. Hermes takes the epoch, because a restart begins a new one.
+   * A number that changes when the writer restarts, because the writer may then reuse a counter. ABD takes
+   * the server's incarnation. Hermes takes the epoch, because a restart begins a new one.
    */
   readonly incarnation: number
   /** The writer's position in the configuration, from 0. */

@@ -2,9 +2,9 @@
  * Strong reads at a backup (`primary-backup-local`). They are CRAQ's apportioned queries (CRAQ §2.3), with
  * the primary in the place of the tail. The chain's `serveStrongRead` answers a clean key at once under the
  * lease. That is safe, because no write commits before this backup has it, and its key is dirty here from
- * then on. All other reads wait for a version query, and this file sends it.
+ * then on. All other reads wait for a version query, which this file sends.
  *
- * A backup without a lease needs no barrier of its own. The primary replies only if it is sure to be the
+ * A backup without a lease needs no barrier of its own. The primary replies only if it knows that it is still
  * primary (`reads.ts`), so its commit point was the newest one at some moment after the reads began.
  */
 import { learnCommitPoint } from '../../../chain/commit.ts'

@@ -73,14 +73,15 @@ export function onBackupLinkRequest(
   const { replica } = state
   const link = state.links.get(from)
   if (link === undefined) return
-  const before = link.downstream
+  const oldDownstream = link.downstream
   link.transfers = replica.transfers
-  // `sendEntriesToBackups` gives a link a `walDurable` of its own, and does so again before it sends anything.
+  // A primary that waits for a second member accepts a link only when its whole log is durable. That check
+  // needs the real `walDurable`, which `sendEntriesToBackups` overwrites in each link.
   if (replica.standsBy) link.walDurable = replica.walDurable
   onLinkRequest(link, from, message, out)
   replica.transfers = link.transfers // all links share one counter of snapshots
   // The backup may have entries only in memory. In primary/backup, only durable entries count as received.
-  if (link.downstream !== null && link.downstream !== before) link.downstream.received = NO_SEQ
+  if (link.downstream !== null && link.downstream !== oldDownstream) link.downstream.received = NO_SEQ
 }
 
 /** Handles a backup's ack. Its `received` is the last entry that is durable at that backup. */
@@ -136,13 +137,13 @@ function leastDurable({ config, replica, links }: PrimaryBackupState, without: S
 
 /**
  * Sends each backup the entries that it lacks. Each message also says how far the backup may commit. The
- * chain's code takes that bound from `link.walDurable`, so in a link this field is not the primary's own sync.
+ * chain's code takes that bound from `link.walDurable`, so in a link this field does not describe the disk.
  *
- * Without local reads, that is the last seq that is durable at the other members. A change of that seq causes
+ * Without local reads, the bound is the last seq that is durable at the other members. A change of it causes
  * no message of its own: it is sent with the next entries or heartbeat.
  *
- * With local reads, it is the primary's commit point, and is sent at once, because keys are dirty until it
- * arrives. A backup must not commit before the primary:
+ * With local reads, the bound is the primary's commit point. It is sent at once, because keys are dirty until
+ * it arrives. A backup must not commit before the primary:
  * 1. A backup learns that a write is durable at all members, and returns its value to a client.
  * 2. That backup's ack is still on its way, so the primary returns the older value to the next client.
  */

@@ -83,7 +83,7 @@ function isReadable({ replica, readableFrom }: PrimaryBackupState): boolean {
   return replica.log.commit.seq >= readableFrom
 }
 
-/** Takes a backup's version query. It is answered like a strong read, when the iteration ends. */
+/** Queues a backup's version query. It is answered like a strong read, when the iteration ends. */
 export function onVersionQuery(state: PrimaryBackupState, from: ServerId, query: number): void {
   // A query must not join a round in flight, because backups may have replied before its reads began.
   // Mutant: query-joins-round
@@ -122,7 +122,8 @@ export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: Repl
   if (!hasWaiting && rounds.length === 0) return
   if (config === null || !replica.serving || !isReadable(state)) return
   if (isSurelyPrimary(state)) {
-    for (const round of rounds.splice(0)) answerRequests(state, round, out) // the lease has come before the replies
+    // With a lease, the rounds in flight need not wait for their replies.
+    for (const round of rounds.splice(0)) answerRequests(state, round, out)
     return answerRequests(state, takeWaiting(state), out)
   }
   if (!hasWaiting || !mayBeginQuery(rounds, replica, out)) return
@@ -143,7 +144,7 @@ export function answerReadsOrConfirmPrimary(state: PrimaryBackupState, out: Repl
   finishConfirmedRounds(state, out)
 }
 
-/** Takes a backup's reply. It also counts for the earlier rounds, whose reads are older still. */
+/** Handles a backup's reply. It also counts for earlier rounds, because their reads began even earlier. */
 export function onBarrierReply(
   state: PrimaryBackupState,
   from: ServerId,
@@ -177,14 +178,14 @@ export function onBarrier(
   out.send(from, { type: 'barrier-reply', epoch: config.epoch, query, commit })
 }
 
-/** Cancels the rounds of an epoch that ends. Their reads wait for the next one, and the backups ask again. */
+/** Cancels the rounds of an epoch that ends. Their reads wait for a new round, and the backups ask again. */
 export function cancelBarrierRounds(state: PrimaryBackupState): void {
   const { replica, rounds } = state
   replica.waitingReads = readsOfQueries(rounds.splice(0)).concat(replica.waitingReads)
   state.waitingQueries.clear()
 }
 
-/** Sends the newest barrier again to the backups that have not replied. Replies to the earlier copy still count. */
+/** Repeats the newest barrier to backups that have not replied. Replies to the earlier copy still count. */
 export function resendBarrier({ rounds, replica, config }: PrimaryBackupState, out: ReplicaOutbox): void {
   const round = rounds.at(-1)
   if (round === undefined || config === null || replica.nowMs - round.requestedAt < replica.limits.retryMs)

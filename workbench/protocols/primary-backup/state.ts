@@ -8,15 +8,14 @@
  */
 
 import type { WaitingRead } from '../../../chain/events.ts'
-import type { ReplicaOptions } from '../../../chain/extensions/create-replica.ts'
-import { createReplica } from '../../../chain/extensions/create-replica.ts'
+import { createReplica, type ReplicaOptions } from '../../../chain/extensions/create-replica.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { type ChainConfig, findMember } from '../../../protocol/chain-config.ts'
 import { type Millis, NO_SEQ, type Seq, type ServerId } from '../../../protocol/ids.ts'
 
 /**
- * Version queries that wait at the primary: the number of the newest query of each backup. The reply to it also
- * answers the earlier ones.
+ * Version queries that wait at the primary: the id of the newest query of each backup. The reply to that
+ * query also answers the earlier ones.
  */
 export type WaitingVersionQueries = Map<ServerId, number>
 
@@ -61,6 +60,7 @@ export interface PrimaryBackupState {
   waitingQueries: WaitingVersionQueries
   /** The rounds in flight, oldest first. */
   readonly rounds: BarrierRound[]
+  /** How many rounds have begun, which is also the number of the newest one. */
   roundCount: number
 }
 

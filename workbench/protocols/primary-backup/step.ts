@@ -97,7 +97,7 @@ export function step(state: PrimaryBackupState, event: ReplicaEvent, out: Replic
       return resumeWrite(replica, event.request, out)
     case 'message':
       onMessage(state, event.from, event.message, out)
-      return repeatDropped(state, event.from, event.message, out)
+      return resendDroppedMessages(state, event.from, event.message, out)
     case 'durable':
       if (recordDurablePosition(replica, event)) advanceByRole(state, out)
       return
@@ -188,7 +188,7 @@ function onMessage(
     case 'snapshot-ack':
       return onBackupSnapshotReply(state, from, message)
     case 'link-accept':
-      return onPrimaryAccept(state, from, message, out)
+      return onPrimaryLinkAccept(state, from, message, out)
     case 'append':
       return onPrimaryAppend(state, from, message, out)
     case 'snapshot-page':
@@ -224,10 +224,10 @@ function onMessage(
 }
 
 /**
- * Sends again what another member has dropped while the two were in different epochs, as a chain does.
+ * Resends the messages that another member dropped while it was in a different epoch, as a chain does.
  * Clients would otherwise wait for the next heartbeat or retry.
  */
-function repeatDropped(
+function resendDroppedMessages(
   state: PrimaryBackupState,
   from: ServerId,
   message: ChainMessage,
@@ -242,7 +242,7 @@ function repeatDropped(
   if (replica.upstream?.server === from) sendPendingVersionQuery(replica, out)
 }
 
-/** Takes entries and the news of a commit, which may answer reads before their version query does. */
+/** Handles an `append`. If it advances the commit point, some reads need not wait for their version reply. */
 function onPrimaryAppend(
   { replica }: PrimaryBackupState,
   from: ServerId,
@@ -259,7 +259,7 @@ function onPrimaryAppend(
  * them. But the reused chain code asserts that a serving member never drops entries. So the backup is marked
  * as not serving while `onLinkAccept` runs.
  */
-function onPrimaryAccept(
+function onPrimaryLinkAccept(
   { replica }: PrimaryBackupState,
   from: ServerId,
   message: Extract<ChainMessage, { type: 'link-accept' }>,
@@ -303,7 +303,7 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
   } else {
     abandonJoinWithoutSpace(replica, out)
     askForMorePages(replica, out)
-    ackDurable(state, out)
+    sendAckToPrimary(state, out)
     startVersionQueryForReads(replica, out)
   }
   const joiner = replica.config?.joining
@@ -315,7 +315,7 @@ function flush(state: PrimaryBackupState, out: ReplicaOutbox): void {
 }
 
 /** Sends the primary an ack with the last seq that is durable at this backup. */
-function ackDurable({ replica }: PrimaryBackupState, out: ReplicaOutbox): void {
+function sendAckToPrimary({ replica }: PrimaryBackupState, out: ReplicaOutbox): void {
   const { upstream, config } = replica
   if (upstream === null || !upstream.linked || config === null) return
   const durable = localDurableSeq(replica)

@@ -19,7 +19,7 @@ export class CommandApplier {
     return this.#count
   }
 
-  /** Runs a task (a command or a read) after all earlier ones. A short one runs at once if none waits. */
+  /** Runs a task (a command or a read) after all earlier ones. A short task runs at once if none waits. */
   run(task: () => void, { mayBeLong }: { readonly mayBeLong: boolean }): void {
     if (this.#count === 0 && !mayBeLong) return task()
     this.#count++

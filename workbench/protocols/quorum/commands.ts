@@ -39,7 +39,7 @@ export type QuorumCommand =
    * need not list them, because every replica finds the same parts in its store.
    */
   | { readonly type: 'empty-tombstones' }
-  /** Deletes some of the parts that a large trim has left behind. Every replica finds the same ones. */
+  /** Deletes some of the parts that a large trim has left behind. Every replica finds the same parts. */
   | { readonly type: 'finish-trims' }
   /** Expires client sessions that have been idle for too long. */
   | { readonly type: 'expire-sessions'; readonly sessions: readonly SessionId[] }
@@ -75,7 +75,7 @@ export function encodeQuorumCommand(command: QuorumCommand): Uint8Array {
       if (identity !== null) {
         writer.count(identity.requestNumber)
         writer.count(identity.answeredBelow)
-        if (identity.after !== undefined) writer.list(identity.after, (each, number) => each.count(number))
+        if (identity.after !== undefined) writer.list(identity.after, (each, earlier) => each.count(earlier))
       }
       writeWriteCommand(writer, command.command)
       break

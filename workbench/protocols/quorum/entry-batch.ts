@@ -17,8 +17,8 @@ const writer = new FieldWriter()
 
 /** Returns the first index, and then each entry's term and command. The caller must not modify the bytes. */
 export function encodeRaftEntryBatch(entries: readonly LogEntry[]): Uint8Array {
-  const known = cachedBatch.entries
-  if (entries.length === known.length && entries.every((entry, i) => entry === known[i]))
+  const cached = cachedBatch.entries
+  if (entries.length === cached.length && entries.every((entry, i) => entry === cached[i]))
     return cachedBatch.bytes
   writer.begin()
   if (entries[0] !== undefined) writer.count(entries[0].index)
@@ -32,7 +32,7 @@ export function encodeRaftEntryBatch(entries: readonly LogEntry[]): Uint8Array {
 }
 
 /**
- * Decodes entries. Their commands are parts of `bytes`, which the caller must not modify afterwards.
+ * Decodes entries. Their commands are views of `bytes`, which the caller must not modify afterwards.
  *
  * @throws {CodecError} the bytes do not come from `encodeRaftEntryBatch`.
  */

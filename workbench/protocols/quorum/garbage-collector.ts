@@ -29,8 +29,8 @@ export class LeaderGarbageCollector {
   }
 
   /**
-   * Counts down the pending cleanup commands when one was applied or refused. The count may already be 0,
-   * because an earlier leader may have proposed that command.
+   * Notes that a cleanup command was applied or refused. The count may already be 0, because an earlier
+   * leader may have proposed that command.
    */
   onCommandEnded(): void {
     if (this.#pendingCount > 0) this.#pendingCount--

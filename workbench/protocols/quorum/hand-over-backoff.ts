@@ -1,6 +1,6 @@
 import { NO_VOTE_PROMISE_MS_MAX } from './limits.ts'
 
-/** A member that has restarted keeps a promise not to vote, and cannot take over before it has ended. */
+/** A member that has restarted cannot take over until its promise not to vote has ended. */
 const WAIT_MS_MIN = Math.max(...Object.values(NO_VOTE_PROMISE_MS_MAX))
 const WAIT_MS_MAX = 300_000
 
@@ -12,7 +12,7 @@ export class HandOverBackoff {
   #nextTryAtMs = 0
   #waitMs = WAIT_MS_MIN
 
-  /** Notes that the leader has changed, or that the member that should take over is silent. */
+  /** Delays the next try. Called when the leader changes, and while the member that should lead is silent. */
   postpone(nowMs: number): void {
     this.#nextTryAtMs = Math.max(this.#nextTryAtMs, nowMs + WAIT_MS_MIN)
   }

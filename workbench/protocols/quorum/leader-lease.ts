@@ -28,8 +28,9 @@ export class LeaderLease {
   #newestRound: Round | null = null
   #term: number | null = null
   #endsAtMs = 0
+  /** When the machine last woke from a suspension. */
   #wokeAtMs = Number.NEGATIVE_INFINITY
-  /** When the newest round began that a majority has answered, or null if there is none. */
+  /** The start of the newest round that a majority has answered, or null if there is no such round. */
   confirmedAtMs: number | null = null
   /** How long a majority needed to answer that round. */
   roundTripMs = 0
@@ -40,7 +41,7 @@ export class LeaderLease {
   }
 
   /**
-   * Notes that a message of a round leaves.
+   * Notes that a message of a round is about to be sent.
    *
    * @param nowMs - a time before the message is sent.
    * @param wantedMs - the promise to ask for, if this is the round's first message.
@@ -85,7 +86,7 @@ export class LeaderLease {
     this.#endsAtMs = Math.max(this.#endsAtMs, endsAtMs)
   }
 
-  /** Ends the lease, because the machine was suspended. Rounds that began until `atMs` give no new one. */
+  /** Ends the lease, because the machine was suspended. Only rounds that begin after `atMs` renew it. */
   onWoke(atMs: Millis): void {
     this.#wokeAtMs = atMs
     this.#endsAtMs = 0
@@ -112,7 +113,7 @@ export const lengthThatOutlasts = (ms: number): number =>
 export class NoVotePromise {
   #untilMs = 0
 
-  /** Renews the longest possible promise, which the process may have given just before it restarted. */
+  /** Makes the longest possible promise, because the process may have made one just before it restarted. */
   // Mutant: restart-ends-promise
   onStart(nowMs: Millis, longestMs: number): void {
     this.promise(nowMs, longestMs)
@@ -132,9 +133,9 @@ export class NoVotePromise {
    */
   // Mutant: votes-under-promise
   forbids({ type }: RaftMessage, nowMs: Millis): boolean {
-    const isOfElection = type === 'vote-request' || type === 'pre-vote-request' || type === 'pre-vote-reply'
+    const leadsToVote = type === 'vote-request' || type === 'pre-vote-request' || type === 'pre-vote-reply'
     // Mutant: takes-over-under-promise
     if (type === 'timeout-now') return this.holds(nowMs)
-    return isOfElection && this.holds(nowMs)
+    return leadsToVote && this.holds(nowMs)
   }
 }

@@ -13,7 +13,7 @@ const MiB = 1024 * 1024
 /** The length of a tick of the Raft core. Several are usually due when the server's timer fires. */
 export const RAFT_TICK_MS = 25
 
-/** The timeouts and the heartbeat are not here, because `RaftTimeouts` sets them. */
+/** The limits of the Raft core. `RaftTimeouts` sets the election timeout and the heartbeat interval. */
 export const QUORUM_RAFT_LIMITS: RaftLimits = {
   ...DEFAULT_RAFT_LIMITS,
   // A transaction may contain 8 MiB of values, and a thousand keys of 4 KiB.
@@ -41,7 +41,7 @@ export const QUORUM_TIMING = {
   heartbeatMsMax: 100,
   /** The interval is shortened so that this many heartbeats fit into the silence timeout. */
   heartbeatsPerTimeout: 5,
-  /** The server's timer is this much slower than the heartbeats, so that one is due whenever it fires. */
+  /** The server's timer is this much slower than the heartbeats, so that each firing sends a heartbeat. */
   timerSlackMs: 5,
   /**
    * After this long without reads, a leader stops asking for promises not to vote. If it has had no writes
@@ -59,11 +59,11 @@ export const QUORUM_TIMING = {
   bulkUncommittedBytesMin: 128 * 1024,
   /** A follower has bulk traffic while this many bytes arrive in one tick. */
   bulkBytesPerTickMin: 2 * 1024,
-  /** The length of a lease, and of the promises not to vote on which it rests, between near members. */
+  /** The length of a lease between nearby members, and of the promises not to vote on which it rests. */
   leaseMs: 250,
-  /** A lease is longer by this many round trips, because one has passed when its holder learns of it. */
+  /** A lease is longer by this many round trips, because its holder gets it one round trip late. */
   leaseRoundTrips: 1.25,
-  /** A promise that lasts this many round trips is not extended. */
+  /** A promise for the leader's own lease is long enough if it lasts this many round trips. */
   promiseRoundTrips: 4,
 } as const
 
@@ -75,7 +75,7 @@ export type LeaseHolders = 'none' | 'leader' | 'quorum'
 
 /**
  * The longest promise not to vote. After a start, a member does not vote for this long. It is enough for
- * round trips of about 500 ms. With quorum leases it must cover two leases, one within the other.
+ * round trips of about 500 ms. With quorum leases it must cover the leader's lease and a read lease.
  */
 export const NO_VOTE_PROMISE_MS_MAX = { none: 0, leader: 1_000, quorum: 2_000 } as const
 /**

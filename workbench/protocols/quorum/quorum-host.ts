@@ -1,8 +1,8 @@
 /**
  * A member of a quorum in a data server (`--replication raft`, `raft-lease`, `raft-quorum-leases`). Writes
  * are commands in a log that Raft replicates, and each replica applies committed ones to the same kind of
- * store that a chain has. The coordinator's `RaftHost` and `RaftStorage` run the core; this file joins them
- * to the data server.
+ * store that a chain has. The coordinator's `RaftHost` and `RaftStorage` run the core; this file connects
+ * them to the data server.
  */
 
 import { newFailure, validateWriteFields } from '../../../chain/commands/validation.ts'
@@ -111,7 +111,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
   #failed = false
   #nowMs = asMillis(0)
   wallMs = asMillis(0)
-  /** When this member last had a read that needs the leader, and when it last had a command to propose. */
+  /** When a strong read, or a follower's request for a read index or a read lease, last arrived. */
   #readAtMs = Number.NEGATIVE_INFINITY
   #proposedAtMs = Number.NEGATIVE_INFINITY
   /** The proposals of this iteration. Their ids are their positions here. */
@@ -175,7 +175,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     return this.#nowMs
   }
 
-  /** Until when strong reads may be answered at once; 0 without leases. */
+  /** The end of the leader's lease, or 0 if this member does not lead or leases are off. */
   get leaseUntilMs(): number {
     return this.#leases !== 'none' && this.raft?.role.type === 'leader' ? this.#lease.endsAtMs : 0
   }
@@ -210,8 +210,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     return this.#failed ? undefined : this.#ticker?.tickMs(this.#nowMs)
   }
 
-  /** When the leader was last known to be in office, or null if unknown. Bounded-age reads use it. */
-  get heardAtMs(): number | null {
+  /** When this member last knew that its leader still led, or null if unknown. Bounded-age reads use it. */
+  get leaderConfirmedAtMs(): number | null {
     const { raft } = this
     if (raft === null) return null
     return raft.role.type === 'leader' ? this.#lease.confirmedAtMs : (this.#ticker?.leaderHeardAtMs ?? null)
@@ -315,6 +315,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       case 'damaged':
         return this.stopForDamage() // a member that was emptied would forget its promises
       case 'space':
+        return // the Raft protocols have no limits on disk space
       case 'returned':
       case 'changes':
         return // the Raft protocols support neither client caches nor the changefeed
@@ -362,8 +363,8 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     const { raft } = this
     if (raft?.role.type !== 'leader') return
     this.#grantor.onTick(raft.log.last, this.#nowMs)
-    const sending = [...raft.role.progress.values()].some(({ mode }) => mode.type === 'snapshot')
-    if (!sending) this.#snapshots.drop()
+    const isSendingSnapshot = [...raft.role.progress.values()].some(({ mode }) => mode.type === 'snapshot')
+    if (!isSendingSnapshot) this.#snapshots.drop()
     if (raft.commit < raft.role.noopIndex) return
     const cleanups = this.#garbageCollector.takeDueCommands(this.store, this.limits, this.#nowMs, this.wallMs)
     for (const command of cleanups) this.#propose(command, null)
@@ -400,7 +401,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
       if (message.type === 'read-lease-grant') return this.#readLease.onGrant(raft, message, nowMs)
       if (this.#noVotePromise.forbids(message, nowMs)) return
       this.#heardAt.set(from, nowMs)
-      // The election timeout begins again at this message, so earlier ticks must not come after it.
+      // The election timeout begins again at this message, so the overdue ticks must pass first.
       if (raft.role.type !== 'leader') this.#ticker?.catchUp(nowMs)
       if (message.type === 'read-index-request') {
         this.#readAtMs = nowMs
@@ -493,7 +494,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     this.#sendWithoutPromise(from, grant)
   }
 
-  /** Makes commits wait for the followers whose leases may still run, and returns those. */
+  /** Makes commits wait for the followers whose leases may still run, and returns these followers. */
   #requireHolders(host: RaftHost): readonly RaftMemberId[] {
     const followers = this.#grantor.holders(this.#nowMs)
     host.step({ type: 'require-followers', followers })
@@ -530,14 +531,14 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     original.repeats.push(request)
   }
 
-  /** Answers the request of a proposal, and its repeats. */
+  /** Answers the request of a proposal, and the requests that have repeated it. */
   #answer(proposal: OwnProposal, answer: WriteResult | Failure): void {
     this.#pendingWrites.delete(proposal)
     if (proposal.request !== null) this.reply(proposal.request, answer)
     if (proposal.repeats !== null) for (const request of proposal.repeats) this.reply(request, answer)
   }
 
-  /** Notes the entries of earlier leaders that are not applied yet, because their clients will repeat them. */
+  /** Treats the unapplied entries of earlier leaders as pending writes, because their clients will retry. */
   #inheritWrites({ log }: RaftNodeState): void {
     const applied = Math.max(this.store.meta.applied.seq, log.base.lastIndex)
     for (const { index, term, command } of log.slice(asLogIndex(applied + 1), log.last)) {
@@ -661,7 +662,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     rejected: (id, reason) => this.#onRejected(id, reason),
     readReady: (id) => this.applier.run(() => this.#reads.onReady(id), { mayBeLong: false }),
     readRefused: (id) => this.#reads.onRefused(id),
-    roleChanged: (role, term, leader) => this.#onRole(role, term, leader),
+    roleChanged: (role, term, leader) => this.#onRoleChanged(role, term, leader),
     restore: ({ meta, payload }) => {
       this.note(`takes over the leader's state at ${meta.lastIndex}`)
       this.#log.holdUntilStoreFlushed()
@@ -675,7 +676,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
     },
   }
 
-  #onRole(role: string, term: number, leader: RaftMemberId | null): void {
+  #onRoleChanged(role: string, term: number, leader: RaftMemberId | null): void {
     this.note(`${role} of term ${term}${leader === null ? '' : `, led by ${leader}`}`)
     this.#handOverBackoff.postpone(this.#nowMs)
     if (role !== 'leader') {

@@ -14,9 +14,10 @@ import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-batch.ts'
  * the member empties its store. The leader will then send a snapshot.
  */
 const FORGET_RECORD_TYPE = 255
-/** The type of a log record with several entries. It is closed once their commands have this many bytes. */
+/** The type of a log record with several entries. */
 const ENTRIES_RECORD_TYPE = 254
-const RECORD_BYTES = 256 * 1024
+/** A record takes no more entries once it has this many bytes. */
+const ENTRIES_RECORD_BYTES = 256 * 1024
 const NO_BYTES = new Uint8Array(0)
 
 export class QuorumLog implements RaftRecordLog {
@@ -61,7 +62,7 @@ export class QuorumLog implements RaftRecordLog {
   }
 
   /**
-   * Whether a record changes the term or the vote. It is then synced under every durability: a member that
+   * Whether a record changes the term or the vote. It is then synced in every durability mode: a member that
    * forgot its vote in a power cut could help to elect a second leader in that term (Raft §5.2).
    */
   #isNewTermOrVote(type: number, payload: Uint8Array): boolean {
@@ -75,16 +76,14 @@ export class QuorumLog implements RaftRecordLog {
     let bytes = 0
     entries.forEach((entry, i) => {
       bytes += raftEntryBytes(entry)
-      if (bytes < RECORD_BYTES && i < entries.length - 1) return
+      if (bytes < ENTRIES_RECORD_BYTES && i < entries.length - 1) return
       this.append(ENTRIES_RECORD_TYPE, encodeRaftEntryBatch(entries.slice(from, i + 1)))
       from = i + 1
       bytes = 0
     })
   }
 
-  /**
-   * Holds back new log records until the store is on the disk. `onStoreFlushed` releases them.
-   */
+  /** Holds back new log records until the store is on the disk. `onStoreFlushed` releases them. */
   holdUntilStoreFlushed(): void {
     this.#heldRecords.push([])
   }

@@ -28,7 +28,7 @@ export class RaftTicker {
   #deadLeaderTerm = Number.NEGATIVE_INFINITY
   #isLeaderIdle = false
   #hasBulkTraffic = false
-  /** The transport's count of the bytes from `#countedLeader`, as of the last tick. */
+  /** How many bytes the transport had received from `#countedLeader` when the server's timer last fired. */
   #receivedBytes = 0
   #countedLeader: RaftNodeState['leader'] = null
 
@@ -57,7 +57,7 @@ export class RaftTicker {
     this.checkLeader(nowMs)
   }
 
-  /** Passes the ticks that are due by the clock. The server's timer is coarser, and may be early or late. */
+  /** Gives the core the ticks that are due. The server's timer is coarser, and may be early or late. */
   catchUp(nowMs: Millis): void {
     const ticks = Math.floor(nowMs / RAFT_TICK_MS)
     if (ticks === this.#ticks) return
@@ -110,10 +110,10 @@ export class RaftTicker {
     return this.#isLeaderIdle && !this.#missesLeader(nowMs)
   }
 
-  /** Returns the interval that the server's timer may have at most, unless the server is idle. */
+  /** Returns the longest interval that the server's timer may have while the server is not idle. */
   tickMs(nowMs: Millis): number {
     const hasLeader = this.#raftHost.raft.role.type === 'leader' || !this.#missesLeader(nowMs)
-    // The timer is a little slower than the heartbeats, so that one is due at every tick.
+    // The timer is a little slower than the heartbeats, so that each firing sends a heartbeat.
     return hasLeader ? this.timeouts.heartbeatMs + QUORUM_TIMING.timerSlackMs : RAFT_TICK_MS
   }
 

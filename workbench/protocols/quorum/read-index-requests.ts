@@ -7,7 +7,7 @@ export interface WaitingRead {
   readonly request: RequestId
   readonly command: ReadCommand
   readonly since: Millis
-  /** Set with the answer. Under a read lease, that may come before the leader's reply. */
+  /** Whether the read has its answer. Under a read lease, it may get one before the leader replies. */
   isAnswered: boolean
 }
 

@@ -31,7 +31,7 @@ export class ReadLeaseGrantor {
   }
 
   /**
-   * Answers a request. Before the grant leaves, the caller must make commits wait for `holders`.
+   * Answers a request. Before it sends the grant, the caller must make commits wait for `holders`.
    *
    * @param leaderLeaseMs - how long the leader's own lease still runs.
    */
@@ -43,7 +43,8 @@ export class ReadLeaseGrantor {
   ): ReadLeaseGrant {
     // Mutant: grant-outlasts-leader-lease
     const availableMs = Math.max(0, Math.floor(lengthWithin(leaderLeaseMs)))
-    // Compare the lag with the offered lease. A slow follower wants a longer one, and could delay writes for ever.
+    // Compare the lag with the offered lease, not with the wanted one. The slower a follower is, the longer
+    // the lease that it wants, so it could delay writes for ever.
     const offeredMs = Math.min(wantedMs, availableMs)
     const leaseMs = this.#lags(raft, from, nowMs - offeredMs) ? 0 : offeredMs
     // The request was sent before now, so the lease ends within this time, whatever the follower's clock does.
@@ -75,7 +76,7 @@ export class ReadLeaseGrantor {
   onTick(last: LogIndex, nowMs: Millis): void {
     const ends = this.#logEnds
     if (ends.at(-1)?.index !== last) ends.push({ index: last, atMs: nowMs })
-    // No lease is longer than this, so only the newest of the older records matters.
+    // No lease outlasts the longest promise. Of the records older than that, only the newest matters.
     while (ends[1] !== undefined && ends[1].atMs < nowMs - NO_VOTE_PROMISE_MS_MAX.quorum) ends.shift()
   }
 
@@ -86,7 +87,7 @@ export class ReadLeaseGrantor {
     return holders
   }
 
-  /** Returns how much longer the followers' promises must be, so that every wanted lease fits into ours. */
+  /** Returns how much longer the followers' promises must be, so that our lease covers every wanted one. */
   extraPromiseMs(nowMs: Millis): number {
     let longestMs = 0
     for (const { requestArrivedAtMs, wantedMs } of this.#applicants.values())

@@ -18,10 +18,10 @@ export interface ReadLeaseRequest {
   readonly wantedMs: number
 }
 
-/** The leader's answer. A late or repeated grant extends nothing, because it runs from its request. */
+/** The leader's answer. A late or repeated grant is harmless, because the lease runs from the request. */
 export interface ReadLeaseGrant extends Pick<ReadLeaseRequest, 'incarnation' | 'askedAtMs'> {
   readonly type: 'read-lease-grant'
-  /** The length of the lease on the follower's clock. A refusal has 0, and still shows the round trip. */
+  /** The length of the lease on the follower's clock. 0 is a refusal, which still measures the round trip. */
   readonly leaseMs: number
   /** The leader's last entry. The leader may have committed up to there without this follower. */
   readonly lastIndex: LogIndex
@@ -71,7 +71,7 @@ export class ReadLease {
     this.#waitingGrants = waiting
   }
 
-  /** Ends the lease, because the machine was suspended. Requests until `atMs` give no new one. */
+  /** Ends the lease, because the machine was suspended. Only requests sent after `atMs` renew it. */
   // Mutant: read-lease-survives-suspension
   onWoke(atMs: Millis): void {
     this.#wokeAtMs = atMs

@@ -17,10 +17,10 @@ interface PacingHost extends Pick<ReplicaOutbox, 'flushAt'> {
 
 /**
  * Begins Raft's read rounds at the same pace as a chain's version queries, so that a read does not wait for
- * the end of an earlier round. The Raft core has no clock for that.
+ * the end of an earlier round. The Raft core cannot do that itself, because its ticks are too coarse.
  */
 export class ReadRoundPace {
-  readonly #timesByRound = new WeakMap<object, { readonly askedAt: Millis }>()
+  readonly #startByRound = new WeakMap<object, { readonly askedAt: Millis }>()
 
   /** Begins a round for the waiting reads, if its time has come. Call it when an iteration ends. */
   onFlush(raft: RaftNodeState, host: PacingHost, out: RaftOutbox): void {
@@ -34,8 +34,8 @@ export class ReadRoundPace {
 
   /** Records that a round began now, unless its start is recorded already. Returns the recorded start. */
   #recordStart(round: object, nowMs: Millis): { readonly askedAt: Millis } {
-    const time = this.#timesByRound.get(round) ?? { askedAt: nowMs }
-    this.#timesByRound.set(round, time)
-    return time
+    const start = this.#startByRound.get(round) ?? { askedAt: nowMs }
+    this.#startByRound.set(round, start)
+    return start
   }
 }

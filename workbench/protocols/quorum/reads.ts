@@ -49,7 +49,7 @@ interface ReadingHost {
   readonly wallMs: Millis
   readonly leadsUnderLease: boolean
   readonly holdsReadLease: boolean
-  readonly heardAtMs: number | null
+  readonly leaderConfirmedAtMs: number | null
   reply(request: RequestId, result: ReadResult | Failure): void
   isWanted(request: RequestId): boolean
   later(request: RequestId, work: () => void): void
@@ -69,7 +69,7 @@ export class QuorumReadHandler {
   readonly #limits: ChainLimits
   readonly #readIndexRequests = new ReadIndexRequests()
   readonly #unappliedWrites = new UnappliedWrites()
-  /** The reads under a read lease that wait for an entry, by its index. Each has asked the leader, too. */
+  /** The reads under a read lease that wait for an entry, by its index. Each also asks the leader. */
   readonly #readsByEntry = new ShortLivedMap<number, WaitingRead[]>()
 
   constructor(options: { readonly quorumHost: ReadingHost; readonly limits: ChainLimits }) {
@@ -83,7 +83,7 @@ export class QuorumReadHandler {
 
   onRead({ request, command, options }: ReadEvent): void {
     const quorumHost = this.#quorumHost
-    const refusal = this.#refusal(command)
+    const refusal = this.#validateRead(command)
     if (refusal !== null) return quorumHost.reply(request, refusal)
     if (this.#mayAnswerHere(options)) return this.#replyAtOnce(request, this.#answer(command))
     const read = { request, command, since: quorumHost.nowMs, isAnswered: false }
@@ -100,7 +100,7 @@ export class QuorumReadHandler {
 
   /**
    * Reads at a follower whose log has every committed entry. If an entry that is not applied may change the
-   * result, the read waits for that entry and also asks the leader. The first of the two answers it.
+   * result, the read waits for that entry and also asks the leader. Whichever comes first ends the wait.
    */
   #readUnderLease(read: WaitingRead, { log }: RaftNodeState): void {
     const { request, command } = read
@@ -144,12 +144,12 @@ export class QuorumReadHandler {
     this.#answerWaitingReads(reads)
   }
 
-  /** Forgets the entries that reads wait for, because a snapshot skips them. The leader's replies remain. */
+  /** Stops waiting for entries, because a snapshot skips them. The reads still wait for the leader. */
   onSnapshotInstalled(): void {
     this.#readsByEntry.clear()
   }
 
-  #refusal(command: ReadCommand): Failure | null {
+  #validateRead(command: ReadCommand): Failure | null {
     if (this.#quorumHost.raft === null) return STOPPED
     if (this.#readIndexRequests.count >= this.#limits.waitingReadsMax)
       return newFailure('OVERLOADED', `${this.#readIndexRequests.count} reads wait; try again later`)
@@ -161,7 +161,7 @@ export class QuorumReadHandler {
    * the leader, as a strong read does. So a client never gets an older result than it has already seen.
    */
   #mayAnswerHere({ consistency, atLeast }: ReadOptions): boolean {
-    const { nowMs, heardAtMs, store } = this.#quorumHost
+    const { nowMs, leaderConfirmedAtMs, store } = this.#quorumHost
     switch (consistency.type) {
       case 'strong':
         return this.#mayAnswerAsLeader()
@@ -169,9 +169,12 @@ export class QuorumReadHandler {
       case 'bounded-versions': // a quorum never returns uncommitted values
         return atLeast <= store.meta.applied.seq
       case 'bounded-age':
+        // The store is older than the leader's last message while committed entries wait to be applied.
         if (this.#quorumHost.applier.count > 0) return false
         return (
-          atLeast <= store.meta.applied.seq && heardAtMs !== null && nowMs - heardAtMs <= consistency.maxAgeMs
+          atLeast <= store.meta.applied.seq &&
+          leaderConfirmedAtMs !== null &&
+          nowMs - leaderConfirmedAtMs <= consistency.maxAgeMs
         )
       default:
         return unreachable(consistency)
@@ -256,8 +259,8 @@ export class QuorumReadHandler {
         bytesMax: this.#limits.pageBytesMax,
       })
       const keys = items.map(({ key }) => key)
-      const counted = prefix === '' ? { keyCount: store.keyCount } : null
-      return { type: 'page', keys, values: items, more, committed: true, at, ...counted }
+      const keyCountField = prefix === '' ? { keyCount: store.keyCount } : null
+      return { type: 'page', keys, values: items, more, committed: true, at, ...keyCountField }
     }
     if (command.type === 'call') {
       const outcome = runReadOnlyProgram(command, this.#quorumHost, { at, undeclared })

@@ -35,7 +35,7 @@ import {
   type WriteResult,
 } from '../../../protocol/commands.ts'
 import type { Entry, KeyWrite } from '../../../protocol/entry.ts'
-import { asMillis, type Key, type LogPosition, type Millis, type Seq } from '../../../protocol/ids.ts'
+import { type Key, type LogPosition, type Millis, NEVER_EXPIRES, type Seq } from '../../../protocol/ids.ts'
 import { invariant, unreachable } from '../../../protocol/invariants.ts'
 import type { QuorumCommand } from './commands.ts'
 
@@ -108,7 +108,7 @@ function withCollectionTombstones(store: CleanStore, writes: readonly KeyWrite[]
   return tombstones.length === 0 ? writes : [...writes, ...tombstones]
 }
 
-const deletionOf = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: asMillis(0) })
+const deletionOf = (key: Key): KeyWrite => ({ key, value: null, expiresAtWallMs: NEVER_EXPIRES })
 
 function trimWrites(
   store: CleanStore,
@@ -117,12 +117,12 @@ function trimWrites(
 ): KeyWrite[] {
   const [record] = store.scan({ prefix: TRIM_RECORD_KEY_PREFIX, after: null, limit: 1 })
   if (record === undefined) return []
-  const keys: TrimCleanupStoreView = {
+  const view: TrimCleanupStoreView = {
     newest: (key) => store.get(key),
     newestFrom: (options) => store.scan({ bytesMax: limits.pageBytesMax, ...options }),
     seq,
   }
-  return nextTrimCleanupWrites(record.key, keys, programRunner, new BackgroundStepBudget(limits))
+  return nextTrimCleanupWrites(record.key, view, programRunner, new BackgroundStepBudget(limits))
 }
 
 function evaluateWrite(
@@ -195,7 +195,8 @@ class CommittedContext implements EvaluationContext, ProgramStoreView {
 
   call(call: ProgramCall): ProgramOutcome {
     const outcome = this.#programRunner(call, this)
-    // The holder of a read lease reads all other keys without waiting for this entry.
+    // A program may write only the keys that it names, because the holder of a read lease reads all other
+    // keys without waiting for this entry.
     const named = new Set(call.keys)
     const other = outcome.writes.find(({ key }) => !named.has(key) && !isReservedKey(key))
     invariant('WritesOnlyNamedKeys', other === undefined, () => `entry ${this.seq} writes ${other?.key}`)

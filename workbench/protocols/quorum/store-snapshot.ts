@@ -20,8 +20,8 @@ const ITEMS_PER_PAGE = 1_000
 const SESSIONS_PER_PAGE = 1
 const LENGTH_BYTES = 4
 /** A page reuses the encoding of a chain's `snapshot-page`. Its chain and epoch are only placeholders. */
-const CHAIN = asChainId('store')
-const EPOCH = asEpoch(0)
+const PLACEHOLDER_CHAIN = asChainId('store')
+const PLACEHOLDER_EPOCH = asEpoch(0)
 
 /** Returns the position of the store's last applied entry as a Raft log index and term. */
 export const storeSnapshotMeta = ({ meta }: CleanStore): SnapshotMeta =>
@@ -56,7 +56,7 @@ type Page = Extract<PeerMessage, { type: 'snapshot-page' }>
 function encodePage({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 'sessions'>>): Uint8Array {
   const message: Page = {
     type: 'snapshot-page',
-    epoch: EPOCH,
+    epoch: PLACEHOLDER_EPOCH,
     attempt: 0,
     page: 0,
     items,
@@ -66,7 +66,7 @@ function encodePage({ items = [], sessions = [] }: Partial<Pick<Page, 'items' | 
     rowCount: 0,
     sessionCount: 0,
   }
-  return encodePeerBatch([{ chain: CHAIN, message }])
+  return encodePeerBatch([{ chain: PLACEHOLDER_CHAIN, message }])
 }
 
 function joinWithLengthPrefixes(pages: readonly Uint8Array[]): Uint8Array {
@@ -118,8 +118,8 @@ export class QuorumSnapshotStore implements SnapshotStore {
   /**
    * @param logBaseIndex - returns the index after which the leader's log begins. An older snapshot is
    * useless.
-   * @param isWantedBy - whether a follower answers. Making a snapshot stalls the leader, so a dead one gets
-   * none.
+   * @param isWantedBy - whether a follower is alive. Making a snapshot stalls the leader, so a dead follower
+   * gets none.
    */
   constructor(
     store: CleanStore,

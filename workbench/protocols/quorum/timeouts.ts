@@ -18,7 +18,7 @@ export interface ElectionTimeoutInputs {
   readonly hasBulkTraffic: boolean
 }
 
-/** An idle leader sends only every fourth heartbeat. This is that interval, plus one as a margin. */
+/** An idle leader is silent for four heartbeat intervals at a time. The fifth is a margin. */
 const IDLE_HEARTBEATS_AT_ONCE_MAX = 5
 
 export class RaftTimeouts {
@@ -51,8 +51,8 @@ export class RaftTimeouts {
   }
 
   /**
-   * Returns how many ticks may pass at once. A pause of the process counts for no more, so that the messages
-   * which arrived meanwhile are handled before a timeout fires.
+   * Returns how many ticks may pass at once. The other ticks of a long pause are skipped, so that the
+   * messages which arrived during the pause are handled before a timeout fires.
    */
   ticksAtOnceMax({ role }: RaftNodeState, { isLeaderIdle }: ElectionTimeoutInputs): number {
     if (role.type === 'leader') return this.heartbeatTicks
@@ -60,7 +60,7 @@ export class RaftTimeouts {
   }
 
   /**
-   * Returns the length of a lease that can be renewed without a gap over this round trip. Between near
+   * Returns the length of a lease that can be renewed without a gap over this round trip. Between nearby
    * members, it is as long as the lease of a chain's member. Between distant ones, it may exceed the election
    * timeout, and then delays an election.
    */
@@ -69,7 +69,7 @@ export class RaftTimeouts {
     return Math.ceil(nearMs + QUORUM_TIMING.leaseRoundTrips * roundTripMs)
   }
 
-  /** Returns the promise for the leader's own lease. It delays elections, so short round trips add nothing. */
+  /** Returns the promise for the leader's own lease. It delays elections, so only distance extends it. */
   promiseMs(roundTripMs: number): number {
     const enoughMs = Math.max(this.leaseMs(0), Math.ceil(QUORUM_TIMING.promiseRoundTrips * roundTripMs))
     return Math.min(enoughMs, this.leaseMs(roundTripMs))

@@ -17,7 +17,7 @@ import { decodeQuorumCommand, type QuorumCommand } from './commands.ts'
 export function keysThatMayBeWritten(command: QuorumCommand): readonly Key[] | 'any' {
   switch (command.type) {
     case 'write':
-      // That includes the keys that it only reads or compares: it deletes those that have expired.
+      // Keys that the command only reads or compares count too, because it deletes them if they have expired.
       return keysOfCommand(command.command)
     case 'expire':
       return command.keys
@@ -31,7 +31,7 @@ export function keysThatMayBeWritten(command: QuorumCommand): readonly Key[] | '
   }
 }
 
-/** Entries are decoded only when a read asks, so a follower without readers pays nothing. */
+/** Indexes the unapplied entries by key. It decodes them only for a read, so it is free without readers. */
 export class UnappliedWrites {
   /** The decoded entries that may write some keys, oldest first. */
   #entries: { readonly index: LogIndex; readonly keys: readonly Key[] }[] = []

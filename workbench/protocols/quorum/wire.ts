@@ -1,6 +1,6 @@
 /**
- * Encodes Raft's messages. The two that every write causes have fixed fields. The core represents each other
- * one as an array of numbers, booleans, nulls, bytes and arrays, whose values are encoded with a tag byte.
+ * Encodes Raft's messages. Appends, their successful replies and the messages about read leases have fixed
+ * fields. Any other message is converted to an array, in which each value is encoded with a tag byte.
  */
 
 import { asLogIndex, asTerm } from '../../../coordinator/raft/ids.ts'
@@ -18,7 +18,7 @@ import { createMessageCodec } from '../../../server/data/hosting/base-host.ts'
 import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-batch.ts'
 import type { ReadLeaseGrant, ReadLeaseRequest } from './read-lease.ts'
 
-/** A message of Raft or about a read lease, with what a leader adds to its entries, heartbeats and snapshots. */
+/** A message of Raft or about a read lease. Only a leader's appends and snapshots set the other fields. */
 export interface QuorumMessage {
   readonly message: RaftMessage | ReadLeaseRequest | ReadLeaseGrant
   /** The follower must not vote for this many milliseconds, because the leader's lease rests on that. */

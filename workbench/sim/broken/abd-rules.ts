@@ -1,4 +1,4 @@
-/** The rules of ABD, and how to disable each. The scenarios are in test/workbench/protocols/abd/abd-stories.ts. */
+/** The rules of ABD, and how to disable each. The stories are in test/workbench/protocols/abd. */
 import type { Key } from '../../../protocol/ids.ts'
 import type { AbdState } from '../../protocols/abd/core/state.ts'
 import type { RegisterStore } from '../../protocols/leaderless/register-store.ts'
@@ -6,7 +6,7 @@ import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_ABD_RULES = {
   'abd-skips-write-back': {
-    rule: 'an ABD read writes back what a majority has not shown',
+    rule: 'an ABD read writes its value back unless a majority has returned it',
     mutant: { change: () => false, noticed: { story: 'ABD: a read writes back' } },
   },
   'abd-acks-before-sync': {
@@ -14,17 +14,17 @@ export const BREAKABLE_ABD_RULES = {
     mutant: { change: () => 0, noticed: { story: 'ABD: an ack waits for the sync' } },
   },
   'abd-shows-unsynced': {
-    rule: 'an ABD member shows only what it has synced',
+    rule: 'an ABD member answers a query only with what it has synced',
     mutant: {
       change: (_: never, registers: RegisterStore, key: Key) => registers.newest(key),
       noticed: { story: 'ABD: a query sees only what is synced' },
     },
   },
   'abd-gives-counter-twice': {
-    rule: 'an ABD member never gives a counter twice',
+    rule: 'an ABD member never assigns the same counter to two writes of a key',
     mutant: {
       change: (_: never, abd: AbdState, key: Key) => abd.registers.synced(key).tag,
-      noticed: { story: 'ABD: a member never gives a counter twice' },
+      noticed: { story: 'ABD: a member never assigns the same counter twice' },
     },
   },
   'abd-tag-without-incarnation': {

@@ -6,7 +6,7 @@ import type { ReplicaEvent, ReplicaOutbox } from '../../../chain/events.ts'
 import { SLOT_HANDOVER_KEY } from '../../../chain/extensions/slots/slot-records.ts'
 import { answerFromCleanStore, validateRead } from '../../../chain/read-path.ts'
 import { isLeaseValid, ownMemberRecord, type Replica } from '../../../chain/state.ts'
-import { step } from '../../../chain/step.ts'
+import { step as stepReplica } from '../../../chain/step.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
 import { asMillis, asSeq, NO_SEQ } from '../../../protocol/ids.ts'
 import type { BrokenReplicaBehaviour } from './rule.ts'
@@ -23,18 +23,18 @@ export function stepWithBrokenRule(
   event: ReplicaEvent,
   out: ReplicaOutbox,
 ): void {
-  const real: Step = (given) => step(replica, given, out)
+  const realStep: Step = (given) => stepReplica(replica, given, out)
   if (broken.ignoresLease === 'always' || (broken.ignoresLease !== undefined && isVersionQuery(event)))
-    asIfLeased(replica, event, real)
-  else if (broken.step !== undefined) broken.step(replica, event, real, out)
-  else real(event)
+    stepAssumingLease(replica, event, realStep)
+  else if (broken.step !== undefined) broken.step(replica, event, realStep, out)
+  else realStep(event)
 }
 
 const isVersionQuery = (event: ReplicaEvent): boolean =>
   event.type === 'message' && event.message.type === 'version-query'
 
 /** Lets the replica handle one event as if its lease were valid. The real lease is put back afterwards. */
-function asIfLeased(replica: Replica, event: ReplicaEvent, step: Step): void {
+function stepAssumingLease(replica: Replica, event: ReplicaEvent, step: Step): void {
   if (event.type === 'lease') return step(event)
   const { leaseUntil } = replica
   replica.leaseUntil = FOREVER
@@ -92,8 +92,8 @@ export function stepServingBeforeCatchUp(replica: Replica, event: ReplicaEvent, 
 export function stepIgnoringSlotMove(replica: Replica, event: ReplicaEvent, step: Step): void {
   const { config, log } = replica
   if (event.type !== 'write' || config === null || !log.isDirty(SLOT_HANDOVER_KEY)) return step(event)
-  const { moving: _, ...resting } = config
-  replica.config = resting
+  const { moving: _, ...configWithoutMove } = config
+  replica.config = configWithoutMove
   step(event)
   replica.config = config
 }

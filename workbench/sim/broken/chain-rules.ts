@@ -50,7 +50,7 @@ export const BREAKABLE_CHAIN_RULES = {
     },
   },
   'forget-upstream': {
-    rule: 'a replica remembers across a reconfiguration what is durable above it',
+    rule: 'a replica remembers across a reconfiguration what is durable at its predecessors',
     replica: { step: stepForgettingUpstreamDurable },
     mutant: { change: resettingUpstreamDurable, noticed: { profile: 'failover' } },
   },
@@ -65,7 +65,7 @@ export const BREAKABLE_CHAIN_RULES = {
     mutant: { change: fencingAllButAcks, noticed: { profile: 'failover' } },
   },
   'handoff-to-commit': {
-    rule: 'a handoff names all that the predecessor holds, not only what it calls committed',
+    rule: 'a handoff names all that the predecessor holds, not only what it has committed',
     replica: { sends: rewriteLinkAcceptToCommitSeq },
     mutant: {
       change: (_real: unknown, { log }: Replica) => log.commit.seq,
@@ -113,19 +113,19 @@ export const BREAKABLE_CHAIN_RULES = {
 /** Only a mutant can disable these rules. They are in a separate table, which the teaching page omits. */
 export const CHAIN_RULES_FOR_MUTANTS = {
   'asker-does-not-look-again': {
-    rule: 'a replica that asked the tail looks at its lease again when the answer comes',
+    rule: 'a replica that asked the tail checks its lease again when the reply arrives',
     mutant: { change: () => true, noticed: { profile: 'reads' } },
   },
   'new-leader-keeps-no-clocks': {
-    rule: 'a new leader of the coordinators gives every session its full time again',
+    rule: 'a new leader of the coordinators restarts the timeout of every session',
     mutant: { change: 'remove', noticed: { story: 'a new leader of the coordinators' } },
   },
   'log-stays-held': {
-    rule: 'a head that has collected writes lets them go to its disk when their batch starts',
+    rule: 'a head that has collected writes writes them to its disk when their batch starts',
     mutant: { change: 'remove', noticed: { profile: 'failover' } },
   },
   'new-tail-shows-first': {
-    rule: 'a new tail commits all that the dead one can have committed before it answers',
+    rule: 'a new tail answers only after it has committed all that the old tail may have committed',
     mutant: { change: 'remove', noticed: { story: 'tail-fails:' } },
   },
   'no-truncation': {
@@ -133,11 +133,11 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     mutant: { change: () => true, noticed: { story: 'rejoiner:' } },
   },
   'index-keeps-dropped-entries': {
-    rule: 'the log on the disk never gives out an entry that was dropped',
+    rule: 'the log on the disk never returns an entry that was dropped',
     mutant: { change: 'remove', noticed: { story: 'log-on-disk-after-truncation' } },
   },
   'index-joins-other-log': {
-    rule: 'the log on the disk does not reach back beyond a copy of the store',
+    rule: 'the log on the disk returns no entry from before a received snapshot',
     mutant: { change: () => false, noticed: { story: 'log-on-disk-after-snapshot' } },
   },
   'writes-outrun-joiner': {
@@ -148,12 +148,12 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     },
   },
   'slow-joiner-sets-the-pace': {
-    rule: 'while two members serve, a slow joiner costs the writers at most a quarter',
-    mutant: { change: 'remove', noticed: { story: 'a joiner with a thin link' } },
+    rule: 'while two members serve, a slow joiner lowers the write rate by at most a quarter',
+    mutant: { change: 'remove', noticed: { story: 'a joiner with a narrow link' } },
   },
   'lagging-joiner-is-appended': {
     rule: 'a joiner becomes a member only while it stores entries soon after their commit',
-    mutant: { change: 'remove', noticed: { story: 'a thin joiner does not become a member' } },
+    mutant: { change: 'remove', noticed: { story: 'a slow joiner does not become a member' } },
   },
   'joiner-hides-its-disk': {
     rule: 'a joiner acks only a commit point that is durable on its own disk',
@@ -167,15 +167,15 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     mutant: { change: () => ({ type: 'free' }), noticed: { story: 'a joiner that is as quick' } },
   },
   'heir-not-told': {
-    rule: 'a new member serves only once it has heard what is durable above it',
+    rule: 'a new member serves only once it knows what is durable at its predecessors',
     mutant: { change: 'remove', noticed: { story: 'heir-of-a-dead-tail' } },
   },
   'gap-ignored': {
-    rule: 'a replica links again when there is a gap in what arrives',
+    rule: 'a replica links to its predecessor again when it finds a gap in the entries',
     mutant: { change: 'remove', noticed: { profile: 'failover' } },
   },
   'overtaken-head-serves': {
-    rule: 'a head that becomes the tail while it has dirty entries takes no part',
+    rule: 'a head that becomes the tail while it has dirty entries does not serve',
     mutant: { change: () => false, noticed: { story: 'overtaken-head' } },
   },
   'rotation-without-yielding': {
@@ -183,7 +183,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     mutant: { change: rotatingAtOnce, noticed: { profile: 'manager' } },
   },
   'leaving-tail-answers': {
-    rule: 'a leaving tail names no commit point',
+    rule: 'a leaving tail does not tell readers its commit point',
     mutant: { change: 'remove', noticed: { profile: 'manager' } },
   },
   'share-query-in-flight': {
@@ -222,7 +222,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     mutant: { change: 'remove', noticed: { story: 'a script that reads an undeclared' } },
   },
   'hashes-without-tombstones': {
-    rule: 'whatever ends a hash leaves a tombstone, by which the head deletes its fields',
+    rule: 'a write that removes a hash leaves a tombstone, so that the head deletes the fields',
     mutant: { change: () => false, noticed: { profile: 'failover' } },
   },
   'trims-see-the-clean-store': {
@@ -230,7 +230,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     mutant: { change: withCleanVersions, noticed: { profile: 'failover' } },
   },
   'unpacked-without-tombstone': {
-    rule: 'an entry that unpacks a collection and then ends it leaves a tombstone',
+    rule: 'an entry that unpacks a collection and then removes it leaves a tombstone',
     mutant: { change: () => false, noticed: { profile: 'failover' } },
   },
   'borrowed-sessions': {
@@ -238,7 +238,7 @@ export const CHAIN_RULES_FOR_MUTANTS = {
     mutant: { change: ownedByTheSender, noticed: { profile: 'failover' } },
   },
   'sessions-outlive-heads': {
-    rule: 'a new head does not begin the timeout of an idle client session anew',
+    rule: 'a new head does not restart the timeout of an idle client session',
     mutant: { change: () => 0, noticed: { story: 'session-time-marks' } },
   },
   'session-outlives-its-server': {

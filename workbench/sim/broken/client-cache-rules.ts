@@ -18,7 +18,7 @@ export const BREAKABLE_CLIENT_CACHE_RULES = {
     mutant: { change: 'remove', noticed: { profile: 'mirrors' } },
   },
   'lost-recall-forgotten': {
-    rule: 'a client prolongs no delegation after a recall was lost',
+    rule: 'a client extends no delegation after a recall was lost',
     mutant: { change: () => true, noticed: { profile: 'mirrors' } },
   },
   'recall-inside-the-log': {
@@ -50,7 +50,7 @@ export const BREAKABLE_CLIENT_CACHE_RULES = {
     mutant: { change: () => false, noticed: { story: 'a held write that its client has given up' } },
   },
   'held-write-blocks-session': {
-    rule: 'a client settles a held write before that uses up its session',
+    rule: 'a client settles a held write before later writes use up the request numbers of its session',
     mutant: { change: () => false, noticed: { story: 'a write that the head holds' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -11,7 +11,7 @@ export const BREAKABLE_DAMAGE_RULES = {
     mutant: { change: () => false, noticed: { story: 'DamageStaysLocal: a join' } },
   },
   'late-row-installed': {
-    rule: 'the entries after the position of a copied row are applied to it before it repairs a damaged one',
+    rule: 'a copied row repairs a damaged one only after the later entries have been applied to the copy',
     mutant: { change: 'remove', noticed: { story: 'RepairMatchesLog: a late row' } },
   },
   'early-row-installed': {

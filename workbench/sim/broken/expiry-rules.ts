@@ -6,11 +6,11 @@ import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_KEY_EXPIRY_RULES = {
   'expired-key-shown': {
-    rule: 'a replica that finds a key past its time waits for the verdict of the head',
+    rule: 'a replica that finds an expired key waits for the verdict of the head',
     mutant: { change: () => true, noticed: { profile: 'reads' } },
   },
   'expired-key-hidden': {
-    rule: 'a replica hides no key by its own clock',
+    rule: 'a replica never hides a key only because its own clock says that the key has expired',
     mutant: { change: hidingExpired, noticed: { story: 'expiry-clocks-differ' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -2,7 +2,7 @@
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_FAST_PATH_RULES = {
-  // The conditions of the replica's rule.
+  // The replica.
   'fast-read-without-lease': {
     rule: 'the fast path answers only under a lease',
     mutant: { change: 'remove', noticed: { profile: 'reads' } },
@@ -12,7 +12,7 @@ export const BREAKABLE_FAST_PATH_RULES = {
     mutant: { change: 'remove', noticed: { story: 'the fast path is closed until' } },
   },
   'fast-read-while-leaving': {
-    rule: 'the fast path answers only at a member that stays',
+    rule: 'the fast path answers only at a member that is not leaving',
     mutant: { change: 'remove', noticed: { story: 'the fast path is closed at a leaving' } },
   },
   'fast-read-of-damaged-store': {
@@ -40,7 +40,7 @@ export const BREAKABLE_FAST_PATH_RULES = {
     mutant: { change: 'remove', noticed: { profile: 'reads' } },
   },
   'fast-read-of-expired-key': {
-    rule: 'the fast path leaves a key that is past its time to the head',
+    rule: 'the fast path does not read an expired key',
     mutant: { change: 'remove', noticed: { story: 'the fast path shows no key that is past' } },
   },
   'fast-read-of-unchecked-list': {
@@ -49,7 +49,7 @@ export const BREAKABLE_FAST_PATH_RULES = {
   },
   // The Redis listener.
   'short-read-overtakes': {
-    rule: 'a short read waits for the earlier requests of its connection',
+    rule: 'a read on the fast path waits for the earlier requests of its connection',
     mutant: { change: 'remove', noticed: { story: 'a short read follows' } },
   },
   'short-read-untracked': {

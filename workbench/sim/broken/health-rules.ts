@@ -1,4 +1,4 @@
-/** The rules that keep a chain going (docs/internals/health.md), and how to disable each. */
+/** The rules that keep a chain available (docs/internals/health.md), and how to disable each. */
 import type { ListedServer } from '../../../coordinator/manager/assess/grades.ts'
 import type { BreakableRule } from './rule.ts'
 
@@ -28,23 +28,23 @@ export const BREAKABLE_HEALTH_RULES = {
     mutant: { change: () => [], noticed: { profile: 'manager' } },
   },
   'futile-replacements-go-on': {
-    rule: 'a chain waits before it replaces a slow member, if that has gained nothing before',
+    rule: 'a chain waits before it replaces a slow member, if earlier replacements did not help',
     mutant: { change: () => 0, noticed: { story: 'if all disks hang now and then' } },
   },
   'outrun-joiner-stays': {
     rule: 'a joiner that cannot catch up gives way to a spare',
-    mutant: { change: () => false, noticed: { story: 'a joiner with a thin link' } },
+    mutant: { change: () => false, noticed: { story: 'a joiner with a narrow link' } },
   },
   'slow-members-shield-each-other': {
     rule: 'a member is compared with the quickest chain that members and spares allow',
     mutant: { change: withoutSpares, noticed: { story: 'two slow members' } },
   },
   'probation-before-redundancy': {
-    rule: 'a probation does not hold while a chain has one copy',
+    rule: 'a probation does not apply while a chain has one copy',
     mutant: { change: () => false, noticed: { story: 'servers that stall' } },
   },
   'returning-member-waits': {
-    rule: 'a server that lacks less displaces the joiner',
+    rule: 'a server that has less data to copy replaces the joiner',
     mutant: { change: () => false, noticed: { story: 'a restarted member serves before a long copy ends' } },
   },
   'crashing-server-starves-joiner': {

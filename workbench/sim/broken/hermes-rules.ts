@@ -10,10 +10,7 @@ import type {
 } from '../../protocols/hermes/core/state.ts'
 import type { BreakableRule, SourceMutation } from './rule.ts'
 
-/**
- * Returns a rule whose scenario in test/workbench/protocols/hermes/hermes-stories.ts has the rule as its
- * title.
- */
+/** Returns a rule whose text is also the title of its story in test/workbench/protocols/hermes. */
 const ruleWithStory = (rule: string, change: SourceMutation['change']): BreakableRule => ({
   rule,
   mutant: { change, noticed: { story: rule } },
@@ -46,12 +43,12 @@ export const BREAKABLE_HERMES_RULES = {
   'hermes-old-rmw-acked': ruleWithStory('an older read-modify-write gets no ACK', () => false),
   'hermes-acks-outlive-epoch': ruleWithStory('a new epoch forgets all ACKs', 'remove'),
   'hermes-own-rmw-replayed': ruleWithStory(
-    'the replay of an own open read-modify-write gets no ACK',
+    'a member sends no ACK for a replay of its own open read-modify-write',
     () => false,
   ),
   'hermes-abort-is-told': ruleWithStory(
     'a client is not told that its read-modify-write was aborted',
-    tellingAbort,
+    reportingAbortToClient,
   ),
   'hermes-copy-validates': ruleWithStory('an invalid key is copied as invalid', () => true),
   'hermes-joiner-keeps-store': ruleWithStory('a new Hermes member empties its store', 'remove'),
@@ -62,7 +59,7 @@ export const BREAKABLE_HERMES_RULES = {
   'hermes-tag-without-epoch': ruleWithStory('the tag of a Hermes write names the epoch', () => 0),
 } as const satisfies Readonly<Record<string, BreakableRule>>
 
-function tellingAbort(
+function reportingAbortToClient(
   _real: unknown,
   state: HermesState,
   _busy: BusyKey,

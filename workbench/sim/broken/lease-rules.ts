@@ -21,7 +21,7 @@ export const BREAKABLE_LEASE_RULES = {
     mutant: { change: () => false, noticed: FENCE_STORY },
   },
   'renewal-before-configuration': {
-    rule: 'a server takes the configurations after it has read its fence, and before it renews',
+    rule: 'a server applies the configurations after it has read its fence, and before it renews',
     mutant: { change: 'remove', noticed: STUCK_MEMBER_STORY },
   },
   'unreadable-configuration-trusted': {
@@ -114,15 +114,15 @@ export const BREAKABLE_LEASE_RULES = {
     mutant: { change: () => true, noticed: RESTARTS_STORY },
   },
   'drop-ignores-fence': {
-    rule: 'a drop commits only while the same fence still stands',
+    rule: 'a drop commits only while the same fence is still raised',
     mutant: { change: 'remove', noticed: { story: 'a drop fails' } },
   },
   'fence-never-lifted': {
-    rule: 'a manager lifts a fence that nothing waits for, also one that it has found',
+    rule: 'a manager lifts a fence that is no longer needed, even if an earlier manager raised it',
     mutant: { change: () => [], noticed: FENCE_STORY },
   },
   'no-sign-of-life': {
-    rule: 'a member is dropped only after those that stay have given a sign of life',
+    rule: 'a member is dropped only after the remaining members have shown that they are alive',
     mutant: { change: () => [], noticed: { story: 'a member is not dropped' } },
   },
   'leaver-not-awaited': {
@@ -139,14 +139,14 @@ function readingTheClockLate(now: () => number): object {
   return { valueOf: now }
 }
 
-/** A mutant of `readAfterSync` claims that its sync was linearizable. */
+/** The mutants of `readAfterSync` return this, to claim that their sync was linearizable. */
 const IS_LINEARIZABLE = true
 
 async function readingWithoutSync(_real: unknown, _client: unknown, read: () => Promise<unknown>) {
   return [IS_LINEARIZABLE, await read()]
 }
 
-/** Sends the reads when the `sync` has ended, even if it has ended with its connection. */
+/** Sends the reads when the `sync` has ended, even if it failed because its connection was lost. */
 async function readingAfterLostSync(_real: unknown, client: CoordinatorClient, read: () => Promise<unknown>) {
   await client.sync().catch(() => {})
   return [IS_LINEARIZABLE, await read()]
@@ -164,7 +164,7 @@ function droppingOnceFenced(
 
 const firstLeaseLengths = new Map<ServerId, unknown>()
 
-/** Reads the lease of a server only at its first fence, and so before every later one. */
+/** Reads the lease of a server only at its first fence, and reuses the stale length at later fences. */
 function readingLeaseOnce(read: (server: ServerId) => unknown, server: ServerId): unknown {
   if (!firstLeaseLengths.has(server)) firstLeaseLengths.set(server, read(server))
   return firstLeaseLengths.get(server)

@@ -32,7 +32,7 @@ export const BREAKABLE_MIRROR_RULES = {
     },
   },
   'delegation-outlasts-lease': {
-    rule: 'a delegation ends with the lease of its head, for which the next head waits',
+    rule: 'a delegation ends no later than the lease of the head that gave it',
     mutant: { change: () => Infinity, noticed: { story: 'a mirror stops answering before' } },
   },
   'mirror-lease-from-the-reply': {
@@ -63,7 +63,7 @@ export const BREAKABLE_MIRROR_RULES = {
     mutant: { change: () => Number.MAX_SAFE_INTEGER, noticed: { story: 'after a jump of the wall clock' } },
   },
   'mirror-shows-expired': {
-    rule: 'a mirror reads a key at the chain once it is past its time',
+    rule: 'a mirror reads a key from the chain once the key has expired',
     mutant: { change: () => false, noticed: { story: 'the deletion of an expired key' } },
   },
   'mirror-trusts-the-wall-clock': {

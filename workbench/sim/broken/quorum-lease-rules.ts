@@ -1,5 +1,5 @@
 /** The rules of quorum leases (docs/internals/quorum-leases.md), and how to disable each. */
-import { QUORUM_TIMING } from '../../protocols/quorum/limits.ts'
+import { CLOCK_DRIFT_BOUND, QUORUM_TIMING } from '../../protocols/quorum/limits.ts'
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_QUORUM_LEASE_RULES = {
@@ -21,7 +21,7 @@ export const BREAKABLE_QUORUM_LEASE_RULES = {
   'grant-ignores-drift': {
     rule: 'the leader allows for a holder whose clock is slow',
     mutant: {
-      change: (real: () => number) => 0.9 * real(),
+      change: (real: () => number) => (1 - CLOCK_DRIFT_BOUND) * real(),
       noticed: { story: 'a write waits for a holder that is cut off' },
     },
   },
@@ -46,7 +46,7 @@ export const BREAKABLE_QUORUM_LEASE_RULES = {
     mutant: { change: 'remove', noticed: { story: 'a grantor that has stepped down' } },
   },
   'commits-without-holders': {
-    rule: 'a leader commits only what every follower has whose read lease may still run',
+    rule: 'a leader commits an entry only when every follower that may hold a read lease has it',
     mutant: { change: 'remove', noticed: { profile: 'quorum-leases' } },
   },
   'renews-lagging-holder': {
@@ -58,7 +58,7 @@ export const BREAKABLE_QUORUM_LEASE_RULES = {
     mutant: { change: () => true, noticed: { story: 'a grant counts only when' } },
   },
   'holder-reads-written-keys': {
-    rule: 'a holder reads no key at once that an unapplied entry may write',
+    rule: 'a holder waits before it reads a key that an unapplied entry may write',
     mutant: { change: () => null, noticed: { profile: 'quorum-leases' } },
   },
   'holder-ignores-undeclared-keys': {

@@ -8,7 +8,7 @@ import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_RAFT_RULES = {
   'votes-twice': {
-    rule: 'a member votes for one candidate a term (Raft §5.2)',
+    rule: 'a member votes for one candidate per term (Raft §5.2)',
     raft: { hears: forgettingItsVote },
     mutant: { change: () => true, noticed: { profile: 'elections' } },
   },
@@ -51,7 +51,7 @@ export const RAFT_RULES_FOR_MUTANTS = {
     mutant: { change: 'remove', noticed: { story: 'a leader that is cut off from the others' } },
   },
   'index-answers-later-batches': {
-    rule: 'a follower uses a read index for no batch that it sent after the one that was answered',
+    rule: 'a follower does not use a read index for batches that it sent after the answered one',
     mutant: {
       change: (_real: unknown, { reads }: RaftNodeState) => reads.asked.length,
       noticed: { story: 'a read index answers its batch' },
@@ -66,7 +66,7 @@ export const RAFT_RULES_FOR_MUTANTS = {
     mutant: { change: () => true, noticed: { story: 'the peers refuse an emptied coordinator' } },
   },
   'empty-log-votes': {
-    rule: 'a coordinator without a log founds no ensemble beside one that it has met',
+    rule: 'a coordinator without a log does not found a new ensemble after it has met an existing one',
     mutant: { change: () => false, noticed: { story: 'two emptied coordinators' } },
   },
   'stands-for-lost-directory': {
@@ -99,10 +99,10 @@ export const RAFT_RULES_FOR_MUTANTS = {
   },
   'hung-follower-answers': {
     rule: 'a follower whose disk hangs falls silent',
-    mutant: { change: () => true, noticed: { story: 'a hung follower keeps no leader' } },
+    mutant: { change: () => true, noticed: { story: 'a leader steps down once the disk' } },
   },
   'overloaded-leader-stays': {
-    rule: 'a leader that gets too little CPU time hands its office over',
+    rule: 'a leader that gets too little CPU time hands the leadership over',
     mutant: { change: 'remove', noticed: { story: 'a leader with too little CPU time' } },
   },
   'hung-leader-stays': {
@@ -110,7 +110,7 @@ export const RAFT_RULES_FOR_MUTANTS = {
     mutant: { change: 'remove', noticed: { story: 'a hung leader makes way' } },
   },
   'follows-stalled-leader': {
-    rule: 'a follower gives up on a leader that commits nothing, if it is a majority with members that are cut off',
+    rule: 'a follower ignores a leader that commits nothing, if it forms a majority with leaderless members',
     mutant: { change: 'remove', noticed: { story: 'a follower leaves a stalled leader' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

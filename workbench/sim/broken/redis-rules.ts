@@ -3,7 +3,7 @@ import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_REDIS_RULES = {
   'scan-ignores-moves': {
-    rule: 'a chain refuses a scan that knows another last move of slots',
+    rule: 'a chain refuses a scan if the client and the chain disagree about the last slot move',
     mutant: {
       change: () => false,
       noticed: { story: 'a scan that has missed' },
@@ -53,7 +53,7 @@ export const BREAKABLE_REDIS_RULES = {
     mutant: { change: () => true, noticed: { profile: 'redis' } },
   },
   'reply-overtakes-invalidation': {
-    rule: 'the invalidation of an own write leaves with its reply',
+    rule: 'a client gets the invalidation for its own write together with the reply',
     mutant: { change: 'remove', noticed: { story: 'a caching client needs no change feed' } },
   },
   'watch-overtakes-invalidation': {

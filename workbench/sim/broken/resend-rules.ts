@@ -7,11 +7,11 @@ export const BREAKABLE_RESEND_RULES = {
     mutant: { change: () => false, noticed: { story: 'a value that takes seconds' } },
   },
   'relinks-behind-data': {
-    rule: 'a neighbour whose messages wait behind data is not silent',
+    rule: 'a neighbour whose messages wait behind data does not count as silent',
     mutant: { change: () => null, noticed: { story: 'a value that takes seconds' } },
   },
   'replicates-repeats': {
-    rule: 'a leader does not replicate the repeat of a pending write',
+    rule: 'a leader does not replicate a pending write again when it is resent',
     mutant: { change: () => null, noticed: { story: 'a leader replicates a write once' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -23,7 +23,7 @@ export const BREAKABLE_RESTORE_RULES = {
     mutant: { change: byLengthAlone, noticed: { story: 'an old copy with a longer log' } },
   },
   'one-copy-commits': {
-    rule: 'a chain that was down forgets none of its last members until two serve',
+    rule: 'a chain that was down forgets none of its last members until two members serve',
     mutant: { change: onlyTheRestorer, noticed: { story: 'the chosen member commits nothing' } },
   },
   'restorer-serves-at-once': {
@@ -39,11 +39,11 @@ export const BREAKABLE_RESTORE_RULES = {
     mutant: { change: () => false, noticed: { story: 'a chosen member that finds damage' } },
   },
   'joiner-drops-to-commit': {
-    rule: 'a joiner drops entries only from the first that differs',
+    rule: 'a joiner drops entries only from the first one that differs from those of the chain',
     mutant: { change: atTheCommitPoint, noticed: { story: 'a joiner keeps the acknowledged' } },
   },
   'joiner-overwritten': {
-    rule: 'a joiner that has writes that the chain lacks keeps them aside',
+    rule: 'a joiner sets aside those of its writes that the chain lacks',
     mutant: { change: () => false, noticed: { story: 'a joiner with writes that the chain lacks' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

@@ -70,8 +70,8 @@ export interface BrokenChainManagerBehaviour {
  */
 export interface SourceMutation {
   /**
-   * How to change the code below the marker `// Mutant: name`. The value `remove` deletes the marked
-   * statement, or empties the marked function.
+   * The change to the marked code. The value `remove` deletes the marked statement, or empties the marked
+   * function.
    *
    * If the value is a function, it replaces one of these: the marked function, the condition of the marked
    * `if` or `while`, or the value that the marked code assigns or returns. Its first argument is the real
@@ -79,27 +79,28 @@ export interface SourceMutation {
    * marked statement. For example, `() => false` makes a condition always false.
    */
   readonly change: 'remove' | ((real: never, ...given: never[]) => unknown)
+  /** The check that detects the mutant. */
   readonly noticed: ByProfile | ByExploration | ByStory
 }
 
 /**
- * A mutant that the seeds of a profile detect. About one seed in five should, because each change of the
- * code gives every seed another course. A bug that is much rarer needs a story.
+ * A mutant that the random runs of a profile detect. At least about one seed in five should find the bug,
+ * because any change of the code alters the run of every seed. A much rarer bug needs a story.
  */
 interface ByProfile {
   readonly profile: ProfileName
 }
 
 /**
- * A mutant (a build without one rule) that the exhaustive search in test/explore detects. Its bug needs an
- * order of events that is too rare for random runs.
+ * A mutant that the exhaustive search in test/explore detects. Its bug needs an order of events that is too
+ * rare for random runs.
  */
 interface ByExploration {
   /** The command-line options of `test/explore/main.ts move` with which the search finds the bug. */
   readonly exploring: string
 }
 
-/** A mutant that a short, deterministic run detects: one of those in test/mutants/tell-story.ts. */
+/** A mutant that a story detects. A story is a short, deterministic run (test/mutants/tell-story.ts). */
 interface ByStory {
   /** The beginning of the story's title. */
   readonly story: string

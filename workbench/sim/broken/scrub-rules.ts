@@ -8,7 +8,7 @@ export const BREAKABLE_SCRUB_RULES = {
     mutant: { change: () => true, noticed: { profile: 'damage' } },
   },
   'scrub-skips-absent-member': {
-    rule: 'a scrub is repeated when a member returns that has missed it',
+    rule: 'a scrub is repeated when a member that has missed it returns',
     mutant: { change: () => false, noticed: { story: 'a member that was down during a scrub' } },
   },
   'only-majorities-win': {
@@ -16,7 +16,7 @@ export const BREAKABLE_SCRUB_RULES = {
     mutant: { change: () => undefined, noticed: { story: 'two members that each have' } },
   },
   'only-good-copy-rebuilt': {
-    rule: 'a scrub has no member rebuilt that may have the only good copy of a row',
+    rule: 'a scrub does not rebuild a member that may have the only good copy of a row',
     mutant: { change: () => true, noticed: { story: 'a member with a stale row is not rebuilt' } },
   },
   'differing-key-read': {
@@ -24,7 +24,7 @@ export const BREAKABLE_SCRUB_RULES = {
     mutant: { change: 'remove', noticed: { story: 'a tied key is refused by' } },
   },
   'differing-key-scanned': {
-    rule: 'no scan or copy passes a key in which the members differ',
+    rule: 'a scan or copy stops at a key in which the members differ',
     mutant: { change: 'remove', noticed: { story: 'a key that one member lacks' } },
   },
   'restart-forgets-differences': {
@@ -36,7 +36,7 @@ export const BREAKABLE_SCRUB_RULES = {
     mutant: { change: () => false, noticed: { story: 'a tied key stays refused' } },
   },
   'damaged-member-keeps-votes': {
-    rule: 'a member that is marked as damaged no longer ties a key',
+    rule: 'a member that is marked as damaged withdraws its votes, so that they cause no tie',
     mutant: { change: 'remove', noticed: { story: 'an operator decides a tie' } },
   },
   'joiner-not-told-of-differences': {
@@ -52,7 +52,7 @@ export const BREAKABLE_SCRUB_RULES = {
     mutant: { change: () => false, noticed: { story: 'a mirror reads its keys again after a scrub' } },
   },
   'unlisted-key-served': {
-    rule: 'a differing key is refused even if the list has no room for it',
+    rule: 'a differing key is refused even if the list of differences is full',
     mutant: { change: 'remove', noticed: { story: 'more tied keys than the list holds' } },
   },
   'survivors-release-range': {

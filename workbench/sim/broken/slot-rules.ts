@@ -14,7 +14,7 @@ import type { BreakableRule } from './rule.ts'
 type SlotsPage = Extract<ChainMessage, { type: 'slots-page' }>
 type SlotsQuery = Extract<ChainMessage, { type: 'slots-query' }>
 
-/** Options of the exploration of a move that give each of the two chains only one member. */
+/** Options for `test/explore/main.ts move`: the old chain and the new chain have one member each. */
 const ONE_MEMBER_EACH = '--members 1 --targets 1'
 const POWER_CUT = `${ONE_MEMBER_EACH} --writes 0 --power-cuts 1`
 
@@ -29,11 +29,11 @@ export const BREAKABLE_SLOT_MOVE_RULES = {
 /** Only a mutant can disable these rules. They are in a separate table, which the teaching page omits. */
 export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   'moved-before-whole': {
-    rule: 'a chain gets slots only once all of its members hold them as they were given up',
+    rule: 'a chain gets slots only once all of its members have a complete copy of them',
     mutant: { change: () => true, noticed: { profile: 'slots' } },
   },
   'whole-before-given-up': {
-    rule: 'a copy of slots is whole only once the old chain has given them up for good',
+    rule: 'a copy of slots is complete only once the old chain has given them up for good',
     mutant: { change: () => true, noticed: { profile: 'slots' } },
   },
   'deleted-before-moved': {
@@ -44,7 +44,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
     },
   },
   'versions-go-back': {
-    rule: 'versions in slots that a chain takes over are greater than all that the old chain gave',
+    rule: 'versions in slots that a chain takes over are greater than all versions of the old chain',
     mutant: {
       change: (_real: unknown, replica: Replica) => newestShift(replica),
       noticed: { profile: 'slots' },
@@ -62,14 +62,14 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
     },
   },
   'unwritten-after-taking': {
-    rule: 'the new chain says that it has not written slots only while they are not its own',
+    rule: 'the new chain confirms that slots are unwritten only while it does not own them yet',
     mutant: {
       change: pretendMoveIsActive,
       noticed: { exploring: `${ONE_MEMBER_EACH} --reads 1 --retries 0` },
     },
   },
   'give-up-is-clean': {
-    rule: 'the entry that gives slots up counts for reads before a member knows that it has committed',
+    rule: 'reads respect the entry that gives slots up, even while that entry is dirty',
     mutant: {
       change: ignoreUncommittedHandover,
       noticed: { exploring: '--members 3 --targets 1 --reads 1 --retries 0 --crashes 0' },
@@ -96,7 +96,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
   },
   'results-not-durable': {
     rule: 'a move ends only once the old chain has the results of its writes on every disk',
-    mutant: { change: reportSourceDoneEarly, noticed: { exploring: `${ONE_MEMBER_EACH} --power-cuts 1` } },
+    mutant: { change: reportOldChainDoneEarly, noticed: { exploring: `${ONE_MEMBER_EACH} --power-cuts 1` } },
   },
   'page-of-another-incarnation': {
     rule: 'a page of slots counts only in the epoch in which it was asked for',
@@ -115,7 +115,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
     mutant: { change: () => true, noticed: { profile: 'slots' } },
   },
   'stalled-move-stays': {
-    rule: 'the manager takes a move back that has stalled',
+    rule: 'the manager cancels a move that has stalled',
     mutant: { change: () => null, noticed: { exploring: `${ONE_MEMBER_EACH} --writes 0 --cuts 1` } },
   },
   'retry-elsewhere': {
@@ -130,7 +130,7 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
     },
   },
   'refuses-before-commit': {
-    rule: 'a chain says that it refuses a write in doubt only once that has committed',
+    rule: 'a chain refuses a write in doubt only once the entry of that refusal has committed',
     mutant: { change: answerSettleBeforeCommit, noticed: { exploring: '--targets 1 --crashes 0' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>
@@ -139,8 +139,8 @@ export const SLOT_MOVE_RULES_FOR_MUTANTS = {
  * Ignores an uncommitted log entry that gives the slots to another chain, so the replica acts as if it still
  * owned them.
  */
-function ignoreUncommittedHandover(isUntouched: () => boolean, { log }: Replica): boolean {
-  return isUntouched() || log.isDirty(SLOT_HANDOVER_KEY)
+function ignoreUncommittedHandover(avoidsHandedOverSlots: () => boolean, { log }: Replica): boolean {
+  return avoidsHandedOverSlots() || log.isDirty(SLOT_HANDOVER_KEY)
 }
 
 function handOverWhenCaughtUp(isOrdered: () => boolean, { slots, config }: Replica): boolean {
@@ -165,23 +165,23 @@ function pretendMoveIsActive(_real: unknown, { chain }: Replica, _from: unknown,
 }
 
 /**
- * Makes the source chain of a slot move report its part as done too early, before that part is on disk. Only
- * at the source chain does `completeMove` have no `version`.
+ * Makes the old chain report its part of a move as done before that part is on disk. `completeMove` has a
+ * `version` only at the new chain.
  */
-function reportSourceDoneEarly(real: () => unknown, { slots: { completeMove } }: Replica): unknown {
+function reportOldChainDoneEarly(real: () => unknown, { slots: { completeMove } }: Replica): unknown {
   if (completeMove === null || completeMove.version !== undefined) return real()
   return { move: completeMove.move, epoch: completeMove.epoch }
 }
 
 /** Appends the items of a page that the real code drops as outdated. */
 function appendOutdatedPage(
-  isOld: () => boolean,
+  isOutdated: () => boolean,
   replica: Replica,
   page: SlotsPage,
   out: ReplicaOutbox,
 ): boolean {
-  if (isOld()) appendAtHead(replica, { origin: null, writes: page.items, sessions: null }, out)
-  return isOld()
+  if (isOutdated()) appendAtHead(replica, { origin: null, writes: page.items, sessions: null }, out)
+  return isOutdated()
 }
 
 /** Answers a `settle` as soon as its entry is in the log, instead of when that entry commits. */

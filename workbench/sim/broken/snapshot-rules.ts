@@ -12,13 +12,13 @@ export const BREAKABLE_SNAPSHOT_RULES = {
     mutant: { change: () => true, noticed: { story: 'snapshot-after-another-history' } },
   },
   'pages-stored-early': {
-    rule: 'a page is stored only at the position at which it was read',
+    rule: 'a page is stored only at the log position at which it was read',
     mutant: { change: () => true, noticed: { story: 'snapshot-page-waits' } },
   },
   'old-progress-trusted': {
-    rule: 'a snapshot that skips entries forgets how far the previous one had come',
+    rule: 'a snapshot that skips entries discards the progress of the previous snapshot',
     mutant: {
-      change: (_: never, { store }: Replica) => store.meta.snapshotProgress ?? null,
+      change: (_real: unknown, { store }: Replica) => store.meta.snapshotProgress ?? null,
       noticed: { story: 'snapshot-begins-again' },
     },
   },

@@ -7,7 +7,7 @@ export const BREAKABLE_SPACE_RULES = {
     mutant: { change: () => true, noticed: { profile: 'damage' } },
   },
   'full-member-keeps-silent': {
-    rule: 'an ack tells the head of every full disk below it',
+    rule: 'an ack tells the head of every full disk further down the chain',
     mutant: { change: withoutLimits, noticed: { story: 'full-disk:' } },
   },
   'full-member-stays': {
@@ -15,7 +15,7 @@ export const BREAKABLE_SPACE_RULES = {
     mutant: { change: () => () => null, noticed: { story: 'a full member of a chain of two' } },
   },
   'full-disk-ends-process': {
-    rule: 'a server that cannot store a new incarnation takes that for a failed disk, and not for a bug',
+    rule: 'a server that cannot store a new incarnation treats the error as a disk failure, not as a bug',
     mutant: { change: rethrow, noticed: { story: 'a server loses its session' } },
   },
 } as const satisfies Readonly<Record<string, BreakableRule>>

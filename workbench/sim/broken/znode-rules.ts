@@ -3,11 +3,11 @@ import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_ZNODE_RULES = {
   'session-of-a-lost-history': {
-    rule: 'a session that has seen more than was ever committed is over',
+    rule: 'a session expires if its client has seen a zxid that the ensemble has not reached',
     mutant: { change: () => false, noticed: { profile: 'recovery' } },
   },
   'zxid-falls-back': {
-    rule: 'entries count on from a raised zxid',
+    rule: 'after the zxid has been raised, later entries continue from the raised value',
     mutant: { change: () => 0, noticed: { profile: 'znodes' } },
   },
   'writes-overtake-syncs': {
@@ -15,11 +15,11 @@ export const BREAKABLE_ZNODE_RULES = {
     mutant: { change: 'remove', noticed: { profile: 'znodes' } },
   },
   'watches-lost-on-the-way': {
-    rule: 'a client sets its watches again at the next member before it asks anything',
+    rule: 'a client sets its watches again at a new coordinator before it sends any other request',
     mutant: { change: 'remove', noticed: { story: 'a watch still fires' } },
   },
   'missed-events-not-told': {
-    rule: 'a client that sets its watches again hears what has changed meanwhile',
+    rule: 'a client that sets its watches again gets the events that it has missed',
     mutant: { change: () => null, noticed: { profile: 'znodes' } },
   },
   'gap-of-a-session': {
@@ -27,7 +27,7 @@ export const BREAKABLE_ZNODE_RULES = {
     mutant: { change: 'remove', noticed: { profile: 'znodes' } },
   },
   'watch-after-reply': {
-    rule: 'a watch event leaves before any reply that reflects its change',
+    rule: 'a watch event is sent before any reply that reflects its change',
     mutant: {
       change: (real: () => void) => void Promise.resolve().then(real),
       noticed: { profile: 'znodes' },

@@ -72,12 +72,12 @@ function checkParts(
 }
 
 /**
- * Searches the independent parts of a history round-robin, for a limited number of steps each. Stops as soon
- * as one part is found not to be linearizable.
+ * Searches the independent parts of a history round-robin, for a limited number of configurations each. Stops
+ * as soon as one part is found not to be linearizable.
  */
 function searchRoundRobin(searches: readonly PartitionSearch[]): void {
   for (let quota = FIRST_ROUND_CONFIGURATIONS; searches.some(({ result }) => result === null); quota *= 2)
-    for (const search of searches) if (search.advance(quota)?.outcome === 'not-linearizable') return
+    for (const search of searches) if (search.advance(quota)?.conclusion === 'not-linearizable') return
 }
 
 /** Number of configurations that each search may visit in the first round. It doubles with each round. */
@@ -116,11 +116,11 @@ class PartitionSearch {
   verdict(): HistoryPartitionVerdict {
     const { part } = this
     const result = this.result ?? this.#search.giveUp(SKIPPED_PARTITION_REASON)
-    const isViolation = result.outcome === 'not-linearizable'
+    const isViolation = result.conclusion === 'not-linearizable'
     const explanation = isViolation ? explain(this.#model, part, this.#initial, this.#budget) : null
     return {
       name: part.name,
-      conclusion: result.outcome,
+      conclusion: result.conclusion,
       reason: result.limit ?? explanation?.reason ?? null,
       operations: part.operations,
       longestPrefix: result.path.map((index) => this.#indexedHistory.operations[index]?.id ?? -1),
@@ -132,10 +132,11 @@ class PartitionSearch {
 }
 
 /**
- * An attempt to shrink a failing history is discarded after this many configurations. For a long history, the
- * limit is four for each operation.
+ * An attempt to shrink a failing history is discarded after this many configurations. A long history gets a
+ * higher limit, in proportion to its length.
  */
 const ATTEMPT_CONFIGURATIONS_MAX = 20_000
+const ATTEMPT_CONFIGURATIONS_PER_OPERATION = 4
 const ATTEMPT_CACHE_BYTES_MAX = 64 * 1024 ** 2
 /** Greatest total number of configurations for all attempts to shrink a failing history. */
 const SHRINK_CONFIGURATIONS_MAX = 2_000_000
@@ -150,7 +151,10 @@ function explain(
   const fails = (operations: readonly HistoryOperation[]): boolean => {
     if (configurationsSpent > SHRINK_CONFIGURATIONS_MAX || budget.isTimeUp) return false
     const indexedHistory = indexHistory(operations)
-    const configurationsMax = Math.max(ATTEMPT_CONFIGURATIONS_MAX, 4 * operations.length)
+    const configurationsMax = Math.max(
+      ATTEMPT_CONFIGURATIONS_MAX,
+      ATTEMPT_CONFIGURATIONS_PER_OPERATION * operations.length,
+    )
     const limits = { configurationsMax, cacheBytesMax: ATTEMPT_CACHE_BYTES_MAX }
     const result = searchLinearization(
       indexedHistory,
@@ -159,7 +163,7 @@ function explain(
       part.name,
     )
     configurationsSpent += result.configurations
-    return result.outcome === 'not-linearizable'
+    return result.conclusion === 'not-linearizable'
   }
   // With `partition: false`, this part of the history may hold several independent keys. One failing key is
   // enough to explain the failure, so find one.

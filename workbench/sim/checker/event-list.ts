@@ -2,8 +2,8 @@ import type { HistoryOperation } from './operations.ts'
 
 /**
  * A history in the form that the linearizability search needs. Completed operations come first, in the order
- * of their calls. Operations with an unknown outcome follow. Each call and each return is an event, and
- * events are numbered from 1 in the order of time.
+ * of their calls. Open operations (those with an unknown outcome) follow. Each call and each return is an
+ * event, and events are numbered from 1 in the order of time.
  */
 export interface IndexedHistory {
   readonly operations: readonly HistoryOperation[]
@@ -14,15 +14,14 @@ export interface IndexedHistory {
   /** Maps each event to the index of its operation. A return event is stored as `-1 - index`. */
   readonly events: Int32Array
   /**
-   * Maps each operation to the same client's previous operation if it returned at exactly the time of this
-   * call, or `NO_OPERATION`. Equal times normally mean "concurrent", but one client's operations must keep their
-   * order.
+   * Maps each operation to the operation of the same process that returned at exactly the time of its call,
+   * or to `NO_OPERATION`. Equal times normally mean "concurrent", but the operations of one process must keep
+   * their order.
    */
   readonly predecessors: Int32Array
   /**
-   * Maps each operation with an unknown outcome to its twin, or `NO_OPERATION`. A twin is an earlier
-   * operation with the same input, whose outcome is unknown too. Twins are interchangeable, so the search may
-   * assume that the earlier one takes effect first.
+   * Maps each open operation to its twin, or `NO_OPERATION`. A twin is an earlier open operation with the
+   * same input. Twins are interchangeable, so the search may assume that the earlier one takes effect first.
    */
   readonly twins: Int32Array
 }
@@ -37,8 +36,8 @@ interface TimedEvent {
 }
 
 /**
- * Events with the same time count as concurrent, so calls are sorted before returns. The exception:
- * operations of one process keep their order.
+ * Prepares a history for the search. Events with the same time count as concurrent, so calls are sorted
+ * before returns. `predecessors` keeps the operations of one process in order.
  */
 export function indexHistory(history: readonly HistoryOperation[]): IndexedHistory {
   const byCall = [...history].sort((a, b) => a.call - b.call || a.id - b.id)
@@ -84,10 +83,6 @@ function findPredecessors(operations: readonly HistoryOperation[]): Int32Array {
 
 const processTimeKey = (operation: HistoryOperation, time: number): string => `${time} ${operation.process}`
 
-/**
- * Finds twins: operations with an unknown outcome that have the same effect. If one of two twins takes
- * effect, we may assume that it is the one that was called first.
- */
 function findTwins(operations: readonly HistoryOperation[]): Int32Array {
   const lastIndexByInput = new Map<string, number>()
   return Int32Array.from(operations, (operation, i) => {
@@ -101,8 +96,7 @@ function findTwins(operations: readonly HistoryOperation[]): Int32Array {
 
 /**
  * The calls and returns that the search has not ordered yet, in two circular linked lists. One list holds the
- * calls and returns of completed operations. The other holds the calls of open operations (those with an
- * unknown outcome).
+ * calls and returns of completed operations. The other holds the calls of open operations.
  */
 export class UnlinearizedEventList {
   /** Positions of the sentinel nodes of the two lists. */

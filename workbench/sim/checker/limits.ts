@@ -10,13 +10,13 @@ export interface LinearizabilityCheckLimits {
   /** Returns true when the time is up. The checker itself has no clock. */
   readonly expired?: () => boolean
   /** Receives the progress of the search, at most a few times a second. */
-  readonly progress?: (now: LinearizabilityCheckProgress) => void
+  readonly progress?: (progress: LinearizabilityCheckProgress) => void
 }
 
 export interface LinearizabilityCheckProgress {
   /** The name of the part of the history that is being searched. */
   readonly part: string
-  /** The most completed operations that the search has put into a valid order so far. */
+  /** The greatest number of completed operations that the search has put into a valid order so far. */
   readonly explained: number
   /** The number of completed operations in that part. */
   readonly operations: number

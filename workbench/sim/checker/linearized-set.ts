@@ -1,5 +1,8 @@
 import type { IndexedHistory } from './event-list.ts'
 
+/** The number of words in a key that are not bits of operations (see `writeKey`). */
+const KEY_FIXED_WORDS = 4
+
 /**
  * The operations that the search has already linearized, as a bit set. The set becomes part of a
  * cache key. Among the bits of completed operations, the key omits the leading run of ones and the trailing
@@ -23,7 +26,7 @@ export class LinearizedOperationSet {
     this.#open = new Uint32Array(
       ((indexedHistory.operations.length - indexedHistory.completedCount) >>> 5) + 1,
     )
-    this.key = new Uint32Array(4 + this.#completed.length + this.#open.length)
+    this.key = new Uint32Array(KEY_FIXED_WORDS + this.#completed.length + this.#open.length)
     this.#salts = Int32Array.from(indexedHistory.operations, (_, i) => scramble(i + 1))
   }
 
@@ -48,7 +51,7 @@ export class LinearizedOperationSet {
    * bits of the completed operations, the position where those end, and the bits of the open operations.
    *
    * @param firstMissing - the first completed operation that is not in the set.
-   * @param lastOpenPlusOne - if the operation taken last is open, its index plus one. Otherwise 0.
+   * @param lastOpenPlusOne - the index plus one of the operation linearized last if it is open, otherwise 0.
    * @returns the key's length in 32-bit words.
    */
   writeKey({

@@ -38,7 +38,7 @@ const EMPTY_SLOT = -1
 
 /**
  * A small cache of the results of `ModelStateMachine.step`. A new result overwrites the one that has the same
- * position in the cache.
+ * slot.
  */
 export class ModelTransitionCache {
   readonly #step: (state: number, operation: number) => number

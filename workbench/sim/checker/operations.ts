@@ -62,8 +62,8 @@ export type HistoryEvent =
   | { readonly type: 'info'; readonly op: number; readonly time: number; readonly reason: string }
 
 /**
- * First line of a history file in our format. The file has one JSON object in each line, `invoke` before its
- * answer.
+ * First line of a history file in our format. Each further line is a `HistoryEvent` as JSON, and each
+ * `invoke` comes before its answer.
  */
 export interface HistoryHeader {
   readonly format: 'catenary-history'
@@ -76,7 +76,8 @@ export interface HistoryHeader {
 }
 
 /**
- * `register`: one value with read, write, cas. `key-value`: independent keys. `transactions`: the keys of one
- * chain together. `znodes`: a tree with linearizable writes, and with reads in order for each session.
+ * The name of a model. `register` is one value with read, write and cas. `key-value` has independent keys.
+ * `transactions` also has operations on several keys. `znodes` is a tree with linearizable writes, whose
+ * reads are ordered within each session.
  */
 export type CheckerModelName = 'register' | 'key-value' | 'transactions' | 'znodes'

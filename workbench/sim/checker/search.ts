@@ -15,11 +15,12 @@ import { type IndexedHistory, NO_OPERATION, UnlinearizedEventList } from './even
 import type { SearchBudget } from './limits.ts'
 import { LinearizedOperationSet } from './linearized-set.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine } from './machine.ts'
+import type { LinearizabilityConclusion } from './verdict.ts'
 import { VisitedStateCache } from './visited-state-cache.ts'
 
 export interface LinearizationSearchResult {
-  readonly outcome: 'linearizable' | 'not-linearizable' | 'unknown'
-  /** If the result is `unknown`, the limit that ended the search. */
+  readonly conclusion: LinearizabilityConclusion
+  /** If the conclusion is `unknown`, the limit that ended the search. */
   readonly limit: string | null
   /**
    * The longest valid order that was found, as indices into the history's operations. If the history is
@@ -61,8 +62,8 @@ export class LinearizationSearch {
   readonly #isForced: Uint8Array
   readonly #firstReturns: Int32Array
   /**
-   * Where the search resumes. `#nextEvent` is the next event to try. `#firstReturn` is the first return event in
-   * the list, or 0 until the search has reached it.
+   * Where the search resumes. `#nextEvent` is the next event to try. `#firstReturn` is the first return event
+   * in the list, or 0 until the search has reached it.
    */
   #nextEvent: number
   #firstReturn = 0
@@ -135,7 +136,7 @@ export class LinearizationSearch {
     return this.#result('linearizable', null)
   }
 
-  /** Ends the search without a result. */
+  /** Ends the search with the conclusion `unknown`. */
   giveUp(reason: string): LinearizationSearchResult {
     return this.#result('unknown', reason)
   }
@@ -168,6 +169,7 @@ export class LinearizationSearch {
     const state = this.#states[this.#depth] ?? 0
     const next = this.#machine.step(state, operation)
     const isOpen = operation >= completedCount
+    // An open operation that changes nothing can be left out, so taking it would only add configurations.
     if (next === ILLEGAL_MODEL_TRANSITION || (isOpen && next === state)) return false
     this.#list.lift(operation)
     this.#taken.add(operation)
@@ -192,8 +194,8 @@ export class LinearizationSearch {
   }
 
   /**
-   * The last operation of the current order, if it is open; otherwise `NO_OPERATION`. The
-   * search may follow it only with an operation that can observe its effect.
+   * The last operation of the current order, if it is open; otherwise `NO_OPERATION`. The search may follow
+   * it only with an operation that can observe its effect.
    */
   get #unobservedOpenOperation(): number {
     const last = this.#depth === 0 ? NO_OPERATION : (this.#path[this.#depth - 1] ?? NO_OPERATION)
@@ -211,10 +213,7 @@ export class LinearizationSearch {
     return this.#cache.add(this.#taken.hash(state), this.#taken.key, length)
   }
 
-  /**
-   * Backtracks: undoes the newest choice and moves to the next candidate. @returns false if no choice is
-   * left.
-   */
+  /** Undoes the newest choice and moves to the next candidate. Returns false if no choice is left. */
   #backtrack(): boolean {
     this.#keepBest()
     for (;;) {
@@ -241,11 +240,11 @@ export class LinearizationSearch {
     this.#bestState = this.#states[this.#depth] ?? 0
   }
 
-  #result(outcome: LinearizationSearchResult['outcome'], limit: string | null): LinearizationSearchResult {
+  #result(conclusion: LinearizabilityConclusion, limit: string | null): LinearizationSearchResult {
     this.#keepBest()
     this.#chargeCacheBytes(0)
     const path = [...this.#bestPath.subarray(0, this.#bestDepth)]
-    return { outcome, limit, path, stateAfter: this.#bestState, configurations: this.#configurations }
+    return { conclusion, limit, path, stateAfter: this.#bestState, configurations: this.#configurations }
   }
 
   readonly #progress = () => ({

@@ -3,7 +3,8 @@ import type { CheckerModelName, HistoryOperation } from './operations.ts'
 export type LinearizabilityConclusion = 'linearizable' | 'not-linearizable' | 'unknown'
 
 /**
- * Combines the conclusions of several parts. `not-linearizable` outranks `unknown`, which outranks success.
+ * Combines the conclusions of several parts. `not-linearizable` outranks `unknown`, which outranks
+ * `linearizable`.
  */
 export function worstConclusion(
   parts: readonly { readonly conclusion: LinearizabilityConclusion }[],
@@ -20,7 +21,7 @@ export interface LinearizabilityVerdict {
   readonly conclusion: LinearizabilityConclusion
   readonly model: CheckerModelName
   readonly operations: number
-  /** The parts that were checked separately (each a key, or the whole history), in order. */
+  /** The parts that were checked separately (such as single keys), sorted by name. */
   readonly parts: readonly HistoryPartitionVerdict[]
 }
 
@@ -39,7 +40,7 @@ export const combineVerdicts = (
 export const SKIPPED_PARTITION_REASON = 'not checked, because another part is not linearizable'
 
 export interface HistoryPartitionVerdict {
-  /** The key whose operations form this part of the history, or `all` for the whole history. */
+  /** The keys or the subtree whose operations form this part, or `all` for the whole history. */
   readonly name: string
   readonly conclusion: LinearizabilityConclusion
   /**
@@ -49,12 +50,13 @@ export interface HistoryPartitionVerdict {
   readonly reason: string | null
   readonly operations: readonly HistoryOperation[]
   /**
-   * Operation ids in the longest valid order that was found. It has all ids if the history is linearizable.
+   * Operation ids in the longest valid order that was found. If the part is linearizable, the order includes
+   * all completed operations.
    */
   readonly longestPrefix: readonly number[]
   /** A description of the state after `longestPrefix`. */
   readonly stateAfter: string
-  /** The smallest failing sub-history that was found, or null if the history is linearizable. */
+  /** The smallest failing sub-history that was found, or null if no violation was found. */
   readonly smallest: readonly HistoryOperation[] | null
   readonly configurationsVisited: number
 }

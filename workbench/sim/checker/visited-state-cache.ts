@@ -15,13 +15,13 @@ export class VisitedStateCache {
   #table = new Uint32Array(INITIAL_TABLE_SLOTS)
   /** All keys, one after the other. Each is stored as its hash, its length, and its 32-bit words. */
   #arena = new Uint32Array(INITIAL_ARENA_WORDS)
-  #used = 0
+  #arenaWordsUsed = 0
 
   get bytes(): number {
     return this.#table.byteLength + this.#arena.byteLength
   }
 
-  /** Adds the first `length` words of `key`. @returns false if that key was already in the set. */
+  /** Adds the first `length` words of `key`. Returns false if that key was already in the set. */
   add(hash: number, key: Uint32Array, length: number): boolean {
     const mask = this.#table.length - 1
     let slot = hash & mask
@@ -44,7 +44,7 @@ export class VisitedStateCache {
   }
 
   #append(hash: number, key: Uint32Array, length: number): number {
-    const at = this.#used
+    const at = this.#arenaWordsUsed
     if (at + HEADER_WORDS + length > this.#arena.length) {
       const larger = new Uint32Array(this.#arena.length * 2 + length)
       larger.set(this.#arena)
@@ -53,7 +53,7 @@ export class VisitedStateCache {
     this.#arena[at] = hash
     this.#arena[at + 1] = length
     for (let i = 0; i < length; i++) this.#arena[at + HEADER_WORDS + i] = key[i] ?? 0
-    this.#used = at + HEADER_WORDS + length
+    this.#arenaWordsUsed = at + HEADER_WORDS + length
     return at
   }
 

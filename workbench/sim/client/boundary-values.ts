@@ -40,6 +40,6 @@ const farExpiry = (rng: Rng): Expiry =>
     ? { type: 'set', atWallMs: asMillis(BOUNDARY_VALUES_BY_FIELD.expiresAtMs.greatest) }
     : { type: 'span', ms: asMillis(BOUNDARY_VALUES_BY_FIELD.durationMs.greatest) }
 
-/** Pads a value to the maximum length, or to one byte less or more. */
+/** Pads a value to the maximum length, to one byte less, or to one byte more. */
 export const padToBoundaryLength = (rng: Rng, value: string): string =>
   value.padEnd(SIM_VALUE_BYTES_MAX + rng.between(-1, 1), '.')

@@ -37,13 +37,11 @@ interface TrackedKey {
 
 const TTL_RANGE_MS = [5, 800] as const
 const READS_MAX = 5
-/**
- * The longest pause before the client reads its key again or writes the next key. A read that waits for the
- * key's expiry may be delayed for longer.
- */
+/** The longest pause before the client writes the next key. */
 const PAUSE_MS_MAX = 300
 /** The pause before a read is this many times shorter than the pause before the next key. */
 const READ_PAUSE_DIVISOR = 10
+/** A read waits for the key's expiry only if less than this time is left. */
 const EXPIRY_WAIT_MS_MAX = 5 * PAUSE_MS_MAX
 const TIMEOUT_MS = 5_000
 /** The size with which a request counts towards the client's limits. */
@@ -133,6 +131,7 @@ export class ExpiryWorkload {
   #read(tracked: TrackedKey): void {
     const { key, inHash } = tracked
     const readKind = this.#rng.pick(['get', 'get', 'several', 'scan', 'program'] as const)
+    // The second key has the first as its hash tag, so both are in the same slot.
     const plain = buildGetOperation(readKind === 'several' ? [key, asKey(`{${key}}`)] : [key])
     const drawn = readKind === 'program' ? operationToProgram(plain, inHash) : plain
     const command: ReadCommand =
@@ -143,8 +142,8 @@ export class ExpiryWorkload {
     const done = (result: OperationResult) => {
       const answer = programResultToOperationResult(drawn, result)
       const found = answer.type === 'values' || answer.type === 'page' ? (answer.values[0] ?? null) : null
-      // A scan that misses the key does not prove that the key has expired. It may have moved out of the
-      // scanned chain.
+      // A scan that misses the key does not prove that the key has expired. The key may have moved out of
+      // the scanned chain.
       if (found === null && readKind === 'scan') return this.#scheduleNext(next)
       this.#check(tracked, found, slowestClockAtStart())
       this.#scheduleNext({

@@ -7,6 +7,7 @@ import type {
   ZnodeOutput,
 } from '../checker/operations.ts'
 
+/** The gap between simultaneous events. It is a power of two, so that adding it causes no rounding. */
 const TIE_BREAK_US = 1 / 1024
 
 /** A clock in microseconds, either simulated or real. */

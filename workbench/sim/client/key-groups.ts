@@ -31,11 +31,11 @@ export interface WorkloadKeyGroup {
  */
 const OPERATIONS_MAX = 120
 /**
- * A group of keys is also replaced when this many of its operations are pending, because the checker would
- * have to try too many orders of them.
+ * A group of keys is also replaced when this many of its operations wait for their answer, because the
+ * checker would have to try too many orders of them.
  */
 const OPEN_MAX = 10
-/** A group of keys is also replaced after this many operations with an unknown outcome. */
+/** A group of keys is also replaced after this many writes with an unknown outcome. */
 const UNKNOWN_MAX = 6
 const HASH_TAG_TRIES_MAX = 100_000
 /**
@@ -46,7 +46,7 @@ const SPECIAL_GROUP_EVERY = 4
 const HASHES_POSITION = 1
 const LONGEST_KEY_POSITION = 3
 
-/** The keys that a run uses. Each chain has one active group at a time. */
+/** The keys that a run uses. Each chain has one group in use at a time. */
 export class WorkloadKeyGroupPool {
   readonly chains: readonly ChainId[]
   readonly #current = new Map<ChainId, WorkloadKeyGroup>()
@@ -71,7 +71,7 @@ export class WorkloadKeyGroupPool {
     return [...this.#current.values()]
   }
 
-  /** The group of this chain that is in use now. */
+  /** Returns the group that is in use for this chain. It first replaces a group that has reached a limit. */
   of(chain: ChainId): WorkloadKeyGroup {
     const group = this.#current.get(chain)
     if (group !== undefined && this.#hasRoom(group)) return group

@@ -13,6 +13,7 @@ import type { SimClient } from './sim-client.ts'
  * affect some of the keys.
  */
 const KEY_COUNT = 6
+/** Greatest number of writes that wait for their answer at the same time. */
 const OPEN_MAX = 60
 /** The size with which a request counts towards the client's limits. */
 const REQUEST_BYTES = 64
@@ -20,13 +21,13 @@ const INVALID_WRITE_SHARE = 0.05
 /** Share of the valid writes that are puts. The others are transactions. */
 const PUT_SHARE = 0.8
 /** Ranges for the number of writes in a burst, and for the pause after it in ms. */
-const BURST_LENGTH = [1, 6] as const
-const PAUSE_MS = [1, 400] as const
+const BURST_LENGTH_RANGE = [1, 6] as const
+const PAUSE_RANGE_MS = [1, 400] as const
 /**
  * Range of a write's timeout. It is wide, so that some writes time out while earlier and later ones are still
  * pending.
  */
-const TIMEOUT_MS = [300, 20_000] as const
+const TIMEOUT_RANGE_MS = [300, 20_000] as const
 
 /** A write that has taken effect. */
 interface AppliedWrite {
@@ -70,9 +71,9 @@ export class PipelinedWriteWorkload {
     if (this.#isFinishing) return
     const rng = this.#rng
     const key = rng.pick(this.#keys)
-    for (let left = rng.between(...BURST_LENGTH); left > 0 && this.open < OPEN_MAX; left--)
+    for (let left = rng.between(...BURST_LENGTH_RANGE); left > 0 && this.open < OPEN_MAX; left--)
       this.#write(key, this.#draw(key))
-    this.#client.process.timers.after(rng.scale(...PAUSE_MS), () => this.#writeBurst())
+    this.#client.process.timers.after(rng.scale(...PAUSE_RANGE_MS), () => this.#writeBurst())
   }
 
   #draw(key: Key): WriteCommand {
@@ -97,7 +98,7 @@ export class PipelinedWriteWorkload {
         type: 'write',
         destination,
         command,
-        timeoutMs: this.#rng.scale(...TIMEOUT_MS),
+        timeoutMs: this.#rng.scale(...TIMEOUT_RANGE_MS),
         bytes: REQUEST_BYTES,
       },
       {

@@ -40,8 +40,8 @@ import { asKey, asMillis, type Key, type Seq } from '../../../protocol/ids.ts'
 import type { DrawnKvOperation } from './kv-operations.ts'
 
 /**
- * Converts a random operation into a program (a batch that a replica runs atomically) with the same effect
- * and answer. With `inHashes`, the program stores each value inside a hash.
+ * Converts a random operation into a program with the same effect and answer. With `inHashes`, the program
+ * stores each value inside a hash.
  */
 export function operationToProgram<D extends DrawnKvOperation>(drawn: D, inHashes: boolean): D {
   const keys = keysOfCommand(drawn.command)
@@ -105,7 +105,7 @@ class RegistersInHashes {
   /**
    * Converts a write into changes of the key's hash. Half of the writes replace the hash, so that the servers
    * must clean up many old hashes. The others switch to the field's other name and leave the old field
-   * behind, like a large trim. So the next write uses a part again that the head is about to delete.
+   * behind, as a large trim does. So the next write may reuse a field that the head is about to delete.
    */
   changesOf({ key, value, expiresAtWallMs }: KeyWrite): readonly Mutation[] {
     if (value === null) return this.#deletionOf(key)
@@ -130,15 +130,15 @@ class RegistersInHashes {
     const old = replacesHash ? null : this.#rootOf(key)
     const [born, fieldIndex] = old === null ? [seq, 0] : [old.born, 1 - currentFieldIndex(old)]
     const root = encodeCollectionRoot({ type: 'hash', born, counts: [1, fieldIndex] })
-    const record = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NO_EXPIRY }
+    const trimRecord = { key: trimRecordKey(key, born), value: new Uint8Array(0), expiresAtWallMs: NO_EXPIRY }
     return [
       toMutation({ key: fieldKey(key, born, fieldIndex), value, expiresAtWallMs: NO_EXPIRY }),
       toMutation({ key, value: root, expiresAtWallMs }),
-      ...(old === null ? [] : [toMutation(record)]),
+      ...(old === null ? [] : [toMutation(trimRecord)]),
     ]
   }
 
-  /** Deletes a hash. If it is packed, the same entry first gives it a part, as a transaction can. */
+  /** Deletes a hash. If it is packed, the same entry first writes a separate field, as a transaction can. */
   #deletionOf(key: Key): readonly Mutation[] {
     const root = this.#rootOf(key)
     const deletion = { type: 'delete', key } as const
@@ -168,13 +168,13 @@ const NO_EXPIRY = asMillis(0)
 /** Returns which of the two field names is in use, 0 or 1. The root's second count stores it. */
 const currentFieldIndex = (root: CollectionRoot): number => root.counts[1] ?? 0
 
-/** The key of a field has a hash of the field's name before that name. Any four bytes will do here. */
-const FIELD_NAME_HASH = '1234'
+/** In the key of a field, a four-byte digest of its name precedes the name. Any four bytes will do here. */
+const FIELD_NAME_DIGEST = '1234'
 
 /** @param born - the seq of the entry that created the hash. */
 const fieldKey = (key: Key, born: Seq, fieldIndex: number): Key =>
   asKey(
-    `${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}${FIELD_NAME_HASH}value${fieldIndex}`,
+    `${collectionPartKeyPrefix(key, born)}${MEMBER_KEY_TYPE_TAGS.hash}${FIELD_NAME_DIGEST}value${fieldIndex}`,
   )
 
 /** Converts a program's result into the result that the plain command would have returned. */

@@ -79,7 +79,7 @@ interface SimClientOptions extends Pick<EarlyAnswerOptions, 'listens'> {
 
 /** A cache so small that keys are evicted while the client is still allowed to cache them. */
 const SMALL_CACHE = { keysMax: 4, bytesMax: 1024 * 1024 }
-const REOPEN_MS = 1_000
+const MIRROR_REOPEN_MS = 1_000
 
 /** Receives the result of an operation. It is called once, unless the process crashes first. */
 export interface OperationCallbacks {
@@ -169,7 +169,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   /** A mirror ends only if it finds another cluster. The application then opens a new one. */
   onMirrorEnd(): void {
     this.#mirror = null
-    this.process.timers.after(REOPEN_MS, () => {
+    this.process.timers.after(MIRROR_REOPEN_MS, () => {
       this.#openMirror()
       this.#startTicking()
     })
@@ -195,14 +195,11 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     return this.#state?.routing.chainOfSlot(slotOfKey(key)) ?? null
   }
 
-  /**
-   * Starts an operation. @returns false if the client's process is down, so that the operation was not
-   * started.
-   */
-  submit(operation: DistributiveOmit<SubmittedOperation, 'id'>, caller: OperationCallbacks): boolean {
+  /** Starts an operation. Returns false, and starts nothing, if the client's process is down. */
+  submit(operation: DistributiveOmit<SubmittedOperation, 'id'>, ownCallbacks: OperationCallbacks): boolean {
     if (this.#state === null) return false
     const id = asRequestId(this.#nextId++)
-    const [submitted, callbacks] = this.#throughMirror({ ...operation, id }, caller)
+    const [submitted, callbacks] = this.#throughMirror({ ...operation, id }, ownCallbacks)
     if (this.#tryWithoutStateMachine(submitted, callbacks)) this.#deliverAnswers()
     else {
       this.#callbacksById.set(id, callbacks)
@@ -212,28 +209,31 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     return true
   }
 
-  /** Lets the mirror answer a strong `get` of its keys. For several keys, it does a `sync` and peeks. */
+  /**
+   * Lets the mirror answer a strong `get` of its keys. A `get` of several keys syncs the mirror and then
+   * reads its copy, as an application does with `sync` and `peek`.
+   */
   #throughMirror(
     operation: SubmittedOperation,
-    caller: OperationCallbacks,
+    callbacks: OperationCallbacks,
   ): [SubmittedOperation, OperationCallbacks] {
     const mirror = this.#mirror
     if (mirror === null || operation.type !== 'read' || operation.consistency.type !== 'strong')
-      return [operation, caller]
+      return [operation, callbacks]
     const keys = operation.command.type === 'get' ? operation.command.keys : []
     const [first] = keys
-    if (!first?.startsWith(mirror.prefix)) return [operation, caller]
-    if (keys.length === 1) return [{ mirror, ...operation }, caller]
-    if (this.#state?.mirrors.get(mirror)?.condition.type === 'no-copy') return [operation, caller]
+    if (!first?.startsWith(mirror.prefix)) return [operation, callbacks]
+    if (keys.length === 1) return [{ mirror, ...operation }, callbacks]
+    if (this.#state?.mirrors.get(mirror)?.condition.type === 'no-copy') return [operation, callbacks]
     const command = { type: 'scan', prefix: mirror.prefix, after: null, limit: Infinity } as const
     const done = (result: OperationResult) => {
       const items = result.type === 'mirrored' ? result.items : null
       const values = keys.map((key) => items?.byName.get(items.nameOf(key)) ?? null)
-      caller.done({ type: 'values', values, committed: true, at: NO_SEQ })
+      callbacks.done({ type: 'values', values, committed: true, at: NO_SEQ })
     }
     return [
       { ...operation, command, mirror },
-      { done, failed: (error) => caller.failed(error) },
+      { done, failed: (error) => callbacks.failed(error) },
     ]
   }
 
@@ -354,7 +354,7 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
     this.#ticker ??= this.process.timers.every(this.#options.tickMs, () => this.#onTick())
   }
 
-  /** The client also ticks while it is still fetching its first map. */
+  /** Handles a tick, and stops ticking once the client has a map and waits for nothing. */
   #onTick(): void {
     this.#step({ type: 'tick', nowMs: this.#now() })
     if (this.#isWaiting || this.#state?.routing.hasMap === false) return
@@ -363,4 +363,4 @@ export class SimClient implements FastPathOutbox<OperationCallbacks> {
   }
 }
 
-type DistributiveOmit<Union, Key extends PropertyKey> = Union extends unknown ? Omit<Union, Key> : never
+type DistributiveOmit<Union, Field extends PropertyKey> = Union extends unknown ? Omit<Union, Field> : never

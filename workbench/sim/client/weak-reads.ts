@@ -7,7 +7,7 @@ import type { ChainId, Key } from '../../../protocol/ids.ts'
 export class WeakReadViolation extends Error {}
 
 /** Returns the committed entry of a chain at this seq, or null if there is none. */
-type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
+type CommittedEntryLookup = (chain: ChainId, seq: number) => Entry | null
 
 /**
  * Checks the weak (not linearizable) reads of one client between two restarts (CRAQ §2.4,
@@ -17,14 +17,14 @@ type CommittedEntries = (chain: ChainId, seq: number) => Entry | null
  */
 export class WeakReadChecker {
   readonly #client: string
-  readonly #committed: CommittedWritesByKey
-  /** Maps each chain to the highest position that a reply to this client has reported as committed. */
+  readonly #committedWrites: CommittedWritesByKey
+  /** Maps each chain to the highest seq that a reply to this client has reported as committed. */
   readonly #floors = new Map<ChainId, number>()
   reads = 0
 
-  constructor(client: string, committed: CommittedWritesByKey) {
+  constructor(client: string, committedWrites: CommittedWritesByKey) {
     this.#client = client
-    this.#committed = committed
+    this.#committedWrites = committedWrites
   }
 
   /**
@@ -71,14 +71,14 @@ export class WeakReadChecker {
    * it has no version to compare, and its deletion may be uncommitted.
    */
   #checkNotOlder(chain: ChainId, key: Key, value: VersionedValue | null, floor: number): void {
-    const writeAtFloor = this.#committed.newest(chain, key, floor)
+    const writeAtFloor = this.#committedWrites.newest(chain, key, floor)
     if (value === null || writeAtFloor === null || value.version >= writeAtFloor.seq) return
     throw this.#violation(chain, `${key} is said to be ${value.version} after ${writeAtFloor.seq}`)
   }
 
   /** A value that is returned as committed must come from the key's newest committed write up to `at`. */
   #checkCommitted(chain: ChainId, key: Key, value: VersionedValue | null, at: number): void {
-    const newest = this.#committed.newest(chain, key, at)
+    const newest = this.#committedWrites.newest(chain, key, at)
     const matchesNewest =
       value === null
         ? (newest?.value ?? null) === null
@@ -97,22 +97,22 @@ export class WeakReadChecker {
 }
 
 /**
- * The committed writes of all chains, by key. All clients of a run share it, so that the history is read
- * once.
+ * The committed writes of all chains, by key. All clients of a run share this index, so that each entry is
+ * read only once.
  */
 export class CommittedWritesByKey {
-  readonly #committed: CommittedEntries
+  readonly #committedEntry: CommittedEntryLookup
   readonly #indexByChain = new Map<ChainId, ChainWriteIndex>()
 
-  constructor(committed: CommittedEntries) {
-    this.#committed = committed
+  constructor(committedEntry: CommittedEntryLookup) {
+    this.#committedEntry = committedEntry
   }
 
   /** The newest write of this key up to `at`. */
   newest(chain: ChainId, key: Key, at: number): CommittedWrite | null {
     let writes = this.#indexByChain.get(chain)
     if (writes === undefined) {
-      writes = new ChainWriteIndex((seq) => this.#committed(chain, seq))
+      writes = new ChainWriteIndex((seq) => this.#committedEntry(chain, seq))
       this.#indexByChain.set(chain, writes)
     }
     return writes.newest(key, at)

@@ -38,7 +38,7 @@ export interface WorkloadClient extends Pick<SimClient, 'boot' | 'submit'> {
 interface WorkloadOptions {
   readonly client: WorkloadClient
   readonly rng: Rng
-  /** The history and the groups of keys are shared by all clients of a run. */
+  /** All clients of a run share the history and the groups of keys. */
   readonly history: HistoryRecorder
   readonly groups: WorkloadKeyGroupPool
   /** Range of the pause between an answer and the next operation. */
@@ -76,9 +76,7 @@ const PROGRAM_SHARE = 0.1
  * are followed by repeated reads. `times`: the number of reads. `withinMs`: the longest pause between them.
  */
 const REPEATED_READS = { share: 0.4, times: 8, withinMs: 300 } as const
-/**
- * Without a leader, this share of the echoes are any operation on the key, so that writes race each other.
- */
+/** Without a leader, this share of the echoes are random operations, so that writes race each other. */
 const RIVAL_SHARE = 0.5
 /** Range of an operation's timeout, which is drawn on a logarithmic scale. */
 const TIMEOUT_MS = [2_000, 8_000] as const
@@ -93,6 +91,7 @@ interface Caller {
   /** The caller's index in its list. It is part of the values that the caller writes. */
   readonly index: number
   name: string
+  /** The number of names that the caller has had. */
   nameCount: number
   open: { readonly op: number; readonly isRead: boolean; readonly group: WorkloadKeyGroup } | null
   /**
@@ -113,9 +112,9 @@ export class KvClientWorkload {
   readonly #history: HistoryRecorder
   /** The caller that runs one operation after the other, until the workload finishes. */
   readonly #mainCaller: Caller
-  /** The main caller, and then the callers of bursts, which run one operation each. */
+  /** The main caller, followed by the callers of bursts, which run one operation each. */
   readonly #callers: Caller[]
-  /** The callers of echoes and of repeated reads. An idle one is used again. */
+  /** The callers of echoes and of repeated reads. An idle one is reused. */
   readonly #extraCallers: Caller[] = []
   readonly #protocol: ReplicationProtocolTraits
   readonly #kinds: readonly KvOperationKind[]
@@ -192,10 +191,10 @@ export class KvClientWorkload {
         ? [{ group, keys }]
         : keys.map((key) => ({ group, keys: [key] }))
     })
-    const next = (at: number): void => {
-      const read = reads[at]
+    const next = (i: number): void => {
+      const read = reads[i]
       if (read === undefined) return done()
-      this.#run(caller, read.group, buildGetOperation(read.keys), (answered) => next(answered ? at + 1 : at))
+      this.#run(caller, read.group, buildGetOperation(read.keys), (answered) => next(answered ? i + 1 : i))
     }
     next(0)
   }
@@ -305,6 +304,7 @@ export class KvClientWorkload {
     wanted: DrawnKvOperation,
     then: (answered: boolean) => void,
   ): void {
+    // Only a program can reach a value that is stored in a hash.
     const drawn = group.inHashes ? operationToProgram(wanted, true) : wanted
     const { process } = this.#client
     if (!process.alive) return

@@ -16,7 +16,8 @@ import type { SimDataServer } from '../server/sim-data-server.ts'
  * Rebuilds the coordinators' tree from the state of the data servers, after the coordinators were wiped or
  * restored from an old backup.
  *
- * @returns false if a server that is down may have newer state. The operator then starts it and tries again.
+ * @returns false if the running servers know too little, for example because one that is down may have newer
+ * state. The operator then tries again later.
  * @throws {CoordinatorError} the tree has changed meanwhile, or cannot be reached.
  */
 export async function recoverZnodeTree(

@@ -9,18 +9,18 @@ const RETRY_MS = 500
 const SESSION_TIMEOUT_MS = 4000
 
 /**
- * Starts a coordinator with a new id, and does what `catenary coordinator replace` does, until it has
- * succeeded. Call it at most once in a run.
+ * Replaces a coordinator with one that has a new id, as `catenary coordinator replace` does. It retries until
+ * the ensemble accepts the change. Call it at most once in a run.
  *
  * @returns a function that says whether the replacement is complete.
  */
-export function replaceCoordinator(cluster: SimCluster, old: string): () => boolean {
+export function replaceCoordinator(cluster: SimCluster, oldName: string): () => boolean {
   const { name } = cluster.addCoordinator()
   cluster.start(name)
-  // In the syntax of ZooKeeper's `reconfig`. The simulated network ignores the ports.
+  // This is the syntax of ZooKeeper's `reconfig`. The simulated network ignores the ports.
   const change = {
     joining: `server.${parseMemberNumber(name)}=${name}:1:1001;${name}:1`,
-    leaving: String(parseMemberNumber(old)),
+    leaving: String(parseMemberNumber(oldName)),
   }
   const process = cluster.addProcess(LOOPBACK)
   let isDone = false

@@ -14,14 +14,14 @@ import type { SimProcess } from '../kernel/process.ts'
  */
 export const COORDINATOR_CLIENT_LISTENER_NAME = 'client'
 
-/** The environment of simulated code: its process and the network. */
+/** The process in which simulated code runs, and the network that it uses. */
 export interface SimProcessAndNetwork {
   readonly process: SimProcess
   readonly network: Network
 }
 
 const NO_TIMER: TimerHandle = { cancel: () => {} }
-const NO_LINK: CoordinatorSocket = { write: () => {}, destroy: () => {} }
+const NO_SOCKET: CoordinatorSocket = { write: () => {}, destroy: () => {} }
 
 /**
  * Timers and network links for promise-based code in one incarnation of a process (its run from a start to a
@@ -63,7 +63,7 @@ export class SimIncarnation {
   }
 
   dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
-    if (this.isOver) return NO_LINK
+    if (this.isOver) return NO_SOCKET
     const link: SimConnectionEndpoint = this.#network.dial(
       this.#process,
       this.#network.resolveAddress(this.#process.name, host),

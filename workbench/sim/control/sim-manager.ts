@@ -54,7 +54,7 @@ export class SimManager {
     return this.#manager.status()
   }
 
-  /** See `Manager.onHostLeads`. */
+  /** Tells the manager the Raft term in which its coordinator leads, or null if it does not lead. */
   onHostLeads(raftTerm: number | null): void {
     this.#incarnation.promised()
     this.#manager.onHostLeads(raftTerm)

@@ -83,7 +83,7 @@ export class SimCoordinator implements ObservedCoordinator {
     const { process, members, settings, diskModel } = options
     this.#options = options
     this.#settings = { ...settings, id: process.name, members: members.map((id) => ({ id })) }
-    findOwnMember(this.#settings)
+    findOwnMember(this.#settings) // throws if `members` lacks this process
     this.disk = new SimDisk(process, diskModel)
     this.#directory = new SimDataDirectory(this.disk, 'coordinator', options.segmentBytes)
     this.#snapshots = new SimSnapshotStorage(this.disk)
@@ -94,8 +94,8 @@ export class SimCoordinator implements ObservedCoordinator {
   }
 
   /**
-   * The member in the present incarnation; null while the process is down. Tests only look at it: its `raft`,
-   * `tree` (with the sessions), `watches`, `status()`.
+   * The member in the current incarnation, or null while the process is down. Tests may read its state, but
+   * must not change it.
    */
   get member(): CoordinatorMember | null {
     return this.#member
@@ -137,8 +137,9 @@ export class SimCoordinator implements ObservedCoordinator {
   }
 
   /**
-   * Starts the process with only the coordinator in it, and no chain manager. @returns false if it
-   * refuses to start.
+   * Starts the process with only the coordinator in it, and no chain manager.
+   *
+   * @returns false if the coordinator refuses to start.
    */
   start(): boolean {
     this.#options.process.start(() => this.boot())
@@ -189,10 +190,10 @@ export class SimCoordinator implements ObservedCoordinator {
       return member === null ? null : acceptCoordinatorClient(process, member.listener, link, from)
     })
     const snapshot = this.#snapshots.load()
-    const data = this.#directory.open()
+    const opened = this.#directory.open()
     const { storage, stored, wal } = openRaftWal(
       {
-        ...data.wal,
+        ...opened.wal,
         fsync: 'sync',
         onDurable: (write) => this.#member?.onDurable(write),
         onFailure: (error) => this.#member?.fail(error),
@@ -201,7 +202,8 @@ export class SimCoordinator implements ObservedCoordinator {
     )
     this.#wal = wal
     const peers = new SimCoordinatorMessageSender(transport, (to) => member.headerFor(to), codec)
-    const member: CoordinatorMember = new CoordinatorMember(this.#settings, this.#environment(peers, data), {
+    const environment = this.#environment(peers, opened)
+    const member: CoordinatorMember = new CoordinatorMember(this.#settings, environment, {
       storage,
       stored,
       snapshot,
@@ -267,7 +269,7 @@ export class SimCoordinator implements ObservedCoordinator {
     )
   }
 
-  /** Flips a bit on the disk, in the log or in the newest snapshot. The next start then fails. */
+  /** Flips a bit in the log or the newest snapshot, so that the next start fails. @returns whether it did. */
   flipBitOnDisk(where: 'log' | 'snapshot'): boolean {
     if (where === 'snapshot') return this.#snapshots.flipBitOnDisk()
     this.#directory.flipLogBit('provably-synced')
@@ -281,9 +283,9 @@ export class SimCoordinator implements ObservedCoordinator {
    * it has acknowledged since the backup.
    */
   copy(): () => void {
-    const copies = [this.#directory.copy().all, this.#snapshots.copy()]
+    const restoreFunctions = [this.#directory.copy().all, this.#snapshots.copy()]
     return () => {
-      for (const putBack of copies) putBack()
+      for (const restore of restoreFunctions) restore()
       this.#options.process.note('restored from an old copy')
     }
   }

@@ -21,7 +21,7 @@ const CHECKSUM_BYTES = 4
 /** Bytes that a disk writes in a microsecond. */
 const BYTES_PER_US = 200
 
-/** A snapshot is corrupt. */
+/** A snapshot does not match its checksum. */
 export class CorruptSimSnapshotError extends Error {}
 
 class DiskFullError extends Error {}
@@ -87,6 +87,7 @@ export class SimSnapshotStorage implements SnapshotStore {
     offset: wantedOffset,
     bytesMax,
   }: Parameters<SnapshotStore['read']>[0]): SnapshotChunkFromDisk | null {
+    // If the wanted snapshot is no longer kept, the transfer starts again with the newest one.
     const requested = wanted === null ? undefined : this.#stored.find(({ meta }) => isSame(meta, wanted))
     const found = requested ?? this.#stored[0]
     if (found === undefined) return null

@@ -5,7 +5,7 @@ import { type DiskLatencyModel, SLOW_SYNC_FACTOR_MAX } from '../kernel/disk.ts'
 import { SLOW_MESSAGE_FACTOR_MAX } from '../kernel/network.ts'
 import type { NetworkTimingModel } from '../kernel/network-model.ts'
 
-/** Late messages count as frequent from this share on. */
+/** Slow messages count as frequent if they are at least this share of all messages. */
 const FREQUENT_SHARE = 0.1
 
 /** Whether a sync can take so long that its disk counts as hung. */
@@ -13,14 +13,14 @@ export const hasHangingDisks = ({ slowShare, fsyncUs }: DiskLatencyModel): boole
   slowShare > 0 && (SLOW_SYNC_FACTOR_MAX * fsyncUs[1]) / 1000 >= HEALTH_LIMITS.hungMs
 
 /**
- * Whether so many messages are so late that a link in use counts as slow. A late message holds up those
- * behind it, as a lost packet does, so an idle link to a spare is really the quicker one.
+ * Whether slow messages make a busy link count as slow. A slow message holds up those behind it, as a lost
+ * packet does. An idle link to a spare is then really faster than a busy link.
  */
 export const hasLossyLinks = ({ slowShare, latencyUs }: NetworkTimingModel): boolean =>
   slowShare >= FREQUENT_SHARE &&
   (SLOW_MESSAGE_FACTOR_MAX * latencyUs[0]) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs
 
-/** Whether many messages are late, and a round trip may then outlast a session. */
+/** Whether many messages are slow, and a round trip may then outlast a session. */
 export const losesSessions = (
   { slowShare, latencyUs }: NetworkTimingModel,
   sessionTimeoutMs: number,
@@ -29,7 +29,7 @@ export const losesSessions = (
 
 /**
  * Whether the mean round trip inside a site counts as slow. The manager avoids a slow link between
- * neighbours, even if that leaves a site in two pieces.
+ * neighbours, even if the members of one site are then not next to each other in the chain.
  */
 export const hasSlowLinksInSites = ({ latencyUs: [leastUs, mostUs] }: NetworkTimingModel): boolean =>
   (leastUs + mostUs) / 1000 >= DEFAULT_PLANNER_LIMITS.slowMs

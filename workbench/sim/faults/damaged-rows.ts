@@ -11,7 +11,8 @@ import type { SimStore } from '../server/sim-store.ts'
 import { isOnlyLastMember } from './fault-atlas.ts'
 
 const POLL_US = 100_000
-/** Half of the damage hits one of the newest rows or a record of a slot move, because those are in use. */
+/** This share of the damage hits a row that is in use: one of the newest rows, or a record of a slot move. */
+const ROWS_IN_USE_SHARE = 0.5
 const NEWEST_ROWS = 8
 /** When several members of a chain are damaged together, this share of them lose the same row. */
 const SAME_ROW_SHARE = 0.3
@@ -20,7 +21,7 @@ interface Damage {
   readonly server: SimDataServer
   readonly chain: ChainId
   readonly kind: RowDamageKind
-  /** If the server has not met the damage by this time, it is told, as if a scrub had found it. */
+  /** If the server has not detected the damage by this time, the damage is reported to it, as by a scrub. */
   readonly detectedByUs: number
 }
 
@@ -65,7 +66,7 @@ export class DamagedRows {
     return true
   }
 
-  /** @param wanted - the row to damage, or null for a random one. */
+  /** Damages the row `wanted`, or a random one if that is null or absent. @returns the row, if any. */
   #damageOne(damage: Damage, wanted: RowId | null, rng: Rng): RowId | null {
     const { server, chain, kind } = damage
     const store = server.stores.get(chain)
@@ -74,7 +75,8 @@ export class DamagedRows {
     const mayAddDamage = store.damage === 'item' && this.#cluster.atlas.isRepairedInPlace(kind)
     if (rows.length === 0 || (store.damage !== null && !mayAddDamage)) return null
     const rowsInUse = drawRowsInUse(rows, kind, rng)
-    const row = rows.find((one) => one === wanted) ?? rng.pick(rng.chance(0.5) ? rowsInUse : rows)
+    const row =
+      rows.find((one) => one === wanted) ?? rng.pick(rng.chance(ROWS_IN_USE_SHARE) ? rowsInUse : rows)
     server.process.note('damaged row', () => `${chain} ${kind} ${JSON.stringify(row)}`)
     store.wasTamperedWith = true
     if (kind === 'position') store.damageRow(kind)
@@ -83,9 +85,7 @@ export class DamagedRows {
     return row
   }
 
-  /**
-   * Reports the damage to its server when that is due, and acts as the operator if no member can repair it.
-   */
+  /** Reports the damage to its server when that is due. Acts as the operator if no member can repair it. */
   #pollUntilRepaired(damage: Damage, row: RowId): void {
     const { server, chain, detectedByUs } = damage
     const { scheduler, atlas } = this.#cluster

@@ -16,7 +16,7 @@ export function generateElectionStormPlan(rng: Rng, options: FaultGeneratorOptio
   }
   const { seed, durationMs, clients } = options
   const actions = drawScriptedFaults(rng.fork('scenes'), options)
-  // Scripted scenarios need quiet periods, so random faults are rare in a run that has them.
+  // Scripted faults need quiet periods, so random faults are rare in a run that has them.
   actions.push(...drawRandomFaults(context, actions.length > 0 ? RARE_FAULT_GAP_MS : FREQUENT_FAULT_GAP_MS))
   actions.sort((a, b) => a.atMs - b.atMs)
   const environment = drawEnvironment(rng.fork('environment'))
@@ -89,10 +89,10 @@ function drawDuplicatedMessages(
     { kind: 'harsh-raft', atMs: 500, fault: { type: 'harsh-raft', model, forMs: durationMs } },
   ]
   const gapMs = rng.scale(50, 500)
-  for (let at = 1_000; at < durationMs * FAULT_PERIOD_SHARE; at += 2 * gapMs * rng.fraction()) {
+  for (let atMs = 1_000; atMs < durationMs * FAULT_PERIOD_SHARE; atMs += 2 * gapMs * rng.fraction()) {
     const a: FaultTargetSelector = { role: 'client', index: rng.below(clients) }
     for (const name of coordinators)
-      actions.push({ kind, atMs: Math.round(at), fault: { type: kind, a, b: { role: 'process', name } } })
+      actions.push({ kind, atMs: Math.round(atMs), fault: { type: kind, a, b: { role: 'process', name } } })
   }
   return actions
 }
@@ -171,14 +171,14 @@ const DRAW_FAULT_BY_KIND: {
 }
 
 function drawEnvironment(rng: Rng): SimEnvironment {
-  const latency = rng.scale(500, 20_000)
-  const sync = rng.scale(100, 3_000)
+  const latencyUs = rng.scale(500, 20_000)
+  const fsyncUs = rng.scale(100, 3_000)
   return {
-    latencyUs: [latency, Math.round(latency * (1 + 2 * rng.fraction()))],
+    latencyUs: [latencyUs, Math.round(latencyUs * (1 + 2 * rng.fraction()))],
     slowMessageShare: rng.pick([0, 0.02]),
     // A connection breaks only after a cut of at least 0.3 s. After a shorter cut, its messages arrive late.
     breakAfterUs: [300_000, rng.scale(400_000, 8_000_000)],
-    fsyncUs: [sync, sync * 2],
+    fsyncUs: [fsyncUs, fsyncUs * 2],
     slowSyncShare: rng.pick([0, 0.02]),
     clockRates: {},
   }

@@ -21,7 +21,7 @@ interface AtlasCluster {
   readonly chains: readonly ChainId[]
   readonly servers: readonly SimDataServer[]
   readonly shape: { readonly replication: string }
-  readonly observer: { wiped(server: string): void }
+  readonly observer: { onWiped(server: string): void }
   config(chain: string): ChainConfig | null
 }
 
@@ -70,7 +70,7 @@ export class FaultAtlas {
   /**
    * Whether the files of this server may be damaged now.
    *
-   * @param kind - null unless a row is to be damaged.
+   * @param kind - the kind of damage to a row, or null if whole files are to be damaged.
    */
   mayDamage(server: SimDataServer, kind: RowDamageKind | null = null): boolean {
     const { chains, servers } = this.#cluster
@@ -93,6 +93,7 @@ export class FaultAtlas {
    */
   isDamaged(server: SimDataServer, chain: ChainId, { ignoresValues = false } = {}): boolean {
     const store = server.stores.get(chain)
+    // A crash would undo a repair that is not flushed, so such a repair counts as a damaged value.
     const damage = store?.damage ?? (store?.hasUnflushedRepairs ? 'item' : null)
     const hasDamagedRow = damage !== null && !(ignoresValues && damage === 'item')
     return (
@@ -102,10 +103,10 @@ export class FaultAtlas {
     )
   }
 
-  /** Notes that a server that is down has lost some of its files, or has got old ones. */
+  /** Notes that a server that is down has lost some of its files, or was given old copies of them. */
   onFilesLost(server: SimDataServer): void {
     this.#chainsToRejoin.set(server, new Set(this.#cluster.chains))
-    this.#cluster.observer.wiped(server.name)
+    this.#cluster.observer.onWiped(server.name)
   }
 
   /** Notes which servers have rejoined their chains, and sets `suspension`. Call it after each step. */
@@ -115,8 +116,8 @@ export class FaultAtlas {
         const config = this.#cluster.config(chain)
         if (config === null) continue
         const member = findMember(config, server.id)
-        const isRunning = member?.serving && member.incarnation === server.server?.replicas.incarnation
-        if (isRunning && servingMembers(config).length > 1) chains.delete(chain)
+        const isServing = member?.serving && member.incarnation === server.server?.replicas.incarnation
+        if (isServing && servingMembers(config).length > 1) chains.delete(chain)
         else if (isOnlyLastMember(config, server))
           this.suspension ??= `${server.name} has lost files, and is the only last member of ${chain}`
       }

@@ -55,6 +55,10 @@ interface DrawContext extends FaultGeneratorOptions {
 
 /** Faults begin only in this share of a run. The rest is left for recovery. */
 export const FAULT_PERIOD_SHARE = 0.95
+/** Share of the runs that have no faults. */
+const CALM_SHARE = 0.04
+/** A slot move that should complete is cancelled only after this long time. */
+const LATE_CANCEL_MS = 120_000
 
 /**
  * Draws the faults of a run by swarm testing (Groce et al., 2012). A run with all kinds of faults at once
@@ -69,10 +73,9 @@ export function generateFaultPlan(rng: Rng, options: FaultGeneratorOptions): Fau
   const allowed = (options.kinds ?? DEFAULT_FAULT_KINDS).filter(
     (kind) => options.clientsCache === true || !CLIENT_CACHE_FAULT_KINDS.includes(kind),
   )
-  // A few runs are calm: they have no faults. In the others, each kind of fault has its own rng that decides
-  // whether it is enabled. So excluding one kind does not change which other kinds are enabled.
-  const calm = rng.chance(0.04) && options.everyKind !== true
-  const drawn = allowed.filter((kind) => !calm && rng.fork(`on ${kind}`).chance(0.5))
+  const isCalm = rng.chance(CALM_SHARE) && options.everyKind !== true
+  // Each kind has its own rng, so excluding one kind does not change which other kinds are enabled.
+  const drawn = allowed.filter((kind) => !isCalm && rng.fork(`on ${kind}`).chance(0.5))
   const lossShare = options.kinds === undefined ? LOSS_SHARE : 1
   const kinds =
     options.everyKind === true ? allowed : withoutConflictingKinds(drawn, rng.fork('losses'), lossShare)
@@ -204,23 +207,23 @@ function drawFollowUpFaults(
   for (const { atMs } of actions) {
     if (!rng.chance(share)) continue
     const kind = rng.pick(followUpKinds)
-    const at = Math.round(atMs + rng.scale(1, 3_000))
-    if (at < durationMs * FAULT_PERIOD_SHARE)
-      scheduled.push({ kind, atMs: at, fault: DRAW_FAULT_BY_KIND[kind](context) })
+    const followUpMs = Math.round(atMs + rng.scale(1, 3_000))
+    if (followUpMs < durationMs * FAULT_PERIOD_SHARE)
+      scheduled.push({ kind, atMs: followUpMs, fault: DRAW_FAULT_BY_KIND[kind](context) })
   }
   return scheduled
 }
 
 /**
  * Fills the disks of some processes just before they return from a long absence. A server that has lost its
- * session must then store a new incarnation. Two independent faults would meet there too rarely.
+ * session must then store a new incarnation. Two independent faults would too rarely coincide in this way.
  */
 function drawFullDisksAtReturns(context: DrawContext, actions: readonly ScheduledFault[]): ScheduledFault[] {
   return actions.flatMap(({ kind, atMs, fault }): ScheduledFault[] => {
     if ((kind !== 'long-pause' && kind !== 'cut-off') || !('forMs' in fault)) return []
     const absent = 'shape' in fault ? fault.shape : fault
     const returnMs = atMs + fault.forMs
-    // A role would name another process by then.
+    // Skip a target that is named by its role, because another process may have that role by then.
     if (!('target' in absent) || absent.target.role !== 'process') return []
     if (returnMs > context.durationMs * FAULT_PERIOD_SHARE || !context.rng.chance(0.5)) return []
     const times = { forMs: drawMs(context, 1_000, 10_000), downMs: drawMs(context, 10, 3_000) }
@@ -283,7 +286,7 @@ const POSITIONS: readonly Extract<FaultTargetSelector, { readonly chain: string 
 ]
 
 /** Draws two positions in the same chain. */
-function twoMembers({ rng, chains }: DrawContext): FaultTargetSelector[] {
+function anyTwoMembers({ rng, chains }: DrawContext): FaultTargetSelector[] {
   const chain = rng.pick(chains)
   return rng
     .shuffled(['head', 'middle', 'tail'] as const)
@@ -300,7 +303,7 @@ const anyClient = ({ rng, clients }: DrawContext): FaultTargetSelector => ({
   index: rng.below(Math.max(1, clients)),
 })
 
-/** Two processes that may exchange messages. */
+/** Draws two processes that may exchange messages. */
 function anyPair(context: DrawContext): readonly [FaultTargetSelector, FaultTargetSelector] {
   const { rng } = context
   const client = anyClient(context)
@@ -333,8 +336,8 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
     downMs: [drawMs(context, 200, 15_000), drawMs(context, 200, 15_000)],
   }),
   vanish: (context) => ({ type: 'vanish', target: anyNode(context), forMs: drawMs(context, 200, 15_000) }),
-  'power-cut': powerCut,
-  'lossy-power-cut': powerCut,
+  'power-cut': drawPowerCut,
+  'lossy-power-cut': drawPowerCut,
   pause: (context) => ({ type: 'pause', target: anyNode(context), forMs: drawMs(context, 10, 500) }),
   'long-pause': (context) => ({
     type: 'pause',
@@ -343,7 +346,7 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   stalls: (context) => ({
     type: 'stalls',
-    targets: [...twoMembers(context), ...(context.rng.chance(0.3) ? [anyServer(context)] : [])],
+    targets: [...anyTwoMembers(context), ...(context.rng.chance(0.3) ? [anyServer(context)] : [])],
     pauseMs: drawMs(context, 600, 3_000),
     runMs: drawMs(context, 500, 4_000),
     times: context.rng.between(2, 6),
@@ -438,7 +441,7 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   }),
   'slow-pair': (context) => ({
     type: 'slow-pair',
-    slow: twoMembers(context).map((target) => ({ target, extraMs: drawMs(context, 100, 500) })),
+    slow: anyTwoMembers(context).map((target) => ({ target, extraMs: drawMs(context, 100, 500) })),
     forMs: drawMs(context, 3_000, 20_000),
   }),
   'hung-disk': (context) => ({
@@ -463,7 +466,7 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   'bit-rot': (context) => ({
     type: 'bit-rot',
     target: context.rng.chance(0.6) ? anyServer(context) : anyCoordinator(context),
-    // The server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
+    // A server must stay down long enough to be replaced in its chains. Until it is replaced, the chains
     // may still need its disk, so the corruption would be skipped.
     downMs: drawMs(context, context.sessionTimeoutMs * 1.2, context.sessionTimeoutMs * 6),
   }),
@@ -508,7 +511,7 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
     type: 'node-set-back',
     firstMember: context.rng.below(3),
     absentMs: drawMs(context, 2_000, 12_000),
-    // The chains of a simulation wait 8 s for their last members.
+    // This is shorter than the time that a chain waits for its last members (`ALONE_AFTER_MS` in cluster.ts).
     lateMs: drawMs(context, 3_000, 7_500),
   }),
   'harsh-raft': (context) => ({
@@ -527,14 +530,14 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
       replicas: context.rng.pick([1, 2, 3, 3, 4, 5]),
       forMs: drawMs(context, 300, 15_000),
     }
-    return context.rng.pick([scale, moveHead(context), moveHead(context), { type: 'balance' }])
+    return context.rng.pick([scale, drawHeadMove(context), drawHeadMove(context), { type: 'balance' }])
   },
   'slot-moves': (context) => ({
     type: 'move-slots',
     to: context.rng.pick(context.chains),
     from: roundForReading(context.rng.fraction()),
     share: roundForReading(context.rng.pick([0.1, 0.3, 0.6])),
-    forMs: context.rng.chance(0.3) ? drawMs(context, 20, 3_000) : 120_000,
+    forMs: context.rng.chance(0.3) ? drawMs(context, 20, 3_000) : LATE_CANCEL_MS,
   }),
   'scale-chains': ({ rng, chains }) => ({ type: 'scale-chains', chains: 1 + rng.below(chains.length + 1) }),
   'crash-in-move': (context) => ({
@@ -543,8 +546,8 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
     afterMs: drawMs(context, 1, 200),
     downMs: drawMs(context, 5, 8_000),
   }),
-  'outage-in-move': (context) => inMove(context, 'outage', drawMs(context, 1_000, 15_000)),
-  'cut-in-move': (context) => inMove(context, 'cut', drawMs(context, 500, 15_000)),
+  'outage-in-move': (context) => drawInMove(context, 'outage', drawMs(context, 1_000, 15_000)),
+  'cut-in-move': (context) => drawInMove(context, 'cut', drawMs(context, 500, 15_000)),
   'crash-in-snapshot': (context) => ({
     type: 'ambush',
     target: { role: 'copier', part: context.rng.pick(['sender', 'receiver', 'receiver'] as const) },
@@ -586,18 +589,18 @@ const DRAW_FAULT_BY_KIND: { readonly [K in FaultKind]: (context: DrawContext) =>
   override: (context) => ({ type: 'override', chain: context.rng.pick(context.chains) }),
 }
 
-const inMove = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fault => ({
+const drawInMove = ({ rng }: DrawContext, what: 'outage' | 'cut', forMs: number): Fault => ({
   type: 'in-move',
   what,
   stage: rng.pick(['copy', 'handover'] as const),
   forMs,
 })
 
-function powerCut(context: DrawContext): Fault {
+function drawPowerCut(context: DrawContext): Fault {
   return { type: 'power-cut', downMs: drawMs(context, 10, 10_000), spreadMs: drawMs(context, 1, 5_000) }
 }
 
-function moveHead({ rng, chains, servers }: DrawContext): Fault {
+function drawHeadMove({ rng, chains, servers }: DrawContext): Fault {
   const chain = rng.pick(chains)
   const target: FaultTargetSelector = rng.chance(0.8)
     ? { role: rng.pick(['middle', 'tail'] as const), chain }
@@ -644,25 +647,25 @@ function drawEnvironment(
   { rng, coordinators, servers }: DrawContext,
   kinds: readonly FaultKind[],
 ): SimEnvironment {
-  const latency = rng.scale(50, 20_000)
-  const sync = rng.scale(20, 10_000)
+  const latencyUs = rng.scale(50, 20_000)
+  const fsyncUs = rng.scale(20, 10_000)
   const clockRates: Record<string, number> = {}
   if (kinds.includes('clock-rate'))
     for (const name of [...coordinators, ...servers]) clockRates[name] = drawClockRate(rng)
   return {
-    latencyUs: [latency, Math.round(latency * (1 + 4 * rng.fraction()))],
+    latencyUs: [latencyUs, Math.round(latencyUs * (1 + 4 * rng.fraction()))],
     slowMessageShare: rng.pick([0, 0.01, 0.1]),
     breakAfterUs: [300_000, rng.scale(400_000, 8_000_000)],
-    fsyncUs: [sync, Math.round(sync * (1 + 10 * rng.fraction()))],
+    fsyncUs: [fsyncUs, Math.round(fsyncUs * (1 + 10 * rng.fraction()))],
     slowSyncShare: rng.pick([0, 0.01, 0.05]),
     clockRates,
   }
 }
 
 /**
- * Draws the rate of one clock, within the drift that leases tolerate. A lease is shortened by the factor `1 -
- * bound`, so it is safe if no clock runs more than `1 / (1 - bound)` times as fast as another. One clock may
- * be slow while another is fast. So each may be off by a little less than half of the bound.
+ * Draws the rate of one clock, within the drift `d` that leases tolerate. A lease is shortened by the factor
+ * `1 - d`, so it is safe if no clock runs more than `1 / (1 - d)` times as fast as another. One clock may be
+ * slow while another is fast. So each may be off by a little less than half of `d`.
  */
 function drawClockRate(rng: Rng): number {
   const max = 0.47 * CLOCK_DRIFT_FRACTION_MAX

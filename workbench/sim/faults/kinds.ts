@@ -1,4 +1,4 @@
-/** Every kind of fault that a run may draw, with the description that `--faults` lists. */
+/** Every kind of fault that a run may draw, with its description. */
 export const FAULT_KIND_DESCRIPTIONS = {
   crash: 'a process dies and starts again a while later',
   'crash-pair': 'two processes die at nearly the same time',
@@ -9,19 +9,18 @@ export const FAULT_KIND_DESCRIPTIONS = {
   'long-pause': 'a process stops for longer than its session lasts',
   stalls: 'several data servers stop again and again, each time for 0.6 to 3 s',
   suspend: 'a machine is suspended for 20 ms to 8 s: its monotonic clock stops, and its wall clock runs on',
-  partition: 'the network falls apart, both ways: halves, one alone, or a bridge',
-  'one-way': 'what one process sends does not arrive; what it is sent does',
+  partition: 'the network splits: into two sides, around one process, or with one process as a bridge',
+  'one-way': 'either the messages from one process or the messages to it do not arrive',
   'server-cut': 'a data server loses its links to one other server or to all, in one direction or in both',
   'cut-off':
     'a data server loses its links to all other servers and coordinators, and clients still reach it',
   'forgotten-connections':
     'a firewall forgets the open connections of one process, or of all: they stay silent, and new ones work',
-  'dead-name': 'lookups of the name of a process hang: only those who have its last good address can dial it',
+  'dead-name': 'lookups of the name of a process hang: only a process that knows its address can dial it',
   'link-break': 'all connections of a pair break; new ones can be made at once',
   'slow-link': 'one direction of a link takes many times as long',
   'narrow-link': 'one direction of a link to a data server carries only 0.5 to 50 kB a second',
-  'held-acks':
-    'all that goes up a chain to its head or its middle, above all the acks, takes 20 to 600 ms longer',
+  'held-acks': 'the acks and other messages that a member gets from its successor take 20 to 600 ms longer',
   distance: 'the round trips of a data server to the others take 20 to 400 ms longer',
   'slow-process': 'a process needs much CPU time for everything that it does, as if it were overloaded',
   throttle: 'a process runs for only a small part of the time, such as 10 ms of every 200',
@@ -33,45 +32,43 @@ export const FAULT_KIND_DESCRIPTIONS = {
     'the disk of one data server, or of all, fills gradually into its reserve, and is freed later',
   'full-disk': 'there is no room on a disk, until it is freed and its process restarted',
   'bit-rot':
-    'a log does not hold what was written; a member of a chain is rebuilt by itself, and an operator empties any other disk, and later replaces an emptied coordinator; retained logs are damaged, too',
+    'bits flip in a log; a chain rebuilds its member, and an operator empties any other damaged disk',
   'lost-files':
-    'the log or the stores of one data server are cut short, deleted or set back, often while all servers are down',
+    'the log or the stores of one data server are truncated, deleted or set back, often in an outage',
   'damaged-row':
-    'a row in the store of one data server is damaged or skipped: an item, all items, a session, an expiry or the position; or a value at each member',
-  'clock-rate': 'a clock runs faster or slower, within driftBound of all others',
+    'a row is damaged or missing at one data server, or a value is damaged at each member of a chain',
+  'clock-rate': 'a clock runs faster or slower, within the drift that leases tolerate',
   'wall-jump': 'a wall clock jumps, up to a day, in either direction',
   'coordinator-outage': 'no coordinator is up for 1 to 30 s',
   'other-coordinators':
-    'coordinators of another cluster of the same name answer data servers for 3 to 30 s, at the addresses of ours, which are down',
+    'our coordinators are down for 3 to 30 s, and those of another cluster answer at their addresses',
   'coordinators-emptied':
-    'all coordinators lose their disks, and an operator gives new ones the tree back that the data servers remember',
+    'all coordinators lose their disks, and an operator recovers the tree from the data servers',
   'coordinators-restored':
-    'all coordinators get a copy of their disks back that is up to 20 s old, start when all leases have run out, and an operator repairs their tree',
+    'all coordinators are restored from an old backup, and an operator recovers the tree',
   'node-set-back':
-    'a data server and its coordinator return from an old copy, beside a node that the chains had dropped; the others return later, and an operator repairs the tree',
-  'harsh-raft': 'messages between coordinators are lost, doubled, overtaken and late',
-  elections:
-    'a leader that was cut off with entries of its own returns while its successor is cut off; some runs are a storm of elections, without data servers',
-  operator: 'servers are added, drained and taken back',
+    'one node is restored from an old backup, and starts together with a node that has missed writes',
+  'harsh-raft': 'messages between coordinators are lost, duplicated, reordered and delayed',
+  elections: 'a Raft leader with uncommitted entries returns while the next is cut off; or an election storm',
+  operator: 'servers are added, drained and undrained',
   reshape:
-    'the number of members that a chain should have changes, and changes back; heads are moved; members move to balance the work of servers',
-  'slot-moves': 'an operator moves slots between the chains, and changes his mind now and then',
+    'the replication factor changes for a while, a head is moved, or members move to balance the servers',
+  'slot-moves': 'an operator moves slots between the chains, and sometimes cancels the move',
   'scale-chains': 'chains are added and removed, and the slots are shared out among them',
   'crash-in-move': 'while slots move, the manager dies, or the head of one of the two chains',
   'outage-in-move': 'while slots move, all coordinators die for 1 to 15 s',
   'cut-in-move': 'while slots move, the heads of the two chains cannot reach each other for up to 15 s',
   'crash-in-snapshot': 'in the middle of a snapshot, its sender or its receiver dies for 5 ms to 1 s',
-  'client-crash': 'a client dies with its requests on the way, and a new one begins',
+  'client-crash': 'a client dies while its requests are in flight, and a new one begins',
   'client-burst': 'a client sends many requests at once',
   'client-pause': 'a client stops for 50 ms to 4 s while its clock runs on; only where clients cache reads',
   'client-suspend': 'the machine of a client is suspended for 20 ms to 8 s; only where clients cache reads',
-  'client-clock':
-    'the clock of a client runs faster or slower, within driftBound; only where clients cache reads',
+  'client-clock': 'the clock of a client drifts, within what leases tolerate; only where clients cache reads',
   'drift-beyond':
-    'clocks drift apart by more than driftBound: leases, and so linearizable reads, are promised no more',
+    'clocks drift apart by more than leases tolerate, so reads are no longer guaranteed to be linearizable',
   'lossy-power-cut': 'a power cut in a cluster with durability interval or memory, which may lose writes',
   override:
-    'an operator seeds a chain from a server that may lack committed writes: linearizability is promised no more',
+    'an operator restarts a chain from a server that may lack committed writes, which breaks linearizability',
 } as const
 
 export type FaultKind = keyof typeof FAULT_KIND_DESCRIPTIONS
@@ -112,7 +109,7 @@ export const MEMBERSHIP_FAULT_KINDS: readonly FaultKind[] = [
   'node-set-back',
 ]
 
-/** Kinds of faults that may last for ever, and that a chain must get over by itself. */
+/** Kinds of faults that may last for ever, and from which a chain must recover by itself. */
 export const POSSIBLY_PERMANENT_FAULT_KINDS: readonly FaultKind[] = [
   'vanish',
   'long-pause',
@@ -177,12 +174,12 @@ export function parseFaultKinds(list: string): readonly FaultKind[] {
     .filter((word) => word !== '')
   const chosen = new Set<FaultKind>(words.every((word) => word.startsWith('-')) ? DEFAULT_FAULT_KINDS : [])
   for (const word of words) {
-    const takesAway = word.startsWith('-')
-    const name = takesAway ? word.slice(1) : word
-    if (name === 'none' && !takesAway) chosen.clear()
-    else if (name === 'all' && !takesAway) for (const kind of DEFAULT_FAULT_KINDS) chosen.add(kind)
+    const isRemoval = word.startsWith('-')
+    const name = isRemoval ? word.slice(1) : word
+    if (name === 'none' && !isRemoval) chosen.clear()
+    else if (name === 'all' && !isRemoval) for (const kind of DEFAULT_FAULT_KINDS) chosen.add(kind)
     else if (!isKind(name)) throw new RangeError(`faults: "${word}" is not a kind of fault; ${knownKinds()}`)
-    else if (takesAway) chosen.delete(name)
+    else if (isRemoval) chosen.delete(name)
     else chosen.add(name)
   }
   return ALL_FAULT_KINDS.filter((kind) => chosen.has(kind))

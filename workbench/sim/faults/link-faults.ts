@@ -57,7 +57,7 @@ export class LinkFaultTracker {
     }
   }
 
-  /** Adds a time to the latency of each link. It may be negative. */
+  /** Adds `us` to the latency of each link. A negative number ends an earlier delay. */
   delay(links: readonly Link[], us: number): void {
     for (const [from, to] of links) {
       const extraUs = (this.#extraUs.get(linkKey(from, to)) ?? 0) + us
@@ -66,7 +66,7 @@ export class LinkFaultTracker {
     }
   }
 
-  /** Ends all cuts and delays. */
+  /** Ends all cuts, slowdowns and delays. */
   end(): void {
     this.#cutCounts.clear()
     this.#slowdownCounts.clear()

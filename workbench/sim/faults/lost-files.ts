@@ -1,4 +1,4 @@
-/** Cuts short, deletes and sets back the files of a data server that is down. */
+/** Truncates, corrupts or deletes the files of a data server that is down, or restores old copies of them. */
 import type { Rng } from '../kernel/rng.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
@@ -16,7 +16,7 @@ export type FileLoss = (typeof FILE_LOSSES)[number]
 
 export type CopyOfFiles = ReturnType<SimDataServer['copyFiles']>
 
-/** @param copy - the old copy that is put back, if the loss needs one. */
+/** Applies one kind of loss. The kinds that begin with `old-` restore files from `copy`. */
 export function loseFiles(server: SimDataServer, loss: FileLoss, copy: CopyOfFiles, rng: Rng): void {
   server.process.note(loss)
   const drawExtentFileFate = () => rng.pick(['kept', 'lost'] as const)

@@ -9,7 +9,7 @@ import type { TransmissionCostModel } from '../kernel/network-model.ts'
 import type { VirtualTimeScheduler } from '../kernel/scheduler.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../server/sim-data-server.ts'
 
-interface Link {
+interface NarrowLink {
   readonly bytesPerUs: number
   /** The functions that let the waiting messages leave, oldest first. */
   readonly waiting: (() => void)[]
@@ -20,7 +20,7 @@ interface Link {
 
 export class NarrowLinks implements TransmissionCostModel {
   readonly #scheduler: VirtualTimeScheduler
-  readonly #links = new Map<string, Link>()
+  readonly #links = new Map<string, NarrowLink>()
 
   constructor(scheduler: VirtualTimeScheduler) {
     this.#scheduler = scheduler
@@ -28,9 +28,9 @@ export class NarrowLinks implements TransmissionCostModel {
 
   /** Narrows one direction of a link. @returns false if it is narrow already. */
   narrow(from: string, to: string, bytesPerSecond: number): boolean {
-    const pair = linkKey(from, to)
-    if (this.#links.has(pair)) return false
-    this.#links.set(pair, { bytesPerUs: bytesPerSecond / 1e6, waiting: [], sentBytes: 0, freeAtUs: 0 })
+    const key = linkKey(from, to)
+    if (this.#links.has(key)) return false
+    this.#links.set(key, { bytesPerUs: bytesPerSecond / 1e6, waiting: [], sentBytes: 0, freeAtUs: 0 })
     return true
   }
 
@@ -39,12 +39,12 @@ export class NarrowLinks implements TransmissionCostModel {
   }
 
   widenAll(): void {
-    for (const pair of [...this.#links.keys()]) this.#widen(pair)
+    for (const key of [...this.#links.keys()]) this.#widen(key)
   }
 
-  #widen(pair: string): void {
-    for (const leave of this.#links.get(pair)?.waiting.splice(0) ?? []) leave()
-    this.#links.delete(pair)
+  #widen(key: string): void {
+    for (const leave of this.#links.get(key)?.waiting.splice(0) ?? []) leave()
+    this.#links.delete(key)
   }
 
   carry(
@@ -76,7 +76,7 @@ export class NarrowLinks implements TransmissionCostModel {
     return (this.#link(from, to)?.sentBytes ?? 0) - this.waitingBytes(from, to)
   }
 
-  #link(from: string, to: string): Link | undefined {
+  #link(from: string, to: string): NarrowLink | undefined {
     return this.#links.size === 0 ? undefined : this.#links.get(linkKey(from, to))
   }
 }

@@ -23,7 +23,7 @@ import {
   resolveFaultTarget,
 } from './targets.ts'
 
-/** Interval at which the simulated operator checks whether an old copy may be restored. */
+/** Interval at which the simulated operator checks whether an old backup may be restored. */
 const OPERATOR_POLL_MS = 200
 /**
  * Some faults target a replica that is waiting for the tail's reply to a version query. The wait is brief, so
@@ -36,12 +36,14 @@ const ROLE_WITHIN_MS = 2_000
  * interval. It is longer than `ASKER_POLL_MS`, because a slot move lasts longer than a version query.
  */
 const AMBUSH_POLL_MS = 10
-/** Snapshots are rare, so a fault waits longer for one. */
+/** Snapshots are rare, so a fault waits longer for the sender or receiver of one. */
 const COPIER_WITHIN_MS = 15_000
 /** A disk fills in this many steps. Its free space begins at `FILL_FROM_RESERVES` times its reserve. */
 const FILL_STEPS = 10
 const FILL_FROM_RESERVES = 3
 const RESERVE_CHECK_MS = 100
+/** How long a process stays down if it crashes during a rotation. */
+const ROTATION_CRASH_DOWN_MS = 500
 
 /**
  * The fault injector. It applies the faults of a plan to a cluster at the planned times, and `heal` ends them
@@ -67,17 +69,17 @@ export class Nemesis {
   readonly #activeCounts = new Map<Fault['type'], Map<string, number>>()
   #isCheckingReserves = false
   readonly #corruptDisks = new Set<string>()
-  /** Old copies of the files of each data server. One from a crash may have entries that never committed. */
+  /** Old copies of the files of each data server. A copy made at a crash may hold uncommitted entries. */
   readonly #fileCopies = new Map<string, CopyOfFiles[]>()
   #oldLeaderScenario: OldLeaderScenario | null = null
   /** The coordinator that has lost its disk. `isReplaced` is null until its replacement begins. */
   #emptiedCoordinator: { readonly name: string; isReplaced: (() => boolean) | null } | null = null
-  #hasLostCoordinators = false
-  #hasOldCopy = false
-  /** `heal` waits until this time, so that it does not cut short a fault that restores an old copy. */
+  #hasLostCoordinatorData = false
+  #restoresOldBackup = false
+  /** `heal` waits until this time, so that it does not cut short a fault that restores an old backup. */
   #earliestHealUs = 0
   #lastMessageFaultId = 0
-  #healing = false
+  #isHealing = false
 
   constructor(cluster: ClusterFaults, plan: FaultPlan) {
     this.#cluster = cluster
@@ -100,7 +102,8 @@ export class Nemesis {
 
   /** Performs one action now, ignoring its planned time. */
   do(action: ScheduledFault): void {
-    if (this.#healing || (this.#hasOldCopy && !FAULTS_ALLOWED_AFTER_OLD_RESTORE.includes(action.kind))) return
+    if (this.#isHealing) return
+    if (this.#restoresOldBackup && !FAULTS_ALLOWED_AFTER_OLD_RESTORE.includes(action.kind)) return
     this.#cluster.note(describeScheduledFault(action))
     const { fault } = action
     if (fault.type === 'ambush' || ('target' in fault && fault.target.role === 'asker'))
@@ -127,7 +130,7 @@ export class Nemesis {
   get healed(): boolean {
     const isEnsembleWhole =
       this.#emptiedCoordinator === null || this.#emptiedCoordinator.isReplaced?.() === true
-    return this.#healing && isEnsembleWhole && this.#downUntilUs.size === 0 && this.#damagedRows.areRepaired
+    return this.#isHealing && isEnsembleWhole && this.#downUntilUs.size === 0 && this.#damagedRows.areRepaired
   }
 
   /**
@@ -136,11 +139,11 @@ export class Nemesis {
    * emptied coordinator is replaced (see `healed`). From now on the cluster must make progress.
    */
   heal(): void {
-    if (this.#healing) return
+    if (this.#isHealing) return
     const waitUs = this.#earliestHealUs - this.#cluster.scheduler.nowUs
     if (waitUs > 0) return this.#after(Math.ceil(waitUs / 1000), () => this.heal())
     this.#cluster.note('heal')
-    this.#healing = true
+    this.#isHealing = true
     this.#damagedRows.isHealing = true
     this.#cancelTimers()
     this.#network.heal()
@@ -305,8 +308,8 @@ export class Nemesis {
       {
         cluster: this.#cluster,
         after: (ms, run) => this.#after(ms, run),
-        cut: (pairs) => this.#network.links.cut(pairs),
-        restore: (pairs) => this.#network.links.restore(pairs),
+        cut: (links) => this.#network.linkFaults.cut(links),
+        restore: (links) => this.#network.linkFaults.restore(links),
         crash: (name, downMs) => this.#crash(name, downMs),
       },
       fault,
@@ -374,7 +377,7 @@ export class Nemesis {
       case 'clock-rate':
         return process.setClockRate(fault.rate)
       case 'wall-jump':
-        // A wall clock that is set back during a suspension hides it, which leases do not survive.
+        // Setting a wall clock back could hide a suspension of the machine, and leases are not safe then.
         return process.skewWallClock(this.#plan.kinds.includes('suspend') ? Math.abs(fault.ms) : fault.ms)
       case 'move-head':
         return this.#moveHead(name, fault)
@@ -387,12 +390,12 @@ export class Nemesis {
     }
   }
 
-  /** Orders a new head. The plan's further faults strike while the old head hands its position over. */
+  /** Orders a new head. The optional cut and crash happen while the old head hands its position over. */
   #moveHead(name: string, { chain, cutMs: forMs, crashes }: Extract<Fault, { type: 'move-head' }>): void {
     const target = { role: 'yielder', chain } as const
     const atRotation = (then: Fault) => this.#applyWhenRoleExists(then, target, ROLE_WITHIN_MS)
     if (forMs) atRotation({ type: 'partition', shape: { type: 'alone', target, clientsToo: false }, forMs })
-    if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [500] })
+    if (crashes) atRotation({ type: 'crash', targets: [crashes], downMs: [ROTATION_CRASH_DOWN_MS] })
     this.#cluster.moveHead(chain, name)
   }
 
@@ -433,12 +436,12 @@ export class Nemesis {
    * restored. The loss of a single coordinator's disk counts as such a loss.
    */
   get #mayLoseCoordinatorData(): boolean {
-    return !this.#hasLostCoordinators && this.#emptiedCoordinator === null
+    return !this.#hasLostCoordinatorData && this.#emptiedCoordinator === null
   }
 
   #emptyCoordinators(downMs: number): void {
     if (!this.#mayLoseCoordinatorData) return
-    this.#hasLostCoordinators = true
+    this.#hasLostCoordinatorData = true
     this.#after(0, () => {
       this.#coordinatorOutage(downMs)
       this.#cluster.wipeCoordinators()
@@ -448,7 +451,7 @@ export class Nemesis {
   /** Backs up the disks of all coordinators now, and restores that backup after `copyAgeMs` or later. */
   #restoreCoordinators({ copyAgeMs, downMs }: Extract<Fault, { type: 'coordinators-restored' }>): void {
     if (!this.#mayLoseCoordinatorData) return
-    this.#hasLostCoordinators = true
+    this.#hasLostCoordinatorData = true
     const restoreBackup = this.#cluster.backUpCoordinators()
     const [chain] = this.#cluster.chains
     // Drain a server, so that the chains change and the backup becomes outdated.
@@ -456,8 +459,8 @@ export class Nemesis {
       this.#applyToProcess({ type: 'drain', target: { role: 'tail', chain }, forMs: copyAgeMs / 2 })
     const restoreWhenAllowed = (): void => {
       if (!mayRestoreStaleBackup(this.#cluster)) return this.#after(OPERATOR_POLL_MS, restoreWhenAllowed)
-      this.#hasOldCopy = true
-      // An old copy has forgotten the leases, so the operator lets them run out first
+      this.#restoresOldBackup = true
+      // The backup does not know the newer leases, so the operator waits until they have expired
       // (docs/internals/leases.md).
       this.#earliestHealUs = this.#cluster.scheduler.nowUs + LEASE_MS_MAX * 1000
       this.#coordinatorOutage(Math.max(downMs, LEASE_MS_MAX))
@@ -468,8 +471,8 @@ export class Nemesis {
 
   #setBackNode(fault: Extract<Fault, { type: 'node-set-back' }>): void {
     if (!this.#mayLoseCoordinatorData) return
-    this.#hasLostCoordinators = true
-    this.#hasOldCopy = true
+    this.#hasLostCoordinatorData = true
+    this.#restoresOldBackup = true
     this.#cluster.setBackNode(
       {
         after: (ms, run) => this.#after(ms, run),
@@ -555,7 +558,7 @@ export class Nemesis {
     })
   }
 
-  /** Fills disks step by step, from three times their reserve on. No write to them fails. */
+  /** Reduces the free space of disks step by step. No write to them fails. */
   #fillingDisk(target: string, fault: Extract<Fault, { type: 'filling-disk' }>): void {
     const { isEverywhere, fillMs, leftReserves, forMs } = fault
     for (const name of isEverywhere ? this.#cluster.view.servers.map((one) => one.name) : [target]) {
@@ -597,9 +600,10 @@ export class Nemesis {
     if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server, row))
       return this.#noteSkipped(name)
     if (!this.#damagedRows.damage(server, row, forMs, this.#rng('damaged-row'))) return
-    // These rows are read only when the store is opened, so only a restart meets their damage.
+    // These rows are read only when the store is opened, so only a restart detects their damage.
     if (row !== 'session' && row !== 'position') return
     this.#crash(name, forMs / 10)
+    // Without its position, the store cannot be opened, so it is as good as lost.
     if (row === 'position') this.#cluster.atlas.onFilesLost(server)
   }
 
@@ -618,7 +622,7 @@ export class Nemesis {
       const copy = rng.pick(this.#fileCopies.get(name) ?? [])
       const { coordinators, servers } = this.#cluster.view
       const others = { target: [], servers, all: [...coordinators, ...servers] }[dying].map((one) => one.name)
-      // A tree that was lost is rebuilt from what the servers remember, so their files must be whole for that.
+      // If the run may lose the tree, the servers' files must stay intact: the tree is recovered from them.
       if (!guaranteesUnderFaultPlan(this.#plan).treeStays || !this.#cluster.atlas.mayDamage(server))
         return this.#noteSkipped(name)
       const doOtherServersReturnLast = rng.chance(0.5)
@@ -633,9 +637,9 @@ export class Nemesis {
   }
 
   /**
-   * Corrupts a log on a disk. A member of a chain finds that when it restarts, and is rebuilt. A member of
-   * another protocol is replaced, and an operator empties its disk. A coordinator is emptied at any moment,
-   * runs under its old id for `downMs`, and is then replaced under a new one.
+   * Corrupts a log on a disk. A member of a chain detects that when it restarts, and is rebuilt. A member of
+   * another protocol is replaced, and an operator wipes its disk. A coordinator's disk is wiped after a
+   * random delay. The coordinator then runs under its old id for `downMs`, and is replaced under a new id.
    */
   #bitRot(name: string, downMs: number): void {
     if (this.#cluster.disk(name) === null) return
@@ -689,7 +693,7 @@ export class Nemesis {
     this.#cluster.start(name)
   }
 
-  /** Replaces the emptied coordinator under a new id, unless that has begun. */
+  /** Replaces the emptied coordinator by one with a new id, unless the replacement has already begun. */
   #replaceEmptied(): void {
     const emptied = this.#emptiedCoordinator
     if (emptied === null || emptied.isReplaced !== null) return

@@ -5,7 +5,9 @@ import { NarrowLinks } from './narrow-links.ts'
 import type { Fault, FaultTargetSelector, NetworkPartitionShape } from './plan.ts'
 import { resolveFaultTarget } from './targets.ts'
 
-/** The functions that the nemesis provides. It cancels the timers when it heals the cluster. */
+const NARROW_LINK_LATENCY_FACTOR = 2
+
+/** The functions that the nemesis provides. The nemesis cancels the timers when it heals the cluster. */
 interface NetworkFaultTools {
   after(ms: number, run: () => void): void
   rng(name: string): Rng
@@ -14,13 +16,13 @@ interface NetworkFaultTools {
 
 /** Applies the network faults of a plan (see plan.ts) to the links that they hit, and ends each on time. */
 export class NetworkFaultInjector {
-  readonly links: LinkFaultTracker
+  readonly linkFaults: LinkFaultTracker
   readonly #narrowLinks: NarrowLinks
   readonly #cluster: ClusterFaults
   readonly #tools: NetworkFaultTools
 
   constructor(cluster: ClusterFaults, tools: NetworkFaultTools) {
-    this.links = new LinkFaultTracker(cluster.network)
+    this.linkFaults = new LinkFaultTracker(cluster.network)
     this.#narrowLinks = new NarrowLinks(cluster.scheduler)
     this.#cluster = cluster
     this.#tools = tools
@@ -28,13 +30,13 @@ export class NetworkFaultInjector {
 
   /** Ends all faults of links. */
   heal(): void {
-    this.links.end()
+    this.linkFaults.end()
     this.#narrowLinks.widenAll()
   }
 
-  cutFor(pairs: readonly Link[], forMs: number): void {
-    this.links.cut(pairs)
-    this.#tools.after(forMs, () => this.links.restore(pairs))
+  cutFor(links: readonly Link[], forMs: number): void {
+    this.linkFaults.cut(links)
+    this.#tools.after(forMs, () => this.linkFaults.restore(links))
   }
 
   /**
@@ -51,13 +53,11 @@ export class NetworkFaultInjector {
   }
 
   partition(shape: NetworkPartitionShape, forMs: number): void {
-    const names = this.#tools.allProcessNames()
-    const pairs = this.#pairsOf(shape, names)
-    this.cutFor(pairs, forMs)
+    this.cutFor(this.#linksCutBy(shape, this.#tools.allProcessNames()), forMs)
   }
 
-  /** Returns the pairs (sender, receiver) of processes between which the partition blocks messages. */
-  #pairsOf(shape: NetworkPartitionShape, names: readonly string[]): Link[] {
+  /** Returns the links that the partition cuts. */
+  #linksCutBy(shape: NetworkPartitionShape, names: readonly string[]): Link[] {
     if (shape.type === 'control') {
       const alone = this.#resolve(shape.target)
       const { coordinators } = this.#cluster.view
@@ -83,36 +83,36 @@ export class NetworkFaultInjector {
     if (name === null) return
     const rng = this.#tools.rng(`one-way ${name}`)
     const others = this.#tools.allProcessNames().filter((other) => other !== name && rng.chance(share))
-    const pairs = others.map((other): Link => (mute === 'out' ? [name, other] : [other, name]))
-    this.cutFor(pairs, forMs)
+    const links = others.map((other): Link => (mute === 'out' ? [name, other] : [other, name]))
+    this.cutFor(links, forMs)
   }
 
   serverCut({ target, peer, mute, forMs }: Extract<Fault, { type: 'server-cut' }>): void {
     const name = this.#resolve(target)
     if (name === null) return
-    const pairs = this.#otherServers(name)
+    const links = this.#otherServers(name)
       .filter((other) => peer === undefined || other === this.#resolve(peer))
       .flatMap((other) => bothWays(name, other))
       .filter(([from]) => mute === 'both' || (from === name) === (mute === 'out'))
-    this.cutFor(pairs, forMs)
+    this.cutFor(links, forMs)
   }
 
   distance(name: string, { extraMs, forMs }: Extract<Fault, { type: 'distance' }>): void {
-    const pairs = this.#otherServers(name).flatMap((other) => bothWays(name, other))
+    const links = this.#otherServers(name).flatMap((other) => bothWays(name, other))
     const oneWayUs = Math.round((extraMs * 1000) / 2)
-    this.links.delay(pairs, oneWayUs)
-    this.#tools.after(forMs, () => this.links.delay(pairs, -oneWayUs))
+    this.linkFaults.delay(links, oneWayUs)
+    this.#tools.after(forMs, () => this.linkFaults.delay(links, -oneWayUs))
   }
 
-  /** Delays the messages that a server gets from its successors. The entries still go down at full speed. */
+  /** Delays the messages that a server gets from its successors. Its own messages are not delayed. */
   holdAcks(name: string, { extraMs, forMs }: Extract<Fault, { type: 'held-acks' }>): void {
     const replicas =
       this.#cluster.view.servers.find((server) => server.name === name)?.replicas?.values() ?? []
     const successors = new Set([...replicas].flatMap(({ downstream }) => downstream?.server ?? []))
-    const pairs = [...successors].map((successor) => [successor, name] as const)
+    const links = [...successors].map((successor) => [successor, name] as const)
     const extraUs = Math.round(extraMs * 1000)
-    this.links.delay(pairs, extraUs)
-    this.#tools.after(forMs, () => this.links.delay(pairs, -extraUs))
+    this.linkFaults.delay(links, extraUs)
+    this.#tools.after(forMs, () => this.linkFaults.delay(links, -extraUs))
   }
 
   #otherServers(name: string): string[] {
@@ -131,9 +131,9 @@ export class NetworkFaultInjector {
       if (!this.#narrowLinks.narrow(a, b, fault.bytesPerSecond)) return
       this.#tools.after(fault.forMs, () => this.#narrowLinks.widen(a, b))
     }
-    // A narrow link has more latency, too. So the checks do not count it as healthy.
-    this.links.slow(a, b, fault.type === 'slow-link' ? fault.factor : 2)
-    this.#tools.after(fault.forMs, () => this.links.endSlow(a, b))
+    // A narrow link also gets more latency, so that the checks do not count it as healthy.
+    this.linkFaults.slow(a, b, fault.type === 'slow-link' ? fault.factor : NARROW_LINK_LATENCY_FACTOR)
+    this.#tools.after(fault.forMs, () => this.linkFaults.endSlow(a, b))
   }
 
   #resolve(target: FaultTargetSelector): string | null {

@@ -13,8 +13,8 @@ export type OldLeaderFault = Extract<Fault, { readonly type: 'old-leader' }>
 interface OldLeaderTools {
   readonly cluster: ClusterFaults
   after(ms: number, run: () => void): void
-  cut(pairs: readonly Link[]): void
-  restore(pairs: readonly Link[]): void
+  cut(links: readonly Link[]): void
+  restore(links: readonly Link[]): void
   crash(name: string, downMs: number): void
 }
 
@@ -37,8 +37,8 @@ const STALL_FACTOR = 10_000
  * 2. The others elect C. Either C commits an entry in its term while A has the longer log (Raft §5.4.1), or
  *    none of C's messages as leader reaches another member (Raft Figure 8).
  * 3. C is cut off, and A is reconnected to just enough members for a majority.
- * 4. In Figure 8, A's disk stalls: a majority holds A's old entries before A's own disk holds what A appended
- *    in its new term. At that moment A crashes, and restarts on C's side of the partition.
+ * 4. In the case of Figure 8, A is elected again while its disk stalls. So a majority holds A's old entries
+ *    before A's disk holds the entry of A's new term. A then crashes, and restarts on C's side.
  */
 export class OldLeaderScenario {
   readonly #tools: OldLeaderTools
@@ -161,10 +161,10 @@ export class OldLeaderScenario {
   }
 
   /** Replaces all earlier cuts atomically, so that no message slips through in between. */
-  #replaceCuts(pairs: readonly Link[]): void {
-    this.#tools.cut(pairs)
+  #replaceCuts(links: readonly Link[]): void {
+    this.#tools.cut(links)
     this.#tools.restore(this.#currentCuts)
-    this.#currentCuts = pairs
+    this.#currentCuts = links
   }
 
   #slowDisk(name: string, factor: number): void {

@@ -7,8 +7,8 @@ export const planToJson = (plan: FaultPlan): string => {
   const { actions, ...rest } = plan
   const lines = actions.map((action) => `    ${JSON.stringify(action)}`).join(',\n')
   // Each action gets one line. Reopen the object of the other fields to append them.
-  const head = JSON.stringify(rest, null, 2).slice(0, -'\n}'.length)
-  return `${head},\n  "actions": [${lines === '' ? '' : `\n${lines}\n  `}]\n}\n`
+  const otherFields = JSON.stringify(rest, null, 2).slice(0, -'\n}'.length)
+  return `${otherFields},\n  "actions": [${lines === '' ? '' : `\n${lines}\n  `}]\n}\n`
 }
 
 /**

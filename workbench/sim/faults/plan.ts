@@ -39,7 +39,7 @@ const target = v.variant('role', [
   v.object({ role: v.literal('manager') }),
   // During a slot move: the manager, or the head of the source or the destination chain.
   v.object({ role: v.literal('mover'), part: v.picklist(['manager', 'from', 'to']) }),
-  // One side of a snapshot that has stored some rows.
+  // The sender or the receiver of a snapshot, once the receiver has stored some of its rows.
   v.object({ role: v.literal('copier'), part: v.picklist(['sender', 'receiver']) }),
   // The client with this number, modulo the number of clients.
   v.object({ role: v.literal('client'), index: countSchema }),
@@ -80,7 +80,7 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('crash'), targets: v.array(target), downMs: v.array(nonNegativeSchema) }),
   v.object({ type: v.literal('power-cut'), downMs: nonNegativeSchema, spreadMs: nonNegativeSchema }),
   v.object({ type: v.literal('pause'), target, forMs: nonNegativeSchema }),
-  // Each target pauses for `pauseMs`, runs for `runMs`, and so on. They begin one after the other.
+  // Each target pauses for `pauseMs`, runs for `runMs`, and so on. Their first pauses are staggered.
   v.object({
     type: v.literal('stalls'),
     targets: v.array(target),
@@ -112,7 +112,7 @@ const fault = v.variant('type', [
   v.object({ type: v.literal('distance'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
   // The messages that the target gets from its successors take `extraMs` longer.
   v.object({ type: v.literal('held-acks'), target, extraMs: nonNegativeSchema, forMs: nonNegativeSchema }),
-  // Without a target, the connections of all processes are forgotten.
+  // A firewall forgets the connections of the process `of`, or of all processes if `of` is absent.
   v.object({ type: v.literal('forgotten-connections'), of: v.exactOptional(target) }),
   // Lookups of the target's name get no answer.
   v.object({ type: v.literal('dead-name'), target, forMs: nonNegativeSchema }),
@@ -153,23 +153,23 @@ const fault = v.variant('type', [
     // Whether the disks of all other data servers fill, too.
     isEverywhere: v.boolean(),
     fillMs: nonNegativeSchema,
-    // The free space at the end, in reserves.
+    // The free space at the end, as a multiple of the disk's reserve.
     leftReserves: nonNegativeSchema,
-    // How long the disk stays so.
+    // How long the disk stays that full.
     forMs: nonNegativeSchema,
   }),
   v.object({ type: v.literal('full-disk'), target, forMs: nonNegativeSchema, downMs: nonNegativeSchema }),
   v.object({ type: v.literal('bit-rot'), target, downMs: nonNegativeSchema }),
-  // A scrub finds the row after `forMs`, unless it is met earlier. A row that is read only when the store is
-  // opened is met by a restart.
+  // A scrub finds the damage after `forMs`, unless the server reads the row earlier. If the row is read only
+  // when the store is opened, the server is restarted.
   v.object({
     type: v.literal('damaged-row'),
     target,
     row: v.picklist(ROW_DAMAGE_KINDS),
     forMs: nonNegativeSchema,
   }),
-  // The target's files are copied now. After `copyAgeMs` it dies, alone or with others, and loses files. The
-  // processes return in any order within `spreadMs`.
+  // The target's files are copied now. After `copyAgeMs` the target dies, alone or with others, and loses
+  // files. The processes return in any order within `spreadMs`.
   v.object({
     type: v.literal('lost-files'),
     target,
@@ -190,8 +190,8 @@ const fault = v.variant('type', [
     copyAgeMs: nonNegativeSchema,
     downMs: nonNegativeSchema,
   }),
-  // See `SetBackNodeScenario`. One node is away for `absentMs`. The other processes return `lateMs` after
-  // the two nodes.
+  // See `SetBackNodeScenario`. One node is away for `absentMs`. After all processes have died, that node and
+  // the restored node return first, and the others `lateMs` later.
   v.object({
     type: v.literal('node-set-back'),
     firstMember: nonNegativeSchema,

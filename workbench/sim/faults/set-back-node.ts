@@ -18,12 +18,14 @@ import type { SimDataServer } from '../server/sim-data-server.ts'
 import type { Fault } from './plan.ts'
 
 const POLL_MS = 50
+/** The restored server and one more. Without a second copy of the newer writes, nothing is promised. */
+const MEMBERS_AT_SET_BACK_MIN = 2
 
 export interface SetBackNodeInjector {
   after(ms: number, run: () => void): void
   /** Kills a process, and starts it again after `downMs`. */
   crash(name: string, downMs: number): void
-  /** Keeps the faults from being healed for this time. */
+  /** Keeps the faults from being healed for `ms`. */
   delayHealing(ms: number): void
 }
 
@@ -89,7 +91,7 @@ export class SetBackNodeScenario {
     }
     const epochsAndTermsAtCopy = this.#epochsAndTerms()
 
-    // Wait for two commits, because the record of the first is synced together with the entry of the second.
+    // Wait for two commits, because the first one's commit record is synced only with the second entry.
     this.#whenCommitted(absent, chain, lastSeqAt(restored, chain), () =>
       this.#whenCommitted(absent, chain, lastSeqAt(absent, chain), () => {
         if (this.#isStable() && this.#epochsAndTerms() === epochsAndTermsAtCopy) this.#crashAbsentNode(nodes)
@@ -98,7 +100,7 @@ export class SetBackNodeScenario {
     )
   }
 
-  /** Runs step 2. */
+  /** Runs step 2. The node stays down 1 ms longer than `absentMs`, so that step 3 finds it down. */
   #crashAbsentNode(nodes: Nodes): void {
     const { absentMs } = this.#fault
     for (const name of [nodes.absent.name, nodes.absentCoordinator]) this.#injector.crash(name, absentMs + 1)
@@ -108,14 +110,13 @@ export class SetBackNodeScenario {
 
   /** Runs steps 3 and 4. */
   #setBack(nodes: Nodes): void {
-    // Without a second copy of the newer writes, nothing is promised.
-    if (!this.#allChainsHaveMembers(2)) return
+    if (!this.#allChainsHaveMembers(MEMBERS_AT_SET_BACK_MIN)) return
     const { restored, absent, absentCoordinator, otherCoordinators } = nodes
     const { coordinators, servers, trace, scheduler, atlas } = this.#cluster
     const { lateMs } = this.#fault
     const restOfMajority = otherCoordinators.slice(0, Math.floor(otherCoordinators.length / 2))
     const returningFirst = [restored.name, absent.name, absentCoordinator, ...restOfMajority]
-    // An old copy has forgotten the leases, so they run out first (docs/internals/leases.md).
+    // An old copy has forgotten the leases, so they must expire first (docs/internals/leases.md).
     this.#injector.delayHealing(LEASE_MS_MAX + lateMs)
     for (const { name } of [...coordinators, ...servers])
       this.#injector.crash(name, LEASE_MS_MAX + (returningFirst.includes(name) ? 0 : lateMs))
@@ -127,9 +128,8 @@ export class SetBackNodeScenario {
 
   #isStable(): boolean {
     const areAllUp = this.#processes.every((name) => this.#isUp(name))
-    return (
-      this.#cluster.isWhole && this.#cluster.areSlotMovesDone && this.#allChainsHaveMembers(3) && areAllUp
-    )
+    const canSpareMember = this.#allChainsHaveMembers(MEMBERS_AT_SET_BACK_MIN + 1)
+    return this.#cluster.isWhole && this.#cluster.areSlotMovesDone && canSpareMember && areAllUp
   }
 
   #allChainsHaveMembers(count: number): boolean {

@@ -18,8 +18,8 @@ interface ShrinkResult {
 
 /**
  * Shrinks a failing plan. It removes actions by delta debugging (Zeller & Hildebrandt, 2002: halves, then
- * quarters, finally single actions), then shortens the run, then removes clients. It repeats this while the
- * plan gets smaller, or until no action is left. Runs are deterministic, so each candidate is run once.
+ * quarters, finally single actions), then shortens the run, then removes clients. It repeats this until the
+ * plan stops shrinking or has no action left. Runs are deterministic, so each candidate is run once.
  *
  * @param stillFails - runs a plan, and returns true if it shows the same failure.
  * @returns the smallest failing plan that was found, or the original if nothing can be removed.

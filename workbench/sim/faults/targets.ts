@@ -105,8 +105,8 @@ function memberAt(
  *   it, would get its lease back.
  * - An absent server may be the only one with the newest data.
  *
- * A server counts as present if it is connected with a live session, and has heard of its drops. A session
- * alone is not enough, because a frozen member is dropped before its session ends.
+ * A server counts as present if it is connected with a live session, and knows which chains have dropped
+ * it. A session alone is not enough, because a frozen member is dropped before its session ends.
  */
 export function mayRestoreStaleBackup(cluster: ClusterFaults): boolean {
   const { view } = cluster

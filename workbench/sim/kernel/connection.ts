@@ -15,8 +15,9 @@ export type DisconnectReason = 'no answer' | 'refused' | 'timed out' | 'reset' |
 type ManualActionOutcome = 'applied' | 'not-found' | 'not-deliverable'
 
 /**
- * Receives the events of one end of a link. If the link opens, `onOpen` is the first event. `onDown` is
- * called at most once, as the last event, and never at an end that has closed the link itself.
+ * Handles the events of one end of a connection. If the connection opens, `onOpen` is the first event.
+ * `onDown` is called at most once, as the last event, and never at an end that has closed the connection
+ * itself.
  */
 export interface ConnectionEndpointHandlers {
   onOpen?(): void
@@ -25,8 +26,8 @@ export interface ConnectionEndpointHandlers {
 }
 
 /**
- * One end of a connection between two processes. Messages arrive in order. If the link breaks, the messages
- * in flight are lost.
+ * One end of a connection between two processes. Messages arrive in order. If the connection breaks, the
+ * messages in flight are lost.
  */
 export interface SimConnectionEndpoint {
   readonly peer: string
@@ -37,9 +38,9 @@ export interface SimConnectionEndpoint {
   close(): void
 }
 
-/** Decides on an incoming connection. It returns the receiver of the link's events, or null to refuse. */
+/** Decides on an incoming connection. It returns the handlers of its events, or null to refuse. */
 export type ConnectionAcceptor = (
-  link: SimConnectionEndpoint,
+  endpoint: SimConnectionEndpoint,
   from: string,
 ) => ConnectionEndpointHandlers | null
 
@@ -49,7 +50,7 @@ export interface SimListener {
 }
 
 /** The part of the network that a connection uses. */
-interface Medium {
+interface ConnectionNetwork {
   readonly model: NetworkTimingModel
   readonly watcher: NetworkWatcher | null
   readonly transit: TransmissionCostModel | null
@@ -65,13 +66,13 @@ interface Medium {
 interface End {
   readonly process: SimProcess
   readonly incarnation: number
-  events: ConnectionEndpointHandlers | null
-  /** Whether the link has opened, and the process has not handled that yet. */
+  handlers: ConnectionEndpointHandlers | null
+  /** Whether the connection has opened, and the process has not handled that yet. */
   isOpening: boolean
   /** Arrival time of the newest message. A message that is sent later never arrives earlier. */
   lastArrivalUs: number
-  /** Messages from this end that wait for the link to open or for a cut to heal, in the order of sending. */
-  readonly held: InFlightMessage[]
+  /** Messages from this end that wait for the connection to open or for a cut to heal, oldest first. */
+  readonly unsent: InFlightMessage[]
   /** Messages in flight to this end, in the order of arrival. */
   readonly incoming: InFlightMessage[]
   /** Messages that have arrived and are not handled yet: the process may be busy or paused. */
@@ -84,8 +85,8 @@ interface End {
   readonly outOfOrder: Map<number, InFlightMessage>
   closed: boolean
   /**
-   * Number of overdue messages at the front of `incoming`. They should have arrived already, but a user of the
-   * teaching page was holding the first of them back.
+   * Number of overdue messages at the front of `incoming`. They should have arrived already, but a user of
+   * the teaching page was holding the first of them back.
    */
   overdueCount: number
   /** Number of scheduled arrivals to ignore, because their messages were already delivered early. */
@@ -95,12 +96,12 @@ interface End {
 /** Both ends of a connection, and the messages between them. */
 export class SimConnection {
   readonly dialler: SimConnectionEndpoint
-  readonly #network: Medium
+  readonly #network: ConnectionNetwork
   readonly #scheduler: VirtualTimeScheduler
   /** The end that has dialled. */
   readonly #near: End
   readonly #to: string
-  readonly #listener: string
+  readonly #listenerName: string
   /** The end that has accepted the connection, or null until then. */
   #far: End | null = null
   readonly #arriveNear = () => this.#arrive(this.#near)
@@ -117,20 +118,20 @@ export class SimConnection {
   #cutNumber = 0
 
   constructor(
-    network: Medium,
+    network: ConnectionNetwork,
     scheduler: VirtualTimeScheduler,
     {
       from,
       to,
-      listener,
-      events,
-    }: { from: SimProcess; to: string; listener: string; events: ConnectionEndpointHandlers },
+      listenerName,
+      handlers,
+    }: { from: SimProcess; to: string; listenerName: string; handlers: ConnectionEndpointHandlers },
   ) {
     this.#network = network
     this.#scheduler = scheduler
     this.#to = to
-    this.#listener = listener
-    this.#near = newEnd(from, events)
+    this.#listenerName = listenerName
+    this.#near = newEnd(from, handlers)
     this.dialler = this.#createEndpoint(this.#near, to)
     from.onCrash(() => this.#endCrashed(this.#near))
   }
@@ -186,8 +187,8 @@ export class SimConnection {
   #offerTo({ process, accept }: SimListener, callerName: string): End | null {
     const far = newEnd(process, null)
     process.onCrash(() => this.#endCrashed(far))
-    far.events = accept(this.#createEndpoint(far, this.#near.process.name), callerName)
-    return far.events === null ? null : far
+    far.handlers = accept(this.#createEndpoint(far, this.#near.process.name), callerName)
+    return far.handlers === null ? null : far
   }
 
   #open(): void {
@@ -195,7 +196,7 @@ export class SimConnection {
     this.#opened = true
     this.#announceOpening(this.#near)
     if (this.#isCut()) this.#startCutTimeout()
-    this.#sendHeld(this.#near)
+    this.#transmitUnsent(this.#near)
   }
 
   #announceOpening(end: End): void {
@@ -211,7 +212,7 @@ export class SimConnection {
   #finishOpening(end: End): void {
     if (!end.isOpening) return
     end.isOpening = false
-    end.events?.onOpen?.()
+    end.handlers?.onOpen?.()
   }
 
   joins(a: string, b: string): boolean {
@@ -220,11 +221,11 @@ export class SimConnection {
   }
 
   /**
-   * Drops all that is sent from now on, as a firewall does that has forgotten the connection. Neither end is
+   * Drops all that is sent from now on, like a firewall that has forgotten the connection. Neither end is
    * told, not even when the other one closes.
    */
-  forgetIf(matches: (ends: readonly string[], listener: string) => boolean): void {
-    if (!this.#opened || !matches([this.#near.process.name, this.#to], this.#listener)) return
+  forgetIf(matches: (ends: readonly string[], listenerName: string) => boolean): void {
+    if (!this.#opened || !matches([this.#near.process.name, this.#to], this.#listenerName)) return
     this.#isForgotten = true
     this.#broken = true
     this.#network.remove(this)
@@ -240,7 +241,7 @@ export class SimConnection {
   }
 
   /**
-   * Starts the timeout of a cut link. TCP retransmits for a while and then closes the connection, even if
+   * Starts the timeout of a cut. TCP retransmits for a while and then closes the connection, even if
    * only the acknowledgements are blocked.
    */
   #startCutTimeout(): void {
@@ -253,9 +254,9 @@ export class SimConnection {
   cutEnded(a: string, b: string): void {
     if (this.#broken || !this.joins(a, b)) return
     this.#cutNumber++
-    this.#sendHeld(this.#near)
-    if (this.#far !== null) this.#sendHeld(this.#far)
-    // If one end closed the link during the network cut, the other end could not be notified. Notify it now.
+    this.#transmitUnsent(this.#near)
+    if (this.#far !== null) this.#transmitUnsent(this.#far)
+    // If one end closed the connection during the cut, the other end could not be notified. Notify it now.
     for (const end of [this.#near, this.#far])
       if (end?.closed) this.#notifyPeerOfClose(end, 'reset', { afterWhatWasSent: true })
   }
@@ -271,20 +272,20 @@ export class SimConnection {
       sentUs: this.#scheduler.nowUs,
       dueUs: -1,
       manualChangeCount: 0,
-      stopped: false,
+      isHeldByUser: false,
       dropped: false,
       onHandled: null,
     }
     this.#network.watcher?.sent(this.#viewOf(from, inFlight, null))
-    if (waits || from.held.length > 0 || this.#network.isCut(from.process.name, to.process.name))
-      from.held.push(inFlight)
+    if (waits || from.unsent.length > 0 || this.#network.isCut(from.process.name, to.process.name))
+      from.unsent.push(inFlight)
     else this.#transmit(from, to, inFlight)
   }
 
-  #sendHeld(from: End): void {
+  #transmitUnsent(from: End): void {
     const to = this.#otherOf(from)
     if (to === null || this.#network.isCut(from.process.name, to.process.name)) return
-    for (const inFlight of from.held.splice(0)) this.#transmit(from, to, inFlight)
+    for (const inFlight of from.unsent.splice(0)) this.#transmit(from, to, inFlight)
   }
 
   #transmit(from: End, to: End, inFlight: InFlightMessage): void {
@@ -307,7 +308,7 @@ export class SimConnection {
   #arrive(to: End): void {
     if (this.#broken || to.closed) return
     if (to.arrivalsToSkip > 0) to.arrivalsToSkip--
-    else if (to.incoming[0]?.stopped) to.overdueCount++
+    else if (to.incoming[0]?.isHeldByUser) to.overdueCount++
     else this.#takeOldest(to)
   }
 
@@ -318,8 +319,8 @@ export class SimConnection {
     if (inFlight === undefined || from === null) return
     // A message that hits a cut is retransmitted after the cut, before all later messages.
     if (this.#network.isCut(from.process.name, to.process.name)) {
-      const later = from.held.findIndex(({ number }) => number > inFlight.number)
-      from.held.splice(later < 0 ? from.held.length : later, 0, inFlight)
+      const later = from.unsent.findIndex(({ number }) => number > inFlight.number)
+      from.unsent.splice(later < 0 ? from.unsent.length : later, 0, inFlight)
       return
     }
     // An earlier message may still be waiting for its retransmission after a cut. TCP keeps the order, so
@@ -359,18 +360,18 @@ export class SimConnection {
       watcher === null || from === null
         ? inFlight.payload
         : watcher.handles(this.#viewOf(from, inFlight, null))
-    end.events?.onReceive(payload)
+    end.handlers?.onReceive(payload)
   }
 
   // Manual control, for the user of the teaching page.
 
   #viewOf(from: End, inFlight: InFlightMessage, held: InFlightMessageView['held']): InFlightMessageView {
     const { name } = this.#near.process
-    const { id, payload, sentUs, dueUs } = inFlight
+    const { id, payload, sentUs } = inFlight
     const byDialler = from === this.#near
     const [a, b] = byDialler ? [name, this.#to] : [this.#to, name]
-    const due = held === null ? dueUs : null
-    return { id, from: a, to: b, byDialler, listener: this.#listener, payload, sentUs, dueUs: due, held }
+    const dueUs = held === null ? inFlight.dueUs : null
+    return { id, from: a, to: b, byDialler, listener: this.#listenerName, payload, sentUs, dueUs, held }
   }
 
   messagesInFlight(): InFlightMessageView[] {
@@ -380,37 +381,36 @@ export class SimConnection {
       if (end === null) continue
       const from = this.#otherOf(end)
       const waits = !this.#opened && end === this.#near
-      for (const inFlight of end.held)
+      for (const inFlight of end.unsent)
         if (!inFlight.dropped) views.push(this.#viewOf(end, inFlight, waits ? 'connecting' : 'cut'))
       if (from === null) continue
       let heldByEarlier: 'behind' | null = null
       for (const inFlight of end.incoming) {
         if (inFlight.dropped) continue
-        views.push(this.#viewOf(from, inFlight, inFlight.stopped ? 'hand' : heldByEarlier))
-        if (inFlight.stopped) heldByEarlier = 'behind'
+        views.push(this.#viewOf(from, inFlight, inFlight.isHeldByUser ? 'user' : heldByEarlier))
+        if (inFlight.isHeldByUser) heldByEarlier = 'behind'
       }
     }
     return views
   }
 
   /** Applies a user's action to a message in flight. */
-  byHand(id: number, action: InFlightMessageAction): ManualActionOutcome {
+  applyManualAction(id: number, action: InFlightMessageAction): ManualActionOutcome {
     if (this.#broken) return 'not-found'
     for (const end of [this.#near, this.#far]) {
       if (end === null) continue
-      const waiting = end.held.find((inFlight) => inFlight.id === id)
+      const waiting = end.unsent.find((inFlight) => inFlight.id === id)
       if (waiting !== undefined && action.type === 'deliver') return 'not-deliverable'
       const index = end.incoming.findIndex((inFlight) => inFlight.id === id)
       const inFlight = waiting ?? end.incoming[index]
       if (inFlight === undefined || inFlight.dropped) continue
       inFlight.manualChangeCount++
-      inFlight.stopped = action.type === 'hold' || action.type === 'delay'
+      inFlight.isHeldByUser = action.type === 'hold' || action.type === 'delay'
       if (action.type === 'break') this.break('reset')
       else if (action.type === 'drop') this.#drop(inFlight)
       else if (action.type === 'deliver') this.#deliverUpTo(end, index)
       else if (action.type === 'delay') this.#delay(inFlight, action.byUs)
-      this.#deliverOverdue(this.#near)
-      if (this.#far !== null) this.#deliverOverdue(this.#far)
+      this.#deliverOverdue()
       return 'applied'
     }
     return 'not-found'
@@ -426,9 +426,8 @@ export class SimConnection {
     const { nowUs } = this.#scheduler
     this.#scheduler.at(Math.max(inFlight.dueUs, nowUs) + byUs, () => {
       if (inFlight.manualChangeCount !== manualChangeCount) return
-      inFlight.stopped = false
-      this.#deliverOverdue(this.#near)
-      if (this.#far !== null) this.#deliverOverdue(this.#far)
+      inFlight.isHeldByUser = false
+      this.#deliverOverdue()
     })
   }
 
@@ -437,7 +436,7 @@ export class SimConnection {
     for (let i = 0; i <= index && !this.#broken && !to.closed; i++) {
       const first = to.incoming[0]
       if (first === undefined) return
-      first.stopped = false
+      first.isHeldByUser = false
       if (to.overdueCount > 0) to.overdueCount--
       else to.arrivalsToSkip++
       this.#takeOldest(to)
@@ -445,10 +444,13 @@ export class SimConnection {
   }
 
   /** Delivers the messages that are overdue because a user of the teaching page held them back. */
-  #deliverOverdue(to: End): void {
-    while (to.overdueCount > 0 && to.incoming[0]?.stopped === false && !this.#broken && !to.closed) {
-      to.overdueCount--
-      this.#takeOldest(to)
+  #deliverOverdue(): void {
+    for (const to of [this.#near, this.#far]) {
+      if (to === null) continue
+      while (to.overdueCount > 0 && to.incoming[0]?.isHeldByUser === false && !this.#broken && !to.closed) {
+        to.overdueCount--
+        this.#takeOldest(to)
+      }
     }
   }
 
@@ -456,16 +458,16 @@ export class SimConnection {
     return end === this.#near ? this.#far : this.#near
   }
 
-  #notify(end: End, callHandler: (events: ConnectionEndpointHandlers) => void): void {
+  #notify(end: End, callHandler: (handlers: ConnectionEndpointHandlers) => void): void {
     const { process, incarnation } = end
     if (!process.alive || process.incarnation !== incarnation) return
     process.run(() => {
       if (!end.closed) this.#finishOpening(end)
-      if (!end.closed && end.events !== null) callHandler(end.events)
+      if (!end.closed && end.handlers !== null) callHandler(end.handlers)
     })
   }
 
-  /** Closes the link gracefully. The other end is notified after all earlier messages have arrived. */
+  /** Closes the connection gracefully. The other end is notified after all earlier messages have arrived. */
   #close(end: End): void {
     if (end.closed) return
     end.closed = true
@@ -474,7 +476,7 @@ export class SimConnection {
 
   /**
    * The operating system closes the sockets of a dead process, and messages in flight may be lost. If the
-   * link is cut, the other end must detect the failure by itself.
+   * network is cut, the other end must detect the failure by itself.
    */
   #endCrashed(end: End): void {
     if (end.closed) return
@@ -505,7 +507,7 @@ export class SimConnection {
     } else this.#scheduler.after(this.#network.latencyUs(from, to), finish)
   }
 
-  /** Ends the link, and tells each end that has not closed it. */
+  /** Ends the connection, and tells each end that has not closed it. */
   break(reason: DisconnectReason): void {
     if (this.#broken) return
     if (this.#network.watcher !== null)
@@ -514,21 +516,21 @@ export class SimConnection {
     this.#network.remove(this)
     for (const end of [this.#near, this.#far]) {
       if (end === null || end.closed) continue
-      this.#notify(end, (events) => {
+      this.#notify(end, (handlers) => {
         end.closed = true
-        events.onDown(reason)
+        handlers.onDown(reason)
       })
     }
   }
 }
 
-const newEnd = (process: SimProcess, events: ConnectionEndpointHandlers | null): End => ({
+const newEnd = (process: SimProcess, handlers: ConnectionEndpointHandlers | null): End => ({
   process,
   incarnation: process.incarnation,
-  events,
+  handlers,
   isOpening: false,
   lastArrivalUs: 0,
-  held: [],
+  unsent: [],
   incoming: [],
   arrived: [],
   sent: 0,

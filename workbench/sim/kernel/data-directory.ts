@@ -20,6 +20,10 @@ import type { Rng } from './rng.ts'
 const POOL_THREAD_US = 10
 /** The share of crashes that end only the process, if the disk `keeps` some writes. */
 const KILL_SHARE = 0.25
+/** The share of the retained log's files that a fault damages. */
+const DAMAGED_FILE_SHARE = 0.5
+/** The share of the damaged files that are deleted. The others get a flipped bit. */
+const DELETED_FILE_SHARE = 0.3
 
 const RETAINED_LOG_PATH = joinPath('/', RETAINED_LOG_FOLDER)
 
@@ -30,7 +34,7 @@ const FROM_OUTSIDE: DiskAccess = {
   inBackground: async (_, work) => work(),
 }
 
-/** Whether this error at its start makes a real process exit, although it has no bug. */
+/** Whether a real process exits if it meets this error while it starts. Such an error is not a bug. */
 export const isReasonNotToStart = (error: unknown): error is Error =>
   error instanceof WalCorruptError || isOutOfSpaceError(error)
 
@@ -112,7 +116,7 @@ export class SimDataDirectory {
       nextIteration: (run) => {
         if (!access.isOver) process.atIterationEnd(run)
       },
-      // Spreads 32 random bits over 12 hex digits. Adding 2 ** 48 keeps the leading zeros.
+      // The factor spreads 32 random bits over 12 hex digits. Adding 2 ** 48 keeps the leading zeros.
       randomId: () => (2 ** 48 + this.#rng.below(2 ** 32) * 65_537).toString(16).slice(-12),
       timeInName: String,
       crc32,
@@ -149,14 +153,15 @@ export class SimDataDirectory {
   copy(): Readonly<Record<'all' | 'log', () => void>> {
     const { dataId } = this.#atRest
     const backup = this.#root.copy()
+    // The log's folder, its extent file and the retained log all have names that begin with `wal`.
     const isOfLog = ([name]: readonly [string, unknown]) => name.startsWith('wal')
-    const log = () => {
+    const putLogBack = () => {
       const others = [...this.#root.cached].filter((entry) => !isOfLog(entry))
       // A server refuses the log of a directory that was wiped since, so an operator would delete that log.
-      const old = dataId === this.#atRest.dataId ? [...backup.copy().cached].filter(isOfLog) : []
-      this.#replaceRoot(new SimDirectory([...others, ...old]))
+      const oldLog = dataId === this.#atRest.dataId ? [...backup.copy().cached].filter(isOfLog) : []
+      this.#replaceRoot(new SimDirectory([...others, ...oldLog]))
     }
-    return { all: () => this.#replaceRoot(backup.copy()), log }
+    return { all: () => this.#replaceRoot(backup.copy()), log: putLogBack }
   }
 
   #replaceRoot(root: SimDirectory): void {
@@ -206,11 +211,11 @@ export class SimDataDirectory {
   /** Deletes some files of the retained log, and flips a bit in others. The process may be running. */
   damageRetainedLog(): void {
     const { files } = this.#atRest.environment
-    for (const name of namesIn(files, RETAINED_LOG_PATH).filter(() => this.#rng.chance(0.5))) {
+    for (const name of namesIn(files, RETAINED_LOG_PATH).filter(() => this.#rng.chance(DAMAGED_FILE_SHARE))) {
       const file = joinPath(RETAINED_LOG_PATH, name)
       const bytes = files.read(file).slice()
       files.remove(file) // it may still be a hard link to a segment of the log, which must stay whole
-      if (bytes.length === 0 || this.#rng.chance(0.3)) continue
+      if (bytes.length === 0 || this.#rng.chance(DELETED_FILE_SHARE)) continue
       const at = this.#rng.below(bytes.length)
       bytes[at] = (bytes[at] ?? 0) ^ (1 << this.#rng.below(8))
       files.open(file, 'new').write([bytes], 0)

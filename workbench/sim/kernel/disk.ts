@@ -29,11 +29,11 @@ export class SimDisk {
   readonly model: DiskLatencyModel
   /** Whether every write fails. */
   full = false
-  /** The room that other programs leave, or null if it has never been filled. */
+  /** The room that other programs leave, or null if the disk has never been filled. */
   space: { readonly freeBytes: number; readonly reserveBytes: number } | null = null
   /**
-   * Which unsynced writes survive a crash. `all`: only the process dies. `none`: a power cut before which
-   * nothing of the page cache was written out. `some`: anything between these.
+   * Which unsynced writes survive a crash. `all`: only the process dies. `none`: a power cut loses the
+   * whole page cache. `some`: anything between these.
    */
   keeps: 'all' | 'some' | 'none' = 'some'
   /** Every sync takes this many times as long. */
@@ -63,7 +63,7 @@ export class SimDisk {
     return Math.min(us * slowness + this.extraUs, SYNC_US_MAX)
   }
 
-  /** Calls `done` when `count` syncs in a row have ended. It is called outside of the disk's process. */
+  /** Calls `done` when `count` syncs in a row have ended. `done` runs outside the disk's process. */
   afterSync(done: () => void, count = 1): void {
     this.process.kernel.scheduler.after(count * this.fsyncUs(), () => {
       if (this.#waiting === null) done()

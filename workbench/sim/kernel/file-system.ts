@@ -4,7 +4,7 @@ import { SimDirectory, SimFile, type SimInode } from './page-cache.ts'
 
 /** How the user of a file system reaches its disk. */
 export interface DiskAccess {
-  /** Whether its process has ended. Its last promise callbacks may still run, and must change nothing. */
+  /** Whether the process has ended. Its last promise callbacks may still run, and must change nothing. */
   readonly isOver: boolean
   /** Whether every write fails. */
   readonly isFull: boolean
@@ -61,7 +61,7 @@ export class SimFileReader implements Pick<FileSystem, 'read' | 'size' | 'list'>
   }
 }
 
-/** A file system on a simulated disk. A blocking call takes no time, so no crash falls between two. */
+/** A file system on a simulated disk. A blocking call takes no time, so no crash falls between two calls. */
 export class SimFileSystem extends SimFileReader implements FileSystem {
   readonly #access: DiskAccess
 
@@ -120,7 +120,7 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
       if (!isOpen) throw systemError('EBADF', 'the file is closed')
       return access.isOver ? new SimFile() : inode
     }
-    const file = (): SimFile => {
+    const requireFile = (): SimFile => {
       const found = requireOpen()
       if (found instanceof SimFile) return found
       throw systemError('EISDIR', 'a directory cannot be written')
@@ -129,7 +129,7 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
       // Even an overwrite needs room, as on a file system that copies on write.
       if (access.isFull && !access.isOver) throw systemError('ENOSPC', 'no space left on device')
       const copy = bytes.slice()
-      file().change((content) => content.write(copy, position))
+      requireFile().change((content) => content.write(copy, position))
       return copy.length
     }
     return {
@@ -139,8 +139,8 @@ export class SimFileSystem extends SimFileReader implements FileSystem {
       },
       writeAsync: (bytes, position) => access.inBackground('page-cache', () => write(bytes, position)),
       readAsync: (length, position) =>
-        access.inBackground('disk', () => file().cached.bytes.slice(position, position + length)),
-      truncate: (length) => file().change((content) => content.resize(length)),
+        access.inBackground('disk', () => requireFile().cached.bytes.slice(position, position + length)),
+      truncate: (length) => requireFile().change((content) => content.resize(length)),
       sync: () => {
         const endSync = requireOpen().beginSync()
         endSync()

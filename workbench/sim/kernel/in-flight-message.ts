@@ -1,12 +1,10 @@
-/**
- * Types for watching messages in flight and changing them by hand. A run without a viewer does not use this.
- */
+/** Types for messages in flight, and for a user of the teaching page who watches and changes them. */
 
-/** One message on a link. */
+/** One message on a connection. */
 export interface InFlightMessage {
   /** An id that is unique among all messages of the network. */
   readonly id: number
-  /** The sequence number of the message among those that its sender has sent on this link. */
+  /** The sequence number of the message among those that its sender has sent on this connection. */
   readonly number: number
   readonly payload: unknown
   readonly sentUs: number
@@ -17,11 +15,11 @@ export interface InFlightMessage {
    * this count has changed since the timer was started.
    */
   manualChangeCount: number
-  /** True while the user holds the message. All later messages on the link wait too. */
-  stopped: boolean
+  /** True while the user holds the message. All later messages on the connection wait too. */
+  isHeldByUser: boolean
   /** True if the user has dropped the message. Later messages still arrive, which TCP would not allow. */
   dropped: boolean
-  /** Is called when the receiver handles the message (see `TransmissionCostModel`). */
+  /** Called when the receiver handles the message (see `TransmissionCostModel`). */
   onHandled: (() => void) | null
 }
 
@@ -30,8 +28,8 @@ export interface InFlightMessageView {
   readonly from: string
   readonly to: string
   /**
-   * True if the sender is the end that opened the connection. On a request-reply link, the message is then a
-   * request.
+   * True if the sender is the end that opened the connection. On a request-reply connection, the message is
+   * then a request.
    */
   readonly byDialler: boolean
   /** The name of the listener to which the connection was opened, such as `peer` or `client`. */
@@ -40,13 +38,13 @@ export interface InFlightMessageView {
   readonly sentUs: number
   /** Time of its arrival; null while it is held. */
   readonly dueUs: number | null
-  /** Why it waits: the user holds it (`hand`) or one before it (`behind`), or its link is not usable. */
-  readonly held: 'hand' | 'behind' | 'cut' | 'connecting' | null
+  /** Why it waits: the `user` holds it, it is `behind` a held message, or its connection is not usable. */
+  readonly held: 'user' | 'behind' | 'cut' | 'connecting' | null
 }
 
 /**
- * `deliver`: the message arrives now, with all before it on its link. `hold`: it waits until it is delivered
- * or dropped. `break`: the link breaks, and all messages on it are lost.
+ * `deliver`: the message arrives now, with all before it on its connection. `hold`: it waits until it is
+ * delivered or dropped. `break`: the connection breaks, and all messages on it are lost.
  */
 export type InFlightMessageAction =
   | { readonly type: 'drop' | 'deliver' | 'hold' | 'break' }
@@ -55,8 +53,9 @@ export type InFlightMessageAction =
 export interface NetworkWatcher {
   sent(inFlight: InFlightMessageView): void
   /**
-   * Called when the receiver handles the message. @returns the payload to deliver: the original or a
-   * replacement.
+   * Called when the receiver handles the message.
+   *
+   * @returns the payload to deliver: the original or a replacement.
    */
   handles(inFlight: InFlightMessageView): unknown
   /** The message will never arrive. */

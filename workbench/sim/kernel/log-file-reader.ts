@@ -15,7 +15,10 @@ export interface LogFilePart {
   readonly file: string
   readonly offset: number
   readonly bytes: Uint8Array
-  /** The position of a record, the position before a header, or the position that a mark calls synced. */
+  /**
+   * The log position of a record. A header has that of the record before it, and a sync mark has the last one
+   * that was synced.
+   */
   readonly position: number
 }
 

@@ -5,17 +5,18 @@ export interface NetworkTimingModel {
   /** Range of the one-way latency of most messages. */
   readonly latencyUs: readonly [number, number]
   /**
-   * This share of messages takes up to ten times the usual latency. Later messages on the same link wait for
-   * them.
+   * This share of messages takes up to `SLOW_MESSAGE_FACTOR_MAX` times the usual latency. Later messages on
+   * the same connection wait for them.
    */
   readonly slowShare: number
   /**
-   * Range of the time after which a cut link breaks. Until then messages wait, and arrive if the cut heals.
+   * Range of the time after which a cut breaks a connection. Until then messages wait, and arrive if the cut
+   * heals.
    */
   readonly breakAfterUs: readonly [number, number]
   /** A dial to a host that does not answer fails after this time. */
   readonly dialTimeoutUs: number
-  /** The time that a message between two processes takes longer, because they are far apart. Default: 0. */
+  /** The extra latency between two processes that are far apart. Default: 0. */
   readonly distanceUs?: (a: string, b: string) => number
 }
 

@@ -17,8 +17,9 @@ const LATENCY_US_MAX = 5_000_000
 export const SLOW_MESSAGE_FACTOR_MAX = 10
 
 /**
- * All connections between processes. Cuts and delays belong to ordered pairs: messages from `a` to `b` may be
- * cut off while those from `b` to `a` arrive.
+ * All connections between processes. A *link* is the path from one process to another, which all their
+ * connections share. Cuts and delays belong to links: messages from `a` to `b` may be cut off while those
+ * from `b` to `a` arrive.
  */
 export class Network {
   readonly model: NetworkTimingModel
@@ -51,12 +52,12 @@ export class Network {
    * Accepts connections at this listener (`peer`, `client`...) from now on, until the incarnation of the
    * process ends.
    */
-  listen(process: SimProcess, listener: string, accept: ConnectionAcceptor): void {
-    const name = `${process.name}/${listener}`
-    const entry = { process, accept }
-    this.#listeners.set(name, entry)
+  listen(process: SimProcess, listenerName: string, accept: ConnectionAcceptor): void {
+    const key = `${process.name}/${listenerName}`
+    const listener = { process, accept }
+    this.#listeners.set(key, listener)
     process.onCrash(() => {
-      if (this.#listeners.get(name) === entry) this.#listeners.delete(name)
+      if (this.#listeners.get(key) === listener) this.#listeners.delete(key)
     })
   }
 
@@ -67,24 +68,24 @@ export class Network {
   resolveAddress: (from: string, to: string) => string = (_, to) => to
 
   /**
-   * Connects to a listener of another process. That process sees the caller under the name `as`. Messages
-   * that are sent before the link is open wait until it is.
+   * Connects to a listener of another process. That process sees the caller as `callerName`. Messages
+   * that are sent before the connection is open wait until it is.
    */
   dial(
     from: SimProcess,
     to: string,
-    listener: string,
-    events: ConnectionEndpointHandlers,
-    as = from.name,
+    listenerName: string,
+    handlers: ConnectionEndpointHandlers,
+    callerName = from.name,
   ): SimConnectionEndpoint {
-    const connection = new SimConnection(this, this.#scheduler, { from, to, listener, events })
+    const connection = new SimConnection(this, this.#scheduler, { from, to, listenerName, handlers })
     this.#connections.add(connection)
     if (!this.deadNames.has(to)) this.tellAddress(from, to)
     const find = () => {
-      const entry = this.#listeners.get(`${to}/${listener}`)
-      return entry?.process.alive ? entry : null
+      const listener = this.#listeners.get(`${to}/${listenerName}`)
+      return listener?.process.alive ? listener : null
     }
-    connection.dial(as, this.#lookedUp.has(lookupKey(from, to)) ? find : null)
+    connection.dial(callerName, this.#lookedUp.has(lookupKey(from, to)) ? find : null)
     return connection.dialler
   }
 
@@ -107,8 +108,8 @@ export class Network {
   }
 
   healAll(): void {
-    for (const pair of [...this.#cuts]) {
-      const [a, b] = parseLinkKey(pair)
+    for (const link of [...this.#cuts]) {
+      const [a, b] = parseLinkKey(link)
       this.heal(a, b)
     }
     this.deadNames.clear()
@@ -132,7 +133,7 @@ export class Network {
   isHealthy(a: string, b: string): boolean {
     if (this.deadNames.has(a) || this.deadNames.has(b)) return false
     const faults = [this.#cuts, this.#slowFactors, this.#extraUs]
-    return faults.every((pairs) => !pairs.has(linkKey(a, b)) && !pairs.has(linkKey(b, a)))
+    return faults.every((links) => !links.has(linkKey(a, b)) && !links.has(linkKey(b, a)))
   }
 
   /** Breaks every connection between the processes `a` and `b`. They can reconnect immediately. */
@@ -141,7 +142,7 @@ export class Network {
   }
 
   /** Lets the open connections that match go silent for ever. New ones work. */
-  forgetConnections(matches: (ends: readonly string[], listener: string) => boolean): void {
+  forgetConnections(matches: (ends: readonly string[], listenerName: string) => boolean): void {
     for (const connection of [...this.#connections]) connection.forgetIf(matches)
   }
 
@@ -152,18 +153,18 @@ export class Network {
     return [...this.#connections].flatMap((connection) => connection.messagesInFlight())
   }
 
-  /** Ordered pairs of processes that are cut or slower than usual. */
+  /** The links that are cut or slower than usual. */
   faults(): { from: string; to: string; cut: boolean; slow: number }[] {
-    return [...new Set([...this.#cuts, ...this.#slowFactors.keys()])].sort().map((pair) => {
-      const [from, to] = parseLinkKey(pair)
-      return { from, to, cut: this.#cuts.has(pair), slow: this.#slowFactors.get(pair) ?? 1 }
+    return [...new Set([...this.#cuts, ...this.#slowFactors.keys()])].sort().map((link) => {
+      const [from, to] = parseLinkKey(link)
+      return { from, to, cut: this.#cuts.has(link), slow: this.#slowFactors.get(link) ?? 1 }
     })
   }
 
-  /** Applies a manual fault to a message in flight. @returns why that is impossible, or null on success. */
-  byHand(id: number, fault: InFlightMessageAction): string | null {
+  /** Applies a user's action to a message in flight. @returns why that is impossible, or null on success. */
+  applyManualAction(id: number, action: InFlightMessageAction): string | null {
     for (const connection of this.#connections) {
-      const outcome = connection.byHand(id, fault)
+      const outcome = connection.applyManualAction(id, action)
       if (outcome === 'applied') return null
       if (outcome === 'not-deliverable') return 'its link is cut, or not yet open'
     }
@@ -191,7 +192,7 @@ export class Network {
     return extraUs + Math.max(us, Math.min(us * (this.#slowFactors.get(linkKey(a, b)) ?? 1), LATENCY_US_MAX))
   }
 
-  /** How long a cut or a silence must last before an end closes the link. */
+  /** How long a cut or a silence must last before an end closes the connection. */
   drawBreakAfterUs(): number {
     const [from, to] = this.model.breakAfterUs
     return this.#rng.scale(from, to)
@@ -212,7 +213,7 @@ export class Network {
 
 const lookupKey = (from: SimProcess, to: string): string => `${from.name}.${from.incarnation}>${to}`
 
-/** Identifies one direction of a link, as a key of a map or a set. */
+/** Identifies a link, as a key of a map or a set. */
 export const linkKey = (from: string, to: string): string => `${from}>${to}`
 
 function parseLinkKey(key: string): [from: string, to: string] {

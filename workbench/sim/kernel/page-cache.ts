@@ -24,7 +24,9 @@ abstract class CachedInode<State> {
     this.#changeCount++
   }
 
-  /** Begins a sync. The function that it returns ends it, and makes only the earlier changes durable. */
+  /**
+   * Begins a sync, and returns a function that ends it. Only changes from before this call become durable.
+   */
   beginSync(): () => void {
     const covered = this.#changeCount
     return () => {
@@ -70,7 +72,7 @@ export class SimFile extends CachedInode<FileContent> {
   }
 
   /**
-   * Keeps the first few unsynced changes. Half of the time it also keeps any sectors of the later ones,
+   * Keeps the first few unsynced changes. Half of the time it also keeps random sectors of the later ones,
    * because a system writes its cache in any order. So a write may be torn, or lie behind a hole.
    *
    * @param rng - null if nothing unsynced is kept.
@@ -100,7 +102,7 @@ export class SimDirectory extends CachedInode<Map<string, SimInode>> {
     super(new Map(entries), new Map(entries))
   }
 
-  /** Keeps any of the unsynced creations, renames and deletions, here and in everything below. */
+  /** Keeps a random part of the unsynced creations, renames and deletions, here and in everything below. */
   cutPower(rng: Rng | null): void {
     for (const apply of this.unsynced.splice(0)) if (rng?.chance(0.5)) apply(this.durable)
     this.cached = new Map(this.durable)

@@ -10,12 +10,12 @@ const WALL_START_MS = 1_700_000_000_000
 const ITERATION_US = 20
 /**
  * Limit on consecutive iterations at the same virtual time. Exceeding it indicates an endless loop. A queue
- * that is worked off one item in each iteration can take more than a thousand.
+ * that handles one item per iteration can need more than a thousand iterations.
  */
 const ITERATIONS_MAX = 20_000
 
-/** The reason why a process is stopped: a signal, or a suspension of its machine. */
-type StopReason = 'pause' | 'suspend'
+/** The reason why a process is paused: a signal, or a suspension of its machine. */
+type PauseReason = 'pause' | 'suspend'
 
 /** The parts that all processes of one simulation share. */
 export interface SimKernelServices {
@@ -49,10 +49,10 @@ export class SimProcess {
    */
   usesPromises = false
   #alive = false
-  #crashListeners: (() => void)[] = []
+  #crashCallbacks: (() => void)[] = []
   /** The actions that wait for `resume`, or null if the process is not paused. */
   #pausedActions: (() => void)[] | null = null
-  readonly #stoppedBy = new Set<StopReason>()
+  readonly #pauseReasons = new Set<PauseReason>()
   #throttle: { readonly runUs: number; readonly everyUs: number } | null = null
   #cpuUs = 0
   #suspendedAtUs: number | null = null
@@ -60,7 +60,7 @@ export class SimProcess {
   #suspendedUs = 0
   /** The time of the monotonic clock at the last suspension, or null if this incarnation has had none. */
   suspendedAtMs: number | null = null
-  /** The process is paused or busy until this time. */
+  /** The process is busy or throttled until this time. */
   #busyUntilUs = 0
   #costUs = 0
   #clockRate = 1
@@ -68,7 +68,8 @@ export class SimProcess {
   #clockSinceUs = 0
   #wallSkewMs = 0
   /**
-   * The furthest that the wall time in use has ever been behind, as a negative number, or 0 if it never was.
+   * The lowest skew of any wall time that the process has used. It is negative if that time was ever behind,
+   * and otherwise 0.
    */
   leastWallSkewMs = 0
   readonly #iterationUs: number
@@ -121,7 +122,7 @@ export class SimProcess {
   }
 
   /**
-   * Ends this incarnation abruptly: the process writes and sends nothing more. Its links and disks are
+   * Ends this incarnation abruptly: the process writes and sends nothing more. Its connections and disks are
    * notified, and behave as the operating system would.
    */
   crash(why = 'crash'): void {
@@ -129,37 +130,37 @@ export class SimProcess {
     this.note(why)
     this.#alive = false
     this.#pausedActions = null
-    this.#stoppedBy.clear()
+    this.#pauseReasons.clear()
     this.wake()
     this.suspendedAtMs = null
     this.#throttle = null
     this.#iterationEndCallbacks = []
     this.#busyUntilUs = 0
     this.#costUs = 0
-    for (const listener of this.#crashListeners.splice(0)) listener()
+    for (const callback of this.#crashCallbacks.splice(0)) callback()
   }
 
   /** Registers a function that is called once, when this incarnation ends. */
-  onCrash(listener: () => void): void {
-    this.#crashListeners.push(listener)
+  onCrash(callback: () => void): void {
+    this.#crashCallbacks.push(callback)
   }
 
-  /** Stops the process. Events wait until `resume`; the clock runs on. */
-  pause(reason: StopReason = 'pause'): void {
-    if (!this.#alive || this.#stoppedBy.has(reason)) return
+  /** Pauses the process. Events wait until `resume`; the clock runs on. */
+  pause(reason: PauseReason = 'pause'): void {
+    if (!this.#alive || this.#pauseReasons.has(reason)) return
     this.note(reason)
-    this.#stoppedBy.add(reason)
+    this.#pauseReasons.add(reason)
     this.#pausedActions ??= []
   }
 
-  /** Ends one reason for a stop. The process continues if no other reason is left. */
-  resume(reason: StopReason = 'pause'): void {
+  /** Ends one reason for a pause. The process continues if no other reason is left. */
+  resume(reason: PauseReason = 'pause'): void {
     const waitingActions = this.#pausedActions
-    this.#stoppedBy.delete(reason)
-    if (waitingActions === null || this.#stoppedBy.size > 0) return
+    this.#pauseReasons.delete(reason)
+    if (waitingActions === null || this.#pauseReasons.size > 0) return
     this.note('resume')
     this.#pausedActions = null
-    for (const run of waitingActions) this.run(run)
+    for (const action of waitingActions) this.run(action)
   }
 
   /** Suspends the machine until `wake`. The process and its monotonic clock stop, but not its wall clock. */
@@ -213,8 +214,8 @@ export class SimProcess {
   }
 
   /**
-   * Runs an action from inside long work, at the point that `occupy` has reached. It is dropped if the
-   * process is stopped or has ended by then.
+   * Runs an action in the middle of long work, once the time passed to `occupy` so far is over. It is dropped
+   * if the process is paused or has ended by then.
    */
   inWork(action: () => void): void {
     const { incarnation } = this
@@ -319,11 +320,11 @@ export class SimProcess {
 
   readonly #endIteration = (): void => {
     const { incarnation } = this
-    const ends = this.#iterationEndCallbacks
+    const callbacks = this.#iterationEndCallbacks
     this.#iterationEndCallbacks = []
-    for (const end of ends) {
+    for (const callback of callbacks) {
       if (this.incarnation !== incarnation || !this.#alive) return
-      end()
+      callback()
     }
   }
 
@@ -437,7 +438,7 @@ class ProcessTimer implements TimerHandle {
   readonly #options: TimerOptions
   #cancelled = false
   #pending: TimerHandle
-  /** When the timer is due, by the process's `awakeUs`. */
+  /** The time at which the timer is due, by the process's `awakeUs`. */
   #dueUs = 0
 
   constructor(process: SimProcess, options: TimerOptions) {

@@ -63,9 +63,9 @@ export class VirtualTimeScheduler {
   }
 
   /**
-   * Signals that the current event may have settled promises. Their continuations run before the next event.
+   * Signals that the current event may have settled promises. Their callbacks run before the next event.
    *
-   * @param then - is called after them.
+   * @param then - is called after those callbacks.
    */
   promised(then?: () => void): void {
     this.#hasPromises = true
@@ -73,8 +73,9 @@ export class VirtualTimeScheduler {
   }
 
   /**
-   * Runs the next event. Call `runPromises` after it. @returns false if no event is scheduled up to
-   * `untilUs`.
+   * Runs the next event. Call `runPromises` after it.
+   *
+   * @returns false if no event is scheduled up to `untilUs`.
    */
   step(untilUs = Number.POSITIVE_INFINITY): boolean {
     for (;;) {

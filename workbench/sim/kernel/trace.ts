@@ -9,7 +9,7 @@ export type TraceLineCallback = (atUs: number, who: string, what: string) => voi
 export class HashedEventTrace {
   #hashHigh = 0x811c9dc5
   #hashLow = 0x1b873593
-  readonly #names = new Map<string, number>()
+  readonly #idsByName = new Map<string, number>()
   #onLine: TraceLineCallback | null
 
   constructor(onLine: TraceLineCallback | null = null) {
@@ -47,16 +47,16 @@ export class HashedEventTrace {
   }
 
   /**
-   * Gives each name a number, in order of first appearance. Hashing that number is deterministic, and cheaper
+   * Gives each name a numeric id, in order of first appearance. Hashing the id is deterministic, and cheaper
    * than hashing the name's letters.
    */
   #idOfName(name: string): number {
-    let number = this.#names.get(name)
-    if (number === undefined) {
-      number = this.#names.size + 1
-      this.#names.set(name, number)
+    let id = this.#idsByName.get(name)
+    if (id === undefined) {
+      id = this.#idsByName.size + 1
+      this.#idsByName.set(name, id)
       for (let i = 0; i < name.length; i++) this.#mix(name.charCodeAt(i))
     }
-    return number
+    return id
   }
 }

@@ -3,6 +3,9 @@ import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from './connec
 import type { Network } from './network.ts'
 import type { SimProcess } from './process.ts'
 
+/** The silence limit of a connection whose handshake took no time. */
+const SILENCE_LIMIT_MS = silenceLimitMs(0)
+
 /**
  * Events of a node's transport. They are `TransportEvents` of protocol/transport.ts, with any value as a
  * payload.
@@ -20,7 +23,7 @@ export interface MessageFaultRates {
   readonly duplicate: number
   /**
    * Share of messages that arrive up to `lateUs` late. They may arrive after later messages, or after their
-   * link has closed.
+   * connection has closed.
    */
   readonly late: number
   readonly lateUs: number
@@ -29,7 +32,7 @@ export interface MessageFaultRates {
    * A counter that `dropLate` increases. A delayed or duplicated message is dropped if the counter has
    * changed since it was sent.
    */
-  readonly era?: number
+  readonly dropLateCount?: number
 }
 
 /**
@@ -41,14 +44,14 @@ export class AdjustableMessageFaultRates implements MessageFaultRates {
   late = 0
   lateUs = 0
   lose = 0
-  era = 0
+  dropLateCount = 0
 
   /**
    * Drops all delayed and duplicated messages in flight. Call it when coordinators' disks are replaced,
    * because Raft tolerates such messages only if its members keep their disks.
    */
   dropLate(): void {
-    this.era++
+    this.dropLateCount++
   }
 
   set(rates: MessageFaultRates | null): void {
@@ -67,7 +70,7 @@ export class AdjustableMessageFaultRates implements MessageFaultRates {
 export class SimTransport {
   readonly #network: Network
   readonly #process: SimProcess
-  readonly #listener: string
+  readonly #listenerName: string
   /**
    * A client has a new name in each incarnation, as in production, so that replies to an earlier incarnation
    * do not reach the next one.
@@ -93,7 +96,7 @@ export class SimTransport {
   }) {
     this.#network = options.network
     this.#process = options.process
-    this.#listener = options.listener
+    this.#listenerName = options.listener
     this.#events = options.events
     this.#messageFaults = options.messageFaults ?? null
     const { name, incarnation } = options.process
@@ -102,12 +105,12 @@ export class SimTransport {
   }
 
   #listen(): void {
-    this.#network.listen(this.#process, this.#listener, (link, from) => {
-      this.#accepted.set(from, link)
+    this.#network.listen(this.#process, this.#listenerName, (connection, from) => {
+      this.#accepted.set(from, connection)
       return {
         onReceive: (payload) => this.#events.onPayload(from, payload),
         onDown: (reason) => {
-          if (this.#accepted.get(from) === link) this.#accepted.delete(from)
+          if (this.#accepted.get(from) === connection) this.#accepted.delete(from)
           this.#events.onDown(from, reason)
         },
       }
@@ -116,7 +119,7 @@ export class SimTransport {
 
   /** Sends a message to a process that listens, and connects to it if necessary. */
   send(to: string, payload: unknown): void {
-    if (this.#messageFaults === null) this.#linkTo(to).send(payload)
+    if (this.#messageFaults === null) this.#connectionTo(to).send(payload)
     else this.#sendWithFaults(this.#messageFaults, to, payload)
   }
 
@@ -141,58 +144,58 @@ export class SimTransport {
     const { rng } = this.#process
     if (rng.chance(messageFaults.lose)) return
     const late = rng.chance(messageFaults.late)
-    if (!late) this.#linkTo(to).send(payload)
+    if (!late) this.#connectionTo(to).send(payload)
     if (!late && !rng.chance(messageFaults.duplicate)) return
     // Send the late or duplicate message over a new connection, so that it can arrive out of order. This
     // imitates a message that was still in flight on an earlier connection.
     const { scheduler } = this.#process.kernel
-    const { era } = messageFaults
+    const { dropLateCount } = messageFaults
     scheduler.after(rng.fraction() * messageFaults.lateUs, () => {
-      if (messageFaults.era === era && !this.#network.isCut(this.#process.name, to))
-        this.#newLinkTo(to).send(payload)
+      if (messageFaults.dropLateCount === dropLateCount && !this.#network.isCut(this.#process.name, to))
+        this.#dial(to).send(payload)
     })
   }
 
-  #linkTo(to: string): SimConnectionEndpoint {
-    let link = this.#dialled.get(to)
-    if (link === undefined) {
-      link = this.#newLinkTo(to)
-      this.#dialled.set(to, link)
+  #connectionTo(to: string): SimConnectionEndpoint {
+    let connection = this.#dialled.get(to)
+    if (connection === undefined) {
+      connection = this.#dial(to)
+      this.#dialled.set(to, connection)
     }
-    // Keep-alives are not simulated. So a connection is watched only if none could arrive on it.
-    if (link.isForgotten) this.#silenceDetectorOf(link).onSent()
-    return link
+    // Keep-alives are not simulated. So we watch only a forgotten connection, on which none would arrive.
+    if (connection.isForgotten) this.#silenceDetectorOf(connection).onSent()
+    return connection
   }
 
-  #silenceDetectorOf(link: SimConnectionEndpoint): SilenceDetector {
+  #silenceDetectorOf(connection: SimConnectionEndpoint): SilenceDetector {
     const loop = { timers: this.#process.timers, nextIteration: (run: () => void) => run() }
     const detector =
-      this.#silenceDetectors.get(link) ??
-      new SilenceDetector(loop, silenceLimitMs(0), () => {
-        if (this.#dialled.get(link.peer) !== link) return
-        this.hangUp(link.peer)
-        this.#events.onDown(link.peer, 'silent')
+      this.#silenceDetectors.get(connection) ??
+      new SilenceDetector(loop, SILENCE_LIMIT_MS, () => {
+        if (this.#dialled.get(connection.peer) !== connection) return
+        this.hangUp(connection.peer)
+        this.#events.onDown(connection.peer, 'silent')
       })
-    this.#silenceDetectors.set(link, detector)
+    this.#silenceDetectors.set(connection, detector)
     return detector
   }
 
-  #newLinkTo(to: string): SimConnectionEndpoint {
-    const events: ConnectionEndpointHandlers = {
+  #dial(to: string): SimConnectionEndpoint {
+    const handlers: ConnectionEndpointHandlers = {
       onReceive: (payload) => this.#events.onPayload(to, payload),
       onDown: (reason) => {
-        if (this.#dialled.get(to) !== link) return
+        if (this.#dialled.get(to) !== connection) return
         this.#dialled.delete(to)
         this.#events.onDown(to, reason, reason === 'refused')
       },
     }
-    const link: SimConnectionEndpoint = this.#network.dial(
+    const connection: SimConnectionEndpoint = this.#network.dial(
       this.#process,
       to,
-      this.#listener,
-      events,
+      this.#listenerName,
+      handlers,
       this.#self,
     )
-    return link
+    return connection
   }
 }

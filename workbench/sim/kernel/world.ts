@@ -5,6 +5,9 @@ import type { Rng } from './rng.ts'
 import { VirtualTimeScheduler } from './scheduler.ts'
 import { HashedEventTrace } from './trace.ts'
 
+/** How often `until` checks its condition, in virtual seconds. */
+const POLL_S = 0.1
+
 export interface SimWorldOptions {
   readonly rng: Rng
   readonly trace?: HashedEventTrace
@@ -83,10 +86,10 @@ export class SimWorld {
 
   // Time.
 
-  /** Advances virtual time by `count` seconds, or until the run is over. */
-  runForSeconds(count: number): Promise<void> {
+  /** Advances virtual time by `seconds`, or until the run is over. */
+  runForSeconds(seconds: number): Promise<void> {
     const { scheduler } = this
-    return scheduler.runUntil(scheduler.nowUs + count * 1e6, () => this.isOver)
+    return scheduler.runUntil(scheduler.nowUs + seconds * 1e6, () => this.isOver)
   }
 
   /** Advances virtual time until a condition holds. @returns false if it did not hold within `seconds`. */
@@ -95,7 +98,7 @@ export class SimWorld {
     const giveUpUs = scheduler.nowUs + seconds * 1e6
     while (!this.isOver && !holds()) {
       if (scheduler.nowUs >= giveUpUs) return false
-      await this.runForSeconds(0.1)
+      await this.runForSeconds(POLL_S)
     }
     return !this.isOver
   }

@@ -1,6 +1,4 @@
-/**
- * Sends operator commands to the manager of a local cluster.
- */
+/** Sends operator commands to the manager of a local cluster. */
 import { setTimeout as sleep } from 'node:timers/promises'
 import { type CoordinatorClient, coordinator } from '../../../client/coordinator/client.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
@@ -29,7 +27,7 @@ export class LocalOperator {
     this.#client = coordinator({ servers, renewExpired: true, ...deriveZnodeAuthAndAcl(secret) })
   }
 
-  /** Decides whether the manager replaces members that make their chain slow. */
+  /** Sets whether the manager replaces members that make their chain slow. */
   async setDemoteSlow(demoteSlow: boolean): Promise<void> {
     await this.#retry(() => changeClusterOptions(this.#client, () => ({ demoteSlow })))
   }
@@ -44,7 +42,7 @@ export class LocalOperator {
   }
 
   /** Waits until the manager has completed all requested slot moves. */
-  untilSlotsRest(): Promise<void> {
+  waitForSlotMoves(): Promise<void> {
     return this.#until(
       'slots are still moving',
       async () => (await this.#client.getChildren(CLUSTER_ZNODE_PATHS.slotOrders)).length === 0,

@@ -1,4 +1,4 @@
-/** Makes a process slow without root, by stopping and continuing it many times a second. */
+/** Makes a process slow without root privileges, by stopping and continuing it many times a second. */
 import { spawn } from 'node:child_process'
 
 const RUN_MS = 2
@@ -6,8 +6,8 @@ const RUN_MS = 2
 const PAUSE_MS_MAX = 250
 
 /**
- * Lets a process run for only one part in `times` of the time. Timers are late, so each pause follows from
- * how long the process really ran. The process continues when the caller exits, even if the caller is killed.
+ * Makes a process `times` times slower. Timers fire late, so the length of each pause is computed from
+ * how long the process really ran. The process continues when the caller exits or is killed.
  *
  * @param options.runMs - how long the process runs between two pauses. Default: 2.
  * @returns a function that lets the process run at full speed again.
@@ -16,7 +16,7 @@ export function throttleProcess(
   pid: number,
   { times, runMs = RUN_MS }: { times: number; runMs?: number },
 ): () => void {
-  // The shell waits for the end of its input, which comes when this process exits.
+  // The shell waits for the end of its input, which comes when the caller exits.
   const guard = spawn('sh', ['-c', `read line; kill -CONT ${pid}`], {
     stdio: ['pipe', 'ignore', 'ignore'],
     detached: true,
@@ -26,17 +26,17 @@ export function throttleProcess(
   let owedMs = 0
   const pause = (ranMs: number) => {
     if (!signal(pid, 'SIGSTOP')) return stopThrottling()
-    const stoppedMs = performance.now()
+    const pausedAtMs = performance.now()
     owedMs = Math.min(owedMs + ranMs * (times - 1), PAUSE_MS_MAX)
-    timer = setTimeout(() => run(performance.now() - stoppedMs), Math.max(0, owedMs))
+    timer = setTimeout(() => run(performance.now() - pausedAtMs), Math.max(0, owedMs))
   }
   const run = (pausedMs: number) => {
-    const continuedMs = performance.now()
+    const continuedAtMs = performance.now()
     signal(pid, 'SIGCONT')
     owedMs -= pausedMs
     // If the pause was too long, the process runs longer in return.
     const forMs = runMs + Math.max(0, -owedMs) / (times - 1)
-    timer = setTimeout(() => pause(performance.now() - continuedMs), forMs)
+    timer = setTimeout(() => pause(performance.now() - continuedAtMs), forMs)
   }
   const stopThrottling = () => {
     clearTimeout(timer)

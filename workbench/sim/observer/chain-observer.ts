@@ -50,7 +50,7 @@ interface ObservedChain {
   /** Every configuration that the coordinators committed, by epoch. */
   readonly configs: Map<number, ChainConfig>
   /** Descriptions of the configurations whose epochs the coordinators reused after they had lost data. */
-  readonly inLostEpochs: Set<string>
+  readonly configsInLostEpochs: Set<string>
   /** The newest configuration. */
   newest: ChainConfig | null
   /** Replicas by server, also those of servers that are down now. */
@@ -59,7 +59,7 @@ interface ObservedChain {
    * True while the chain is being reset by an operator, which may lose committed entries. It becomes false
    * when a replica serves again.
    */
-  overridden: boolean
+  isBeingReset: boolean
   /** The newest epoch in which a replica has begun to serve. */
   beganInEpoch: number
   /** Servers that have lost files, and have not served this chain since. */
@@ -90,7 +90,7 @@ export class ChainInvariantObserver {
 
   onConfig(before: ChainConfig | null, config: ChainConfig): void {
     const chain = this.#chain(config.chain)
-    checkConfigTransition(before, config, chain.overridden)
+    checkConfigTransition(before, config, chain.isBeingReset)
     // Coordinators that were restored from a backup may repeat the configuration that ends a slot move. Do
     // not compare the data of the two chains again, because the source chain may have deleted its copy by
     // now.
@@ -113,12 +113,12 @@ export class ChainInvariantObserver {
 
   /** Coordinators that were set back have used an epoch again. The chain's history does not change. */
   onConfigInLostEpoch(config: ChainConfig): void {
-    this.#chain(config.chain).inLostEpochs.add(describeChainConfig(config))
+    this.#chain(config.chain).configsInLostEpochs.add(describeChainConfig(config))
   }
 
   /**
-   * Without `sync`, an outage may lose entries. If a restarted member restores the chain, the history is reset
-   * to that member's log.
+   * Without `sync`, an outage may lose entries. If a restarted member restores the chain, the history is
+   * reset to that member's log.
    */
   #resetHistoryAfterOutage(chain: ObservedChain, before: ChainConfig, config: ChainConfig): void {
     const restorer = config.members.find(
@@ -152,12 +152,12 @@ export class ChainInvariantObserver {
   }
 
   /** A server has written this record to its log. */
-  wrote(server: string, name: string, record: WriteAheadLogRecord): void {
-    const { receivedEntries, replica } = this.#chain(name).seen.get(server) ?? {}
+  wrote(server: string, chain: string, record: WriteAheadLogRecord): void {
+    const { receivedEntries, replica } = this.#chain(chain).seen.get(server) ?? {}
     if (record.type === 'entries')
       for (const entry of record.entries) {
         if (replica !== undefined) checkRecalled(replica, entry)
-        this.#checkHandover(name, entry)
+        this.#checkHandover(chain, entry)
         receivedEntries?.set(entry.seq, entry)
       }
     else if (record.type === 'reset') receivedEntries?.clear()
@@ -169,32 +169,32 @@ export class ChainInvariantObserver {
    * Checks the invariant HandoverOnOrder. The old chain may give slots up only in an epoch whose
    * configuration orders a handover. The last page of the new chain's copy must come from such an epoch, too.
    */
-  #checkHandover(name: string, { epoch, writes }: Entry): void {
+  #checkHandover(chain: string, { epoch, writes }: Entry): void {
     const { key, value = null } = writes.at(-1) ?? {}
-    if (key === SLOT_HANDOVER_KEY) this.#checkHandoverOrdered(name, epoch)
+    if (key === SLOT_HANDOVER_KEY) this.#checkHandoverOrdered(chain, epoch)
     const copy =
       key === SLOT_MOVE_STATE_KEY && value !== null ? decodeStoredSlotMoveState({ value }).copy : null
     if (copy?.wholeIn != null) this.#checkHandoverOrdered(copy.from, copy.wholeIn)
   }
 
-  #checkHandoverOrdered(name: string, epoch: number): void {
-    const config = this.#chain(name).configs.get(epoch)
+  #checkHandoverOrdered(chain: string, epoch: number): void {
+    const config = this.#chain(chain).configs.get(epoch)
     const isOrdered = config === undefined || config.moving?.handover === true
     assertInvariant(
       'HandoverOnOrder',
       isOrdered,
-      name,
+      chain,
       () => `it hands slots over in epoch ${epoch}, without an order`,
     )
   }
 
   /** An operator orders a reset of this chain. Entries that only its former members hold are lost. */
-  overridden(chain: string): void {
-    this.#chain(chain).overridden = true
+  onResetOrdered(chain: string): void {
+    this.#chain(chain).isBeingReset = true
   }
 
   /** A server has lost some or all of its files. */
-  wiped(server: string): void {
+  onWiped(server: string): void {
     for (const { wiped } of this.#chains.values()) wiped.add(server)
   }
 
@@ -209,10 +209,10 @@ export class ChainInvariantObserver {
       chain = {
         log: new CommittedLog(name),
         configs: new Map(),
-        inLostEpochs: new Set(),
+        configsInLostEpochs: new Set(),
         newest: null,
         seen: new Map(),
-        overridden: false,
+        isBeingReset: false,
         beganInEpoch: 0,
         wiped: new Set(),
       }
@@ -249,12 +249,15 @@ export class ChainInvariantObserver {
     updateObservedState(seen, replica)
   }
 
-  /** Checks the rows of a snapshot whenever it goes on after a restart or with a new link. That is slow. */
+  /**
+   * Checks the rows of a snapshot whenever its transfer resumes after a restart or on a new link. This is
+   * slow.
+   */
   #checkSnapshot({ log }: ObservedChain, { stores, name }: ObservedServer, incoming: IncomingSnapshot): void {
     if (this.#checkedSnapshots.has(incoming)) return
     this.#checkedSnapshots.add(incoming)
     const store = stores?.get(asChainId(log.chain))
-    // A sender's damage may hide a row. The numbers of rows show that only at the end.
+    // A sender with a damaged store may skip a row. The row counts reveal that only when the copy ends.
     const isDamaged = this.#view.servers.some((one) => one.stores?.get(asChainId(log.chain))?.wasTamperedWith)
     if (store !== undefined && !isDamaged)
       checkCopiedRows(dumpStoreContent(store), (seq) => log.at(seq), name)
@@ -276,7 +279,7 @@ export class ChainInvariantObserver {
     const [obeyed, committed] = [config, chain.configs.get(config.epoch) ?? null].map(describeChainConfig)
     assertInvariant(
       'EpochFence',
-      obeyed === committed || chain.inLostEpochs.has(describeChainConfig(config)),
+      obeyed === committed || chain.configsInLostEpochs.has(describeChainConfig(config)),
       self,
       () => `obeys ${obeyed}; committed is ${committed}`,
     )
@@ -327,11 +330,11 @@ export class ChainInvariantObserver {
       (one) => one.epoch > chain.beganInEpoch && awaitsSecondMember(one),
     )
     chain.beganInEpoch = Math.max(chain.beganInEpoch, config?.epoch ?? 0)
-    const followsReset = servesAlone && chain.overridden
+    const followsReset = servesAlone && chain.isBeingReset
     const followsLossyOutage = (servesAlone || wasDown) && !this.#hasSyncDurability
     if (!followsReset && !followsLossyOutage) return
     chain.log.forgetAbove(newestSharedSeq(chain.log, replica))
-    chain.overridden = false
+    chain.isBeingReset = false
   }
 
   /** Appends to the chain's history the entries that this replica commits first, and checks the others. */
@@ -346,7 +349,7 @@ export class ChainInvariantObserver {
       self,
       () => `${replica.chain}: commit ${upTo} after ${seen.commit}`,
     )
-    // A server that returns late may have committed what a power cut has taken from the others.
+    // A server that returns late may have committed entries that the others have lost in a power cut.
     if (!this.#hasSyncDurability && !replica.serving && chain.log.isLost(log.commit)) return
     // Entries that the replica has already trimmed from its log can be taken from `seen.receivedEntries`.
     // Do that only for a serving replica. A joining replica's commit point may be ahead of
@@ -443,10 +446,10 @@ export class ChainInvariantObserver {
         ? !replica.serving && (replica.config?.epoch ?? 0) > epoch
         : chain.newest !== null && chain.newest.epoch > epoch
     if (movedOn) return true
-    const view = this.#view.servers.find(({ name }) => name === server)
-    return view?.durablyHolds === undefined
+    const observed = this.#view.servers.find(({ name }) => name === server)
+    return observed?.durablyHolds === undefined
       ? localDurableSeq(replica) >= entry.seq && holdsEntry(replica, entry)
-      : view.durablyHolds(replica.chain, entry) !== null
+      : observed.durablyHolds(replica.chain, entry) !== null
   }
 
   /**
@@ -553,13 +556,13 @@ function checkTail({ last }: CommittedLog, replica: Replica): void {
 }
 
 /**
- * Checks the invariant RecallBeforeAppend. The head's own deletions of expired keys may meet a delegation
- * after a jump of its clock, so a deletion counts only if it has a client's session.
+ * Checks the invariant RecallBeforeAppend. The head's own deletions of expired keys may hit a delegated key
+ * after a jump of its clock, so a deletion is checked only if it comes from a client's session.
  */
 function checkRecalled(replica: Replica, { writes, origin, copied }: Entry): void {
   const { delegations } = replica
   if (delegations.count === 0 || !isHead(replica)) return
-  // A mirror has no keys of other chains, and does not show a key that is past its time.
+  // A mirror has no keys of other chains, and does not show a key that has expired.
   const isMirrored = ({ key, value, expiresAtWallMs }: KeyWrite) =>
     copied === undefined &&
     !isReservedKey(key) &&
@@ -587,8 +590,8 @@ const holdsEntry = ({ log }: Replica, entry: LogPosition): boolean =>
   entry.seq < log.base.seq || log.has(entry)
 
 /**
- * Returns the seq of the newest committed entry that a replica has. That may be less than its last seq, because
- * it may have appended an empty entry at the seq of a lost one.
+ * Returns the seq of the newest committed entry that a replica has. That may be less than its last seq,
+ * because it may have appended an empty entry at the seq of a lost one.
  */
 function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
   for (let seq = Math.min(committed.last, replica.log.last); seq > 0; seq--) {
@@ -600,8 +603,8 @@ function newestSharedSeq(committed: CommittedLog, replica: Replica): number {
 
 /**
  * Whether the replica has answered reads because of a version reply, since it had the queries `before` in
- * flight. It has if those reads are no longer waiting and the replica still serves. If it has stopped serving,
- * it has refused the reads instead.
+ * flight. It has if those reads are no longer waiting and the replica still serves. If it has stopped
+ * serving, it has refused the reads instead.
  */
 function hasAnsweredReadsByVersionReply(replica: Replica, before: readonly ReadQueryInFlight[]): boolean {
   const ended = before.filter((query) => !replica.queries.includes(query))

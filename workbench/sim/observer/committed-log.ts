@@ -7,6 +7,8 @@ import { asKey, asSeq, type Key, type LogPosition, type Seq } from '../../../pro
 import { rangesContainSlot, type SlotRange } from '../../../protocol/slots.ts'
 import { assertInvariant } from '../rules/violation.ts'
 
+const ALL_KEYS = { prefix: asKey(''), after: null, limit: Number.MAX_SAFE_INTEGER }
+
 /**
  * The single true history of a chain: every entry that any replica has ever committed, and the resulting
  * state. It only grows, unless a run allows a loss of committed entries (`forgetAbove`, `returnTo`).
@@ -116,8 +118,7 @@ export class CommittedLog {
 
   /** The keys in these slots, with their versions and values, as one text. */
   contentOf(slots: readonly SlotRange[]): string {
-    const all = this.#store.scan({ prefix: asKey(''), after: null, limit: Number.MAX_SAFE_INTEGER })
-    const itemsInSlots = all.filter(({ key }) => {
+    const itemsInSlots = this.#store.scan(ALL_KEYS).filter(({ key }) => {
       const slot = slotOfStoredKey(key)
       return slot !== null && rangesContainSlot(slots, slot)
     })
@@ -144,9 +145,8 @@ export class CommittedLog {
   checkStore(store: CleanStore, who: string): void {
     const describeMismatch = (key: Key) => () =>
       `${this.chain}: its clean ${JSON.stringify(key)} differs at seq ${this.last}`
-    const all = { prefix: asKey(''), after: null, limit: Number.MAX_SAFE_INTEGER }
-    const expected = this.#store.scan(all)
-    const clean = store.scan(all)
+    const expected = this.#store.scan(ALL_KEYS)
+    const clean = store.scan(ALL_KEYS)
     assertInvariant(
       'CleanMeansCommitted',
       clean.length === expected.length && store.sessionCount === this.#store.sessionCount,

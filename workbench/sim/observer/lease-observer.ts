@@ -40,7 +40,7 @@ export class LeaseInvariantObserver {
 
   /**
    * Called when the coordinators commit the lease length that a server has stated. Checks that no replica's
-   * lease outlasts it, that a length of 0 leaves no delegation, and that a fenced server does not renew.
+   * lease is longer, that a length of 0 leaves no delegation, and that a fenced server does not renew.
    */
   onLeaseStated(name: string, leaseMs: number, isRenewal: boolean): void {
     const server = this.#view.servers.find((one) => one.name === name)
@@ -67,12 +67,15 @@ export class LeaseInvariantObserver {
     }
   }
 
-  /** Called before the committed tree changes, which may be the last moment at which a read can renew. */
+  /**
+   * Called before the committed tree changes, because a server may no longer be able to renew its lease by a
+   * read after that.
+   */
   beforeTreeChanges(): void {
     for (const server of this.#view.servers) this.#allowRenewalByRead(server)
   }
 
-  /** A server may renew its lease by reading the tree. Extends its limit as if it did so now, if it may. */
+  /** Extends the latest end of a server's lease, if the server could renew it now by reading the tree. */
   #allowRenewalByRead(server: ObservedServer): void {
     const leaseMs = this.#tree.renewableLeaseMs(server.name)
     if (leaseMs > 0) this.#statedUntilMs.set(server.name, server.nowMs() + leaseMs * (1 - DRIFT_BOUND))

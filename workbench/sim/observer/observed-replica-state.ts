@@ -13,7 +13,7 @@ export interface ObservedReplicaState {
   commit: number
   localReads: number
   queries: readonly ReadQueryInFlight[]
-  /** When the newest read arrived that has waited for the tail, by the replica's clock. */
+  /** The arrival time of the newest read that has waited for the tail, by the replica's clock. */
   waitingSince: number
   /**
    * The uncommitted entries that the replica has received, by seq. The observer keeps them, because the

@@ -63,8 +63,9 @@ export class ClusterInvariantObserver {
   }
 
   /**
-   * Checks one process after it has handled an event. Unknown names are ignored. A delayed call could report a
-   * false violation, because it would check a read against a configuration that was committed after the read.
+   * Checks one process after it has handled an event. Unknown names are ignored. A delayed call could report
+   * a false violation, because it would check a read against a configuration that was committed after the
+   * read.
    */
   checkAfterEvent(name: string): void {
     let checkAfterEvent = this.#checksByProcess.get(name)
@@ -75,10 +76,7 @@ export class ClusterInvariantObserver {
     checkAfterEvent()
   }
 
-  /**
-   * Replaces the usual check of the process `name` with the function `checkAfterEvent`, which is called after
-   * each event of that process.
-   */
+  /** Replaces the usual check that follows each event of the process `name`. */
   watch(name: string, checkAfterEvent: () => void): void {
     this.#checksByProcess.set(name, checkAfterEvent)
   }
@@ -128,9 +126,9 @@ export class ClusterInvariantObserver {
   }
 
   /** An operator has emptied the disk of a process that is down. */
-  wiped(name: string): void {
-    this.raft.wiped(name)
-    this.chains.wiped(name)
+  onWiped(name: string): void {
+    this.raft.onWiped(name)
+    this.chains.onWiped(name)
   }
 
   /**
@@ -167,8 +165,8 @@ export class ClusterInvariantObserver {
    * An operator has ordered a reset of this chain, which may lose data. Call this before the order can take
    * effect.
    */
-  overridden(chain: string): void {
-    this.chains.overridden(chain)
-    this.replicas.overridden(chain)
+  onResetOrdered(chain: string): void {
+    this.chains.onResetOrdered(chain)
+    this.replicas.onResetOrdered(chain)
   }
 }

@@ -1,6 +1,5 @@
 import type { LogEntry } from '../../../coordinator/raft/entry.ts'
-import type { Term } from '../../../coordinator/raft/ids.ts'
-import { asLogIndex } from '../../../coordinator/raft/ids.ts'
+import { asLogIndex, type Term } from '../../../coordinator/raft/ids.ts'
 import { decodeMembership, type RaftMember } from '../../../coordinator/raft/membership.ts'
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import {
@@ -41,13 +40,13 @@ export class RaftInvariantObserver {
   readonly #view: ObservedCluster
   readonly #seen = new Map<string, LastSeenMember>()
   readonly #leaders = new Map<number, string>()
-  /** Maps each index and term to the first entry with them that the observer saw in any member's log. */
+  /** The first entry that the observer saw in any member's log, by index and then by term. */
   readonly #firstSeenEntries = new Map<number, Map<number, EntryWithPreviousTerm>>()
   /** `#committed[i]` has index i + 1. */
   readonly #committed: RaftEntryWithCommitTerm[]
-  /** Members whose disk was emptied, each with its last state before that. */
+  /** Members whose disk was wiped, each with its last state before that. */
   readonly #wiped = new Map<string, RaftNodeState | undefined>()
-  /** The directories that a configuration in some member's log has admitted. */
+  /** The ids of the data directories that a configuration in some member's log has admitted. */
   readonly #admitted = new Set<string>()
   #members: readonly RaftMember[] = []
   readonly #onCommitted: (entry: LogEntry, who: string) => void
@@ -75,7 +74,7 @@ export class RaftInvariantObserver {
   }
 
   /** An operator has wiped a member's disk, so the member has forgotten its term, vote and log. */
-  wiped(name: string): void {
+  onWiped(name: string): void {
     this.#wiped.set(name, this.#seen.get(name)?.raft)
     this.#seen.delete(name)
   }
@@ -142,6 +141,7 @@ export class RaftInvariantObserver {
     )
   }
 
+  /** EmptiedAbstains: a wiped member neither votes nor stores entries until its new directory is admitted. */
   #checkAbstains(name: string, { directory, votedFor, log }: RaftNodeState): void {
     if (directory === null || this.#admitted.size === 0 || this.#admitted.has(directory)) return
     assertInvariant(
@@ -167,7 +167,7 @@ export class RaftInvariantObserver {
     }
     if (seen.leadership?.term === term) {
       const { last, lastIndex } = seen.leadership
-      const held = log.slice(asLogIndex(lastIndex), asLogIndex(lastIndex))[0]
+      const held = entryAt(raft, lastIndex)
       const keepsLastEntry = lastIndex <= log.base.lastIndex || last === null || isSameRaftEntry(last, held)
       assertInvariant(
         'LeaderAppendOnly',
@@ -177,7 +177,7 @@ export class RaftInvariantObserver {
           `led term ${term} with ${lastIndex} entries, of which the last is no longer in its log (${log.last})`,
       )
     }
-    seen.leadership = { term, last: log.slice(log.last, log.last)[0] ?? null, lastIndex: log.last }
+    seen.leadership = { term, last: entryAt(raft, log.last) ?? null, lastIndex: log.last }
   }
 
   /** Checks each entry that is new in this log. */
@@ -197,7 +197,7 @@ export class RaftInvariantObserver {
   }
 
   #checkEntry(name: string, raft: RaftNodeState, index: number, term: Term): void {
-    const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
+    const entry = entryAt(raft, index)
     if (entry === undefined) return
     const held = { entry, previousTerm: raft.log.termAt(asLogIndex(index - 1)) }
     let entriesByTerm = this.#firstSeenEntries.get(index)
@@ -228,7 +228,7 @@ export class RaftInvariantObserver {
   }
 
   #onFirstCommit(name: string, raft: RaftNodeState, index: number): void {
-    const entry = raft.log.slice(asLogIndex(index), asLogIndex(index))[0]
+    const entry = entryAt(raft, index)
     assertInvariant(
       'StateMachineSafety',
       entry !== undefined,
@@ -248,9 +248,9 @@ export class RaftInvariantObserver {
   }
 
   #isDurableAt(voter: string, entry: LogEntry): boolean {
-    const view = this.#view.coordinators.find((one) => one.name === voter)
-    // An acknowledgement may arrive after its sender's disk was emptied.
-    return [view?.raft ?? this.#seen.get(voter)?.raft, this.#wiped.get(voter)].some(
+    const coordinator = this.#view.coordinators.find((one) => one.name === voter)
+    // An acknowledgement may arrive after its sender's disk was wiped.
+    return [coordinator?.raft ?? this.#seen.get(voter)?.raft, this.#wiped.get(voter)].some(
       (member) => member !== undefined && member.writes.durableLast >= entry.index && hasEntry(member, entry),
     )
   }
@@ -287,6 +287,9 @@ const isUnchanged = (seen: LastSeenMember, raft: RaftNodeState): boolean =>
   seen.term === raft.term &&
   seen.votedFor === raft.votedFor &&
   (seen.leadership !== null) === (raft.role.type === 'leader')
+
+const entryAt = ({ log }: RaftNodeState, index: number): LogEntry | undefined =>
+  log.slice(asLogIndex(index), asLogIndex(index))[0]
 
 /** Whether a log has this very entry, or a snapshot of it. */
 function hasEntry({ log }: RaftNodeState, { index, term }: LogEntry): boolean {

@@ -30,7 +30,7 @@ interface LastSeenReplica {
   lastSeqWhenLinked: number
 }
 
-/** The queries that this observer makes to the chain's observer. */
+/** The queries that this observer makes about what is committed. */
 interface ChainQueries {
   /** The newest seq that any replica has ever committed. */
   committed(chain: string): number
@@ -50,7 +50,7 @@ export class ReplicaRuleObserver {
   readonly #leasesHold: boolean
   readonly #seen = new WeakMap<Replica, LastSeenReplica>()
   /** Chains that an operator has ordered to be reset. Their committed entries no longer count. */
-  readonly #overridden = new Set<string>()
+  readonly #resetChains = new Set<string>()
 
   constructor(view: ObservedCluster, chains: ChainQueries, options: InvariantObserverOptions = {}) {
     this.#view = view
@@ -60,8 +60,8 @@ export class ReplicaRuleObserver {
   }
 
   /** Records that an operator has ordered a reset of the chain. */
-  overridden(chain: string): void {
-    this.#overridden.add(chain)
+  onResetOrdered(chain: string): void {
+    this.#resetChains.add(chain)
   }
 
   /** Checks all replicas of a server. Call it after each step of the server. */
@@ -111,7 +111,7 @@ export class ReplicaRuleObserver {
     const { chain, self, incarnation, leaseUntil } = replica
     const newest = this.#chains.config(chain)
     if (newest === null || newest.removed || newest.epoch <= (replica.config?.epoch ?? 0)) return
-    if (!this.#leasesHold || this.#overridden.has(chain)) return
+    if (!this.#leasesHold || this.#resetChains.has(chain)) return
     if (findMemberByIncarnation(newest, { server: self, incarnation }) !== null) return
     const mayAnswerReads = leaseUntil > server.nowMs() && isStayingMember(replica)
     assertInvariant(
@@ -177,7 +177,7 @@ export class ReplicaRuleObserver {
   #checkCanBecomeTail(replica: Replica): void {
     const { chain, self, incarnation } = replica
     const committed = this.#chains.committed(chain)
-    if (durableSeqFromHeadToHere(replica) >= committed || this.#overridden.has(chain)) return
+    if (durableSeqFromHeadToHere(replica) >= committed || this.#resetChains.has(chain)) return
     const newest = this.#chains.config(chain)
     if (newest === null || findMemberByIncarnation(newest, { server: self, incarnation }) === null) return
     // A current member is behind the commit point. Only the weaker durability modes allow that.
@@ -215,8 +215,8 @@ export class ReplicaRuleObserver {
   }
 
   /**
-   * Checks that a message of an older epoch changes nothing (EpochFence), and that a reply answers no read of a
-   * later query.
+   * Checks that a message of an older epoch changes nothing (EpochFence), and that a reply answers no read of
+   * a later query.
    *
    * @returns a check to call after the message was handled, or null if there is nothing to check.
    */
@@ -292,8 +292,8 @@ function checkVersionQueryIsFresh({ queries, chain, self }: Replica): void {
 }
 
 /**
- * Returns a check that the reply to the query `id` has answered no read of a later query. The reply counts as an
- * ack, so the check leaves out the reads that acks may answer.
+ * Returns a check that the reply to the query `id` has answered no read of a later query. The reply counts as
+ * an ack, so the check leaves out the reads that acks may answer.
  */
 function watchLaterQuery(replica: Replica, id: number): (() => void) | null {
   const later = replica.queries.at(-1)
@@ -312,8 +312,9 @@ function watchLaterQuery(replica: Replica, id: number): (() => void) | null {
 }
 
 /**
- * Checks that the newest read which acks may answer waits for every version of its keys that was here before
- * it. The tail may have committed such a version, and shown it to a client, before the read began.
+ * Checks that the newest read which acks may answer waits for every version of its keys that the replica had
+ * before the read arrived. The tail may have committed such a version, and shown it to a client, before the
+ * read began.
  */
 function checkReadAwaitsDirtyVersions({ waitingReads, queries, log, chain, self }: Replica): void {
   const read = waitingReads.at(-1) ?? queries.at(-1)?.reads.at(-1)

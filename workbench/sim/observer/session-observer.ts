@@ -50,10 +50,7 @@ export class SessionGuaranteeObserver {
   #zxid = 0
   /** Zxid of the newest successful setData. The writes of a session take effect in their order. */
   #lastWriteZxid = 0
-  /**
-   * Maps each kind of watch and each path to the zxid at which the client set its oldest watch that has not
-   * fired yet.
-   */
+  /** The zxid at which the client set its oldest watch that has not fired yet, by kind and path. */
   readonly #watches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
   /** The watches of the previous connection. */
   #previousWatches: Record<WatchKind, Map<string, number>> = { data: new Map(), child: new Map() }
@@ -105,10 +102,7 @@ export class SessionGuaranteeObserver {
     this.#replies.set(header.xid, header)
   }
 
-  /**
-   * Called when the coordinator answers the client's connect request. It has resumed the session, or opened a
-   * new one.
-   */
+  /** Called when the coordinator has resumed the client's session, or has opened a new one. */
   onSessionOpened(session: bigint): void {
     this.#previousWatches = { data: new Map(this.#watches.data), child: new Map(this.#watches.child) }
     this.#watches.data.clear()
@@ -139,9 +133,9 @@ export class SessionGuaranteeObserver {
   }
 
   /**
-   * These watched znodes are still absent after a reconnect, so expect events only for changes after `zxid`.
-   * Departs from the watch guarantee: if a znode was created and deleted again while the client was
-   * disconnected, its watch does not fire. ZooKeeper behaves the same.
+   * Called with the watched znodes that are still absent after a reconnect. Only a change after `zxid` must
+   * fire their watches. As in ZooKeeper, a watch does not fire if its znode was created and deleted again
+   * while the client was disconnected.
    */
   onStillAbsent(paths: readonly string[], zxid: number): void {
     for (const path of paths) if (this.#watches.data.has(path)) this.#watches.data.set(path, zxid)
@@ -170,9 +164,9 @@ export class SessionGuaranteeObserver {
 
   onReply(
     sent: SentRequest,
-    answer: { readonly zxid: number; readonly err: number; readonly stat: StatSeen | null },
+    reply: { readonly zxid: number; readonly err: number; readonly stat: ObservedStat | null },
   ): void {
-    const { zxid, err } = answer
+    const { zxid, err } = reply
     assertInvariant(
       'ZxidMonotone',
       zxid >= this.#zxid,
@@ -181,8 +175,7 @@ export class SessionGuaranteeObserver {
         `session ${this.#session.toString(16)} has seen ${this.#zxid}; ${sent.request.type} is answered at ${zxid}`,
     )
     this.#zxid = zxid
-    // After a sync, a client sees no state that is older than what any client had seen before the sync (Raft
-    // §8).
+    // A sync must catch up with everything that was committed when it was sent (Raft §8).
     assertInvariant(
       'ZxidMonotone',
       sent.request.type !== 'sync' || err !== 0 || zxid >= sent.committedZxid,
@@ -191,7 +184,7 @@ export class SessionGuaranteeObserver {
     )
     this.#checkWatches(sent, zxid)
     this.#recordWatch(sent, err, zxid)
-    if (err === 0 && answer.stat !== null) this.#checkStat(sent, answer.stat, zxid)
+    if (err === 0 && reply.stat !== null) this.#checkStat(sent, reply.stat, zxid)
   }
 
   /**
@@ -214,9 +207,9 @@ export class SessionGuaranteeObserver {
   }
 
   #recordWatch({ request }: SentRequest, err: number, zxid: number): void {
-    const reads =
+    const isGet =
       request.type === 'getData' || request.type === 'getChildren' || request.type === 'getChildren2'
-    if (!reads && request.type !== 'exists') return
+    if (!isGet && request.type !== 'exists') return
     // Only `exists` sets a watch on an absent znode.
     if (!request.watch || (err !== 0 && request.type !== 'exists')) return
     const kind = request.type === 'getData' || request.type === 'exists' ? 'data' : 'child'
@@ -224,7 +217,7 @@ export class SessionGuaranteeObserver {
     if (!this.#watches[kind].has(path)) this.#watches[kind].set(path, zxid)
   }
 
-  #checkStat({ request }: SentRequest, { path, mzxid }: StatSeen, zxid: number): void {
+  #checkStat({ request }: SentRequest, { path, mzxid }: ObservedStat, zxid: number): void {
     assertInvariant(
       'ZxidMonotone',
       mzxid <= zxid && mzxid >= (this.#lastReadMzxids.get(path) ?? 0),
@@ -257,7 +250,7 @@ export class SessionGuaranteeObserver {
 
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
-interface StatSeen {
+interface ObservedStat {
   readonly path: string
   readonly mzxid: number
 }
@@ -284,7 +277,7 @@ class ObservedConnection {
     dial: (events: CoordinatorSocketEvents) => CoordinatorSocket,
     events: CoordinatorSocketEvents,
   ): CoordinatorSocket {
-    const link = dial({
+    const socket = dial({
       onConnect: () => events.onConnect(),
       onClose: (reason) => events.onClose(reason),
       onData: (chunk) => {
@@ -295,9 +288,9 @@ class ObservedConnection {
     return {
       write: (bytes) => {
         for (const packet of this.#sentPackets.push(bytes)) this.#onPacketSent(packet)
-        link.write(bytes)
+        socket.write(bytes)
       },
-      destroy: () => link.destroy(),
+      destroy: () => socket.destroy(),
     }
   }
 
@@ -314,9 +307,8 @@ class ObservedConnection {
       this.#observer.onSetWatches(decoded.request)
       this.#absentPaths.push((decoded.request.exist ?? []).filter((path) => path !== null))
     }
-    // Do not track pings and `setWatches`, which have negative xids. Their replies show no
-    // state of the tree.
     const { committedZxid } = this.#observer
+    // Do not track pings and `setWatches`, which have negative xids. Their replies show no state of the tree.
     if (decoded.xid >= 0)
       this.#pendingRequests.push({ xid: decoded.xid, request: decoded.request, committedZxid })
   }
@@ -325,12 +317,13 @@ class ObservedConnection {
     if (!this.#hasConnectResponse) {
       this.#hasConnectResponse = true
       const { sessionId, timeoutMs } = decodeConnectResponse(packet)
+      // A timeout of 0 means that the session has expired.
       if (timeoutMs > 0) this.#observer.onSessionOpened(sessionId)
       return
     }
-    const { header, body: payload } = splitReplyHeaderAndBody(packet)
+    const { header, body } = splitReplyHeaderAndBody(packet)
     if (header.xid === RESERVED_XIDS.notification) {
-      this.#observer.onWatchEvent(decodeWatchNotification(payload))
+      this.#observer.onWatchEvent(decodeWatchNotification(body))
       return
     }
     if (header.xid === RESERVED_XIDS.setWatches)
@@ -340,12 +333,12 @@ class ObservedConnection {
     const next = this.#pendingRequests.shift()
     this.#observer.checkReplyOrder(next, header.xid)
     const { request } = next
-    let stat: StatSeen | null = null
+    let stat: ObservedStat | null = null
     if (
       header.err === 0 &&
       (request.type === 'getData' || request.type === 'exists' || request.type === 'setData')
     ) {
-      const { mzxid } = decodeResponseBody(request.type, payload).stat
+      const { mzxid } = decodeResponseBody(request.type, body).stat
       stat = { path: request.path ?? '', mzxid }
     }
     this.#observer.onReply(next, { zxid: header.zxid, err: header.err, stat })

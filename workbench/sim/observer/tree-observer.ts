@@ -27,11 +27,11 @@ const decoder = new TextDecoder()
 export interface TreeCommitListener {
   /** A configuration was written. `before` is the one that it replaces. */
   onConfig(before: ChainConfig | null, config: ChainConfig): void
-  /** A server has stated the length of its lease. `isRenewal` is false if that has created the znode. */
+  /** A server has written the length of its lease. `isRenewal` is false if the write created the znode. */
   onLeaseStated?(server: string, ms: number, isRenewal: boolean): void
 }
 
-/** Kinds of watches that a member of the ensemble distinguishes. */
+/** The kinds of watches that a coordinator distinguishes. */
 export type WatchKind = 'data' | 'child'
 
 /**
@@ -142,17 +142,18 @@ export class CommittedZnodeTreeObserver {
     current.order = order
   }
 
+  /** Records a session's new owner, which must not be a connection that the session has left. */
   #checkOwner(session: bigint, owner: SessionOwnerConnection, who: string): void {
     const current = this.#sessions.get(session)
-    if (current !== undefined && isSameConnection(current.owner, owner)) return // this connection already owns the session
+    if (current !== undefined && isSameConnection(current.owner, owner)) return
     const newestByMember = current?.newestByMember ?? new Map<number, number>()
-    const before = newestByMember.get(owner.member) ?? -1
+    const newest = newestByMember.get(owner.member) ?? -1
     assertInvariant(
       'SessionFifo',
-      owner.connection > before,
+      owner.connection > newest,
       who,
       () =>
-        `${describeConnection(owner)} gets session ${session.toString(16)} back, which went on to its connection ${before}`,
+        `${describeConnection(owner)} gets session ${session.toString(16)} back, which went on to its connection ${newest}`,
     )
     newestByMember.set(owner.member, owner.connection)
     this.#sessions.set(session, { owner, order: 0, newestByMember })
@@ -189,7 +190,7 @@ export class CommittedZnodeTreeObserver {
     else if (zxids.at(-1) !== zxid) zxids.push(zxid)
   }
 
-  /** Called after a step of this member. Checks that it has applied only committed entries. */
+  /** Called after each event of a coordinator. Checks that it has applied only committed entries. */
   checkAfterEvent({ name, tree }: ObservedCoordinator): void {
     if (tree === null) return
     assertInvariant(
@@ -200,7 +201,7 @@ export class CommittedZnodeTreeObserver {
     )
   }
 
-  /** Compares the trees of all members that have applied the newest zxid, byte by byte. This is slow. */
+  /** Compares the tree of each up-to-date coordinator with this one, byte by byte. This is slow. */
   checkWholeState(): void {
     checkEphemeralOwners(this.tree, 'the committed log')
     let expected: string | null = null

@@ -21,9 +21,9 @@ export interface ObservedServer {
   /** Whether the server is registered with the coordinators and connected to one, as far as it knows. */
   readonly hearsCoordinators?: boolean
   /**
-   * The time on the process's own clock, which leases use. It keeps running during a pause. It is infinite
-   * from a suspension of the machine until the replicas learn the time again, because they must have no lease
-   * then.
+   * Returns the time on the process's own clock, which leases use, and which keeps running during a pause.
+   * After a suspension of the machine, no lease may be valid until the replicas learn the time again. The
+   * result is infinite meanwhile.
    */
   nowMs(): number
   /** The server's stores. If absent, their rows are checked only at the end. */
@@ -47,8 +47,8 @@ export interface ObservedCluster {
 /** Options that determine which guarantees apply in a run. */
 export interface InvariantObserverOptions {
   /**
-   * When servers sync their logs. With `interval` or `memory`, a power cut may lose committed entries, and
-   * the observer then accepts the surviving entries as the history. Default: `sync`.
+   * The policy by which servers sync their logs. With `interval` or `memory`, a power cut may lose committed
+   * entries, and the observer then accepts the surviving entries as the history. Default: `sync`.
    */
   readonly durability?: 'sync' | 'interval' | 'memory'
   /**

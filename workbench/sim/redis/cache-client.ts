@@ -17,6 +17,7 @@ import {
 interface CachedRead {
   readonly input: RedisModelInput
   readonly keys: readonly Key[]
+  /** The replies, as `formatRepliesForComparison` returns them. */
   readonly replies: string
   readonly askedUs: number
   /**
@@ -32,8 +33,8 @@ const READS_PER_ROUND = 2
 export class SimCacheClient extends NotificationClient {
   protected readonly rule = 'a cached key that changes is invalidated'
   /**
-   * An invalidation must arrive before the server has answered this many pings. That takes longer than 3 s.
-   * After 3 s without contact with the cluster, a server must tell its clients to flush their caches.
+   * The pings take longer than 3 s. After 3 s without contact with the cluster, a server must tell its
+   * clients to flush their caches.
    */
   protected readonly pingsMax = 11
   #cache: CachedRead[] = []
@@ -80,7 +81,7 @@ export class SimCacheClient extends NotificationClient {
     return this.#cache.flatMap(({ expectedNotification }) => expectedNotification ?? [])
   }
 
-  /** Reads a cached key again at the moment of its change, so that the reply races with the invalidation. */
+  /** Sometimes reads a cached key just when it changes, so that the reply races with the invalidation. */
   #onChange(key: Key): void {
     const connection = this.#trackedConnection
     if (connection === null || !this.#cache.some(({ keys }) => keys.includes(key)) || this.rng.chance(0.5))

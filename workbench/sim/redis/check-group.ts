@@ -10,7 +10,7 @@ export type KeyGroupVerdict =
   | { readonly outcome: 'not-linearizable'; readonly details: string }
 
 /**
- * Greatest number of configurations that the linearizability checker may visit for one group of keys. Nearly
+ * Greatest number of search states (the checker's "configurations") to visit for one group of keys. Nearly
  * all groups need fewer than two hundred.
  */
 const CONFIGURATIONS_MAX = 30_000
@@ -28,7 +28,8 @@ export function checkKeyGroupHistory(
   const isRelevant = ({ outcome, commands }: RedisOperation) =>
     outcome === 'done' || (outcome === 'open' && commands.some(({ writes }) => writes))
   const relevant = history.filter(isRelevant)
-  // Each operation gets its own process and input, because the state machine keeps the order of a connection.
+  // Each operation gets its own process and input, so that the search treats it as unrelated to the others.
+  // The state machine enforces the order of each connection.
   const indexedHistory = indexHistory(
     relevant.map(({ client, callUs, returnUs }, id) => ({
       id,
@@ -47,7 +48,7 @@ export function checkKeyGroupHistory(
     new SearchBudget({ configurationsMax: CONFIGURATIONS_MAX }),
     'redis',
   )
-  if (result.outcome !== 'not-linearizable') return { outcome: result.outcome }
+  if (result.conclusion !== 'not-linearizable') return { outcome: result.conclusion }
   const explained = result.path.flatMap((index) => operations[index] ?? [])
   const unexplained = relevant.filter((operation) => !explained.includes(operation))
   const details = [

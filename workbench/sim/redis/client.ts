@@ -60,6 +60,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
     })
   }
 
+  /** Ignores the fault `client-burst`. A subclass may override this. */
   burst(_requests: number): void {}
 
   async #work(): Promise<void> {
@@ -93,7 +94,7 @@ export abstract class SimRedisClient implements PluggableSimClient {
     this.#endPause = null
   }
 
-  /** Draws the address of a proxy, or of any server. */
+  /** Draws the main port of a proxy (`proxy`) or of any server (`master`), or either port of any server. */
   protected drawAddress(which: 'proxy' | 'master' | 'any port'): string {
     const { servers, isProxy } = this.context
     const server = this.rng.pick(which === 'proxy' ? servers.filter(isProxy) : servers)
@@ -116,8 +117,8 @@ export abstract class SimRedisClient implements PluggableSimClient {
   }
 
   /**
-   * Retries an idempotent request until it succeeds, or until `givesUp` accepts a refusal, which is then
-   * returned. Follows `MOVED` redirects.
+   * Retries an idempotent request until it succeeds, or until it gets an error for which `givesUp` is true.
+   * Returns the last reply. Follows `MOVED` redirects.
    */
   protected async askUntilAccepted(
     firstAddress: string,

@@ -9,7 +9,7 @@ import type { RedisModelKeyspace } from './model.ts'
 export interface CommittedKeyChange extends KeyWrite {
   readonly atUs: number
   readonly chain: string
-  /** The last keyspace event that the entry holds for this key, if its command has named one. */
+  /** The last keyspace event that the entry records for this key, other than `expired`. */
   readonly event: string | undefined
 }
 
@@ -70,6 +70,7 @@ export class CommittedKeyHistory {
     )
   }
 
+  /** Whether a key has existed at any moment since `sinceUs`. */
   existedSince(key: Key, sinceUs: number): boolean {
     return this.#statesSince(key, sinceUs).some((state) => state?.value != null)
   }

@@ -25,7 +25,7 @@ export class SimRedisClientConnection {
   readonly #processAndNetwork: SimProcessAndNetwork
   readonly #incarnation: SimIncarnation
   readonly #options: ConnectionOptions
-  readonly #link: SimConnectionEndpoint
+  readonly #endpoint: SimConnectionEndpoint
   readonly #replyCallbacks: ((reply: RespReply | null) => void)[] = []
   #input = ''
   #output = ''
@@ -38,7 +38,7 @@ export class SimRedisClientConnection {
     this.#processAndNetwork = processAndNetwork
     this.#incarnation = new SimIncarnation(processAndNetwork)
     this.#options = options
-    this.#link = processAndNetwork.network.dial(processAndNetwork.process, server, port, {
+    this.#endpoint = processAndNetwork.network.dial(processAndNetwork.process, server, port, {
       onReceive: (payload) => this.#onText(String(payload)),
       onDown: () => this.close(),
     })
@@ -67,7 +67,7 @@ export class SimRedisClientConnection {
     if (!this.isOpen) return
     this.#processAndNetwork.process.note('has lost', () => this.address)
     this.isOpen = false
-    this.#link.close()
+    this.#endpoint.close()
     this.#timeout?.cancel()
     for (const onReply of this.#replyCallbacks.splice(0)) onReply(null)
   }
@@ -77,8 +77,8 @@ export class SimRedisClientConnection {
     const text = this.#output
     const splitAt = rng.chance(SPLIT_SHARE) ? rng.below(text.length) : 0
     this.#output = ''
-    if (splitAt > 0) this.#link.send(text.slice(0, splitAt))
-    this.#link.send(text.slice(splitAt))
+    if (splitAt > 0) this.#endpoint.send(text.slice(0, splitAt))
+    this.#endpoint.send(text.slice(splitAt))
   }
 
   #restartTimeout(): void {
@@ -86,6 +86,7 @@ export class SimRedisClientConnection {
     this.#timeout?.cancel()
     if (ms === null) return
     this.#timeout = this.#incarnation.timers.after(ms, () => {
+      // The limit may have been lifted since the timer was set.
       if (this.#options.replyTimeoutMs() !== null) this.close()
     })
   }

@@ -13,10 +13,10 @@ export interface ObservedCommit {
   readonly seq: number
 }
 
-/** A message that a client has sent. `ackedUs` is infinite unless it was acknowledged. */
+/** A message that a client has published. `ackedUs` is infinite until the server acknowledges it. */
 export interface PublishedMessageRecord {
   readonly text: string
-  readonly beganUs: number
+  readonly sentUs: number
   ackedUs: number
   isRefused: boolean
 }
@@ -41,8 +41,8 @@ export class RedisWorkloadContext {
   /** Names of the commands that were sent. */
   readonly sentCommands = new Set<string>()
   /**
-   * Written values whose commit a client wants to know about. Each maps to the first commit that wrote it, or
-   * to null while it is not committed.
+   * Written values whose commit a client wants to know about. Each value maps to the first commit that wrote
+   * it, or to null until then.
    */
   readonly commits = new Map<string, ObservedCommit | null>()
   readonly changeListeners: ((change: CommittedKeyChange) => void)[] = []

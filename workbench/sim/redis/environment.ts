@@ -1,7 +1,7 @@
 import type { RedisListenerEnvironment } from '../../../server/redis/listener/environment.ts'
 import { SimIncarnation, type SimProcessAndNetwork } from '../control/session-environment.ts'
 
-const FACTS = {
+const PROCESS_FACTS = {
   pid: 1,
   os: 'simulator',
   executable: '',
@@ -13,9 +13,7 @@ const FACTS = {
   systemCpuSeconds: 0,
 }
 
-/**
- * Creates the simulated environment of the Redis listener. It works until the process crashes.
- */
+/** Creates the simulated environment of the Redis listener, for the present incarnation of a process. */
 export function createSimRedisListenerEnvironment(
   processAndNetwork: SimProcessAndNetwork,
 ): RedisListenerEnvironment {
@@ -28,6 +26,6 @@ export function createSimRedisListenerEnvironment(
     nextIteration: (run) => void incarnation.timers.after(0, run),
     rng,
     randomBytes: (count) => Uint8Array.from({ length: count }, () => rng.below(256)),
-    processFacts: () => FACTS,
+    processFacts: () => PROCESS_FACTS,
   }
 }

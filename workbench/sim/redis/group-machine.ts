@@ -22,6 +22,7 @@ import {
 } from './model.ts'
 import { type RedisOperation, redisOperationKeys } from './operation.ts'
 
+/** The keys of the group, with their values. */
 type Content = ReadonlyMap<Key, VersionedValue>
 
 /**
@@ -64,6 +65,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
         ? NO_OPERATION
         : operations.findLastIndex((other, j) => j < i && other.connection === connection),
     )
+    // The clock error counts twice: one server sets the expiry time, and another one may check it.
     for (const { commands, callUs, returnUs } of operations)
       for (const { ms, codeMs } of commands.flatMap(({ timesToLive }) => timesToLive))
         this.#windows.set(REDIS_MODEL_FIXED_CLOCK_MS + codeMs, {
@@ -98,8 +100,8 @@ export class KeyGroupStateMachine implements ModelStateMachine {
   }
 
   /**
-   * Returns all states of the keys that an operation may find: `content` itself, and its variants in which
-   * some of the keys have expired.
+   * Returns all contents that an operation may find: `content` without the keys that must have expired, and
+   * with or without each key that may have expired.
    */
   #withExpiries(content: Content, { callUs, returnUs }: RedisOperation, keys: readonly Key[]): Content[] {
     let contents = [content]
@@ -130,7 +132,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
 
   mayObserve(next: number, open: number): boolean {
     // Normally an operation with an unknown outcome is tried only just before an operation that can observe
-    // it. But a multi-key operation may observe several of them, so allow several in a row.
+    // it. But a multi-key operation may observe several unknown outcomes, so allow several in a row.
     if (this.#operations[next]?.outcome === 'open') return true
     return this.#keys[open]?.some((key) => this.#keys[next]?.includes(key)) ?? false
   }
@@ -146,7 +148,7 @@ export class KeyGroupStateMachine implements ModelStateMachine {
 
 /**
  * Lists what an operation may have done. As in Redis, an `EVALSHA` in a transaction can fail with `NOSCRIPT`
- * while the other commands take effect. Without a reply, it is unknown which of them failed.
+ * while the other commands take effect. Without a reply, it is unknown which scripts failed.
  */
 function possibleVariants(operation: RedisOperation): RedisOperation[] {
   let variants = [operation]
@@ -195,9 +197,9 @@ function applyWrites(before: Content, writes: readonly Mutation[]): Content {
       continue
     }
     const { key, value, expiry } = write
-    const kept = content.get(key)?.expiresAtWallMs ?? asMillis(0)
+    const keptExpiry = content.get(key)?.expiresAtWallMs ?? asMillis(0)
     const expiresAtWallMs =
-      expiry.type === 'keep' ? kept : absoluteExpiryTime(expiry, REDIS_MODEL_FIXED_CLOCK_MS)
+      expiry.type === 'keep' ? keptExpiry : absoluteExpiryTime(expiry, REDIS_MODEL_FIXED_CLOCK_MS)
     content.set(key, { value: Uint8Array.from(value), version: asSeq(1), expiresAtWallMs })
   }
   for (const key of content.keys()) {

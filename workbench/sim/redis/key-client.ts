@@ -37,11 +37,13 @@ export interface KeyClientOptions {
 
 const PIPELINE_MAX = 8
 const BURST_MAX = 40
+/** The multi-key commands of the templates that a proxy may split by chain. */
 const SPLITTABLE_COMMANDS = ['mget', 'exists', 'unlink']
 
 const READONLY_CONNECTION_SHARE = 0.8
 const CHECK_AND_SET_SHARE = 0.1
 const DISCONNECT_SHARE = 0.02
+const NEW_ADDRESS_SHARE_BY_MODE = { plain: 0.05, cluster: 0.3 }
 const KNOWN_MASTER_SHARE = 0.8
 const MIXED_SLOTS_SHARE = 0.1
 const KEYLESS_SHARE = 0.1
@@ -125,15 +127,15 @@ export class KeyClient extends SimRedisClient {
     }
   }
 
-  /** Two calls may return different groups, because a group that is full is replaced. */
+  /** Returns the group for the next operation. It may change between calls, as a full group is replaced. */
   #groupWithRoom(): RedisKeyGroup {
     return this.context.groups.groupWithRoom(this.#options.database)
   }
 
   #connectionFor(tag: string): SimRedisClientConnection {
-    const isPlain = this.#options.mode === 'plain'
-    if (this.#defaultAddress === null || this.rng.chance(isPlain ? 0.05 : 0.3))
-      this.#defaultAddress = this.drawAddress(isPlain ? 'proxy' : 'any port')
+    const { mode } = this.#options
+    if (this.#defaultAddress === null || this.rng.chance(NEW_ADDRESS_SHARE_BY_MODE[mode]))
+      this.#defaultAddress = this.drawAddress(mode === 'plain' ? 'proxy' : 'any port')
     const master = this.rng.chance(KNOWN_MASTER_SHARE) ? this.#masters.get(tag) : undefined
     return this.connectionTo(master ?? this.#defaultAddress)
   }
@@ -166,14 +168,15 @@ export class KeyClient extends SimRedisClient {
   }
 
   #drawCommands(group: RedisKeyGroup, target: DrawTarget, count: number): DrawnRedisCommand[] {
-    const tables = [
+    const templateLists = [
       FREQUENT_COMMAND_TEMPLATES,
       FREQUENT_COMMAND_TEMPLATES,
       COMMAND_TEMPLATES_BY_KEY_TYPE[group.type],
       COMMAND_TEMPLATES_BY_KEY_TYPE[group.type],
       ANY_KEY_TYPE_COMMAND_TEMPLATES,
     ]
-    return Array.from({ length: count }, () => this.#draw(this.rng.pick(this.rng.pick(tables)), target))
+    const drawTemplate = () => this.rng.pick(this.rng.pick(templateLists))
+    return Array.from({ length: count }, () => this.#draw(drawTemplate(), target))
   }
 
   #sendAny(connection: SimRedisClientConnection, tagIndex: number): Promise<unknown> {
@@ -182,8 +185,8 @@ export class KeyClient extends SimRedisClient {
     const count = this.rng.chance(TRANSACTION_SHARE) ? this.rng.between(2, 4) : 1
     const target = this.#drawTarget(group, connection, tagIndex)
     const commands = this.#drawCommands(group, target, count)
-    // A proxy may split such a command by chain, and the model knows only atomic ones. A transaction is not
-    // split.
+    // A proxy may split a multi-key command by chain, but the model knows only atomic commands. So add a
+    // second command to make it a transaction, which is never split.
     const maySplit = target.tags.length > 1 && SPLITTABLE_COMMANDS.includes(commands[0]?.words[0] ?? '')
     if (maySplit && count === 1) commands.push(...this.#drawCommands(group, target, 1))
     if (!this.rng.chance(DISCARD_SHARE)) return this.#perform(connection, group, commands)
@@ -201,9 +204,9 @@ export class KeyClient extends SimRedisClient {
   }
 
   async #sendKeyless(connection: SimRedisClientConnection): Promise<void> {
-    const table = this.#drawKeylessTemplates(connection)
-    const { words } = this.#draw(this.rng.pick(table), { database: 0, tags: [] })
-    const expectsError = table === UNSUPPORTED_COMMAND_TEMPLATES
+    const templates = this.#drawKeylessTemplates(connection)
+    const { words } = this.#draw(this.rng.pick(templates), { database: 0, tags: [] })
+    const expectsError = templates === UNSUPPORTED_COMMAND_TEMPLATES
     const reply = await connection.ask(words)
     if (isOutcomeUnknown(reply) || isRetryableError(reply) || isErrorReply(reply) === expectsError) return
     this.fail('a command without keys has its usual reply', `${words.join(' ')}: ${JSON.stringify(reply)}`)

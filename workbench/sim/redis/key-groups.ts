@@ -42,7 +42,7 @@ const OPERATIONS_MAX = 80
  * A group of keys is also replaced when this many of its operations are unanswered, because the checker would
  * have to try too many orders of them.
  */
-const OPEN_MAX = 7
+const OPEN_OPERATIONS_MAX = 7
 /** An underscore in a template, except in a command name such as `eval_ro`. */
 const WORD_SEPARATOR = /_(?!ro$)/
 const KEY_NAMES = ['a', 'b', 's', 'n']
@@ -73,7 +73,7 @@ export class RedisKeyGroupPool {
   }
 
   /**
-   * Returns the group of keys for the next operation on this Redis database. If the present group is full, or
+   * Returns the group of keys for the next operation on this Redis database. If the current group is full, or
    * there is none, it draws a new one.
    */
   groupWithRoom(database: number): RedisKeyGroup {
@@ -140,11 +140,11 @@ export class RedisKeyGroupPool {
 
 const hasRoom = ({ operations }: RedisKeyGroup): boolean =>
   operations.length < OPERATIONS_MAX &&
-  operations.filter(({ outcome }) => outcome === 'open').length < OPEN_MAX
+  operations.filter(({ outcome }) => outcome === 'open').length < OPEN_OPERATIONS_MAX
 
 /**
- * Returns almost as many members as a packed collection can have, or a few more. So the collection is
- * unpacked by this command, or by a later one.
+ * Returns almost as many members as a packed collection can have, or a few more. So this command or a later
+ * one unpacks the collection.
  */
 function manyWords(rng: Rng, token: string): string[] {
   const count = PACKED_COLLECTION_MEMBERS_MAX + rng.between(-3, 1)

@@ -1,6 +1,6 @@
 /**
- * A client whose requests take long, or see many keys at once. It moves amounts between the fields of one
- * large hash, the *ledger*, and checks each answer against the entries that had committed when it asked.
+ * A client whose requests take long, or read many keys at once. It moves amounts between the fields of one
+ * large hash, the *ledger*, and checks each reply against the entries that had committed when it asked.
  */
 import { asKey } from '../../../protocol/ids.ts'
 import { SimRedisClient } from './client.ts'
@@ -11,9 +11,9 @@ import { type CommandWords, parseMovedAddress, type RespReply, stringsInArrayRep
 const LEDGER_KEY = '{ledger}'
 const MOVE_COUNT_KEY = '{ledger}moves'
 const LOCK_KEY = '{ledger}lock'
-/** One key with this prefix exists at any time. Its name ends with the number of moves so far. */
+/** The prefix of the *mark*: a single key whose name ends with the number of moves so far. */
 const MARK_PREFIX = '{ledger}mark:'
-/** More fields than one page of a long read holds. */
+/** The number of fields in the ledger. It is more than one page of a long read holds. */
 const FIELD_COUNT = 300
 
 /**
@@ -32,6 +32,7 @@ const LIST_MARKS_SCRIPT = `return redis.call('keys', '${MARK_PREFIX}*')`
  */
 const LOOPS_MAX = 6_000_000
 
+/** This number is even, so that the amounts of a move add up to 0. */
 const FIELDS_PER_MOVE = 16
 
 export class LedgerClient extends SimRedisClient {
@@ -52,8 +53,8 @@ export class LedgerClient extends SimRedisClient {
   protected async round(): Promise<void> {
     await this.pause([200, 3_000])
     if (this.context.phase !== 'faults') return
-    const step = this.rng.pick([this.#runLongScript, this.#readLedger, this.#listMarks, this.#watchLock])
-    await step.call(this)
+    const action = this.rng.pick([this.#runLongScript, this.#readLedger, this.#listMarks, this.#watchLock])
+    await action.call(this)
   }
 
   protected lastRound(): Promise<void> {
@@ -82,7 +83,7 @@ export class LedgerClient extends SimRedisClient {
     return this.#ask(['eval', MOVE_SCRIPT, '2', LEDGER_KEY, MOVE_COUNT_KEY, ...fields])
   }
 
-  /** Waits until a move has committed, or until these moves have ended. */
+  /** Waits until the next move commits, or until `moving` resolves, in case no move commits. */
   #untilMoveCommitted(moving: Promise<unknown>): Promise<void> {
     return new Promise((resolve) => {
       this.#onMoveCommitted = resolve
@@ -115,7 +116,7 @@ export class LedgerClient extends SimRedisClient {
     await Promise.all(moving)
   }
 
-  /** Lists keys just when a move has committed, and the members before the tail do not know that yet. */
+  /** Lists the marks just after a move has committed, while only the tail knows of the commit. */
   async #listMarks(): Promise<void> {
     const address = this.drawAddress('any port')
     await this.connectionTo(address).ask(['ping'])
@@ -132,6 +133,7 @@ export class LedgerClient extends SimRedisClient {
     await moving
   }
 
+  /** Checks that WATCH notices a key that was created and deleted again. */
   async #watchLock(): Promise<void> {
     const watcher = this.connectionTo(this.#master ?? this.drawAddress('master'))
     if ((await watcher.ask(['watch', LOCK_KEY])) !== '+OK') return

@@ -23,12 +23,12 @@ export const SIM_REDIS_PORT = 6379
 export const SIM_REDIS_REPLICA_PORT = 16_379
 const PROXY_NAME_PREFIX = 'proxy-'
 /**
- * The times that a unit of a program's work may take. They imitate a warmed-up server, one with a quarter of a
- * core, and a cold one with less CPU, which is drawn twice as often.
+ * The times that a unit of a program's work may take. They imitate a warmed-up server, one with a quarter of
+ * a core, and a cold one with even less CPU. The last time is drawn twice as often as the others.
  */
 const US_PER_WORK_UNIT = [1, 4, 40, 40]
 /**
- * Work outside of programs takes no virtual time. To make requests queue all the same, a server's stopwatch
+ * Work outside of programs takes no virtual time. So that requests still queue up, a server's stopwatch
  * jumps ahead by one of these times whenever it is read.
  */
 const MS_PER_STOPWATCH_READING = [0, 0, 0.5, 3]
@@ -86,8 +86,8 @@ function listen(
   })
   listener.port = SIM_REDIS_PORT
   for (const port of [SIM_REDIS_PORT, SIM_REDIS_REPLICA_PORT])
-    network.listen(process, `${port}`, (link) => {
-      const socket = new SimRedisServerSocket(link, environment.nextIteration)
+    network.listen(process, `${port}`, (endpoint) => {
+      const socket = new SimRedisServerSocket(endpoint, environment.nextIteration)
       return {
         onOpen: () => listener.accept(socket, port === SIM_REDIS_REPLICA_PORT),
         onReceive: (payload) => socket.onReceive(payload),

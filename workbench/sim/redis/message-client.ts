@@ -1,4 +1,4 @@
-/** A client that publishes messages at any server, and checks those of all such clients as a subscriber. */
+/** A client that publishes messages at any server, and checks the messages that it gets as a subscriber. */
 import type { SimRedisClientConnection } from './connection.ts'
 import type { PublishedMessageRecord } from './context.ts'
 import { SIM_REDIS_PORT } from './listener.ts'
@@ -11,13 +11,13 @@ const ORDER_RULE = 'a message that is published after another was acknowledged a
 
 export class MessageClient extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every acknowledged message'
-  /** The pings take longer than the 10 s after which a server that hears nothing closes its subscribers. */
+  /** The pings take longer than 10 s, after which a server that is cut off disconnects its subscribers. */
   protected readonly pingsMax = 40
   /** The time at which the present subscription was confirmed. */
   #subscribedUs = Number.POSITIVE_INFINITY
   #received = new Set<PublishedMessageRecord>()
   #expected = new Map<PublishedMessageRecord, ExpectedNotification>()
-  /** The message that began last, among those that were received. */
+  /** The message that was sent last, among those that were received. */
   #newestReceived: PublishedMessageRecord | null = null
   #publisher: SimRedisClientConnection | null = null
 
@@ -55,7 +55,7 @@ export class MessageClient extends NotificationClient {
     const { messages } = this.context
     for (let left = this.rng.between(1, 3); left > 0; left--) {
       const text = `message ${messages.size}`
-      const message = { text, beganUs: this.context.nowUs, ackedUs: Infinity, isRefused: false }
+      const message = { text, sentUs: this.context.nowUs, ackedUs: Infinity, isRefused: false }
       messages.set(text, message)
       const onReply = (reply: RespReply | null) => {
         if (reply === null || isOutcomeUnknown(reply)) return
@@ -75,12 +75,12 @@ export class MessageClient extends NotificationClient {
   }
 
   /**
-   * Returns the messages that began after the subscription, were acknowledged before a time, and have not
-   * been received.
+   * Returns the messages that were sent after the subscription, were acknowledged before `beforeUs`, and
+   * have not been received.
    */
   #missing(beforeUs: number): PublishedMessageRecord[] {
     return [...this.context.messages.values()].filter(
-      (each) => each.beganUs > this.#subscribedUs && each.ackedUs < beforeUs && !this.#received.has(each),
+      (each) => each.sentUs > this.#subscribedUs && each.ackedUs < beforeUs && !this.#received.has(each),
     )
   }
 
@@ -90,12 +90,12 @@ export class MessageClient extends NotificationClient {
       return this.fail('a refused message does not arrive', text)
     if (this.#received.has(message))
       return this.fail('a message arrives at most once', `${text} has arrived twice`)
-    const [missing] = this.#missing(message.beganUs)
+    const [missing] = this.#missing(message.sentUs)
     if (missing !== undefined)
       return this.fail(ORDER_RULE, `${text} has arrived, and ${missing.text} has not`)
-    if (this.#newestReceived !== null && message.ackedUs < this.#newestReceived.beganUs)
+    if (this.#newestReceived !== null && message.ackedUs < this.#newestReceived.sentUs)
       return this.fail(ORDER_RULE, `${text} has arrived after ${this.#newestReceived.text}`)
-    if (this.#newestReceived === null || message.beganUs > this.#newestReceived.beganUs)
+    if (this.#newestReceived === null || message.sentUs > this.#newestReceived.sentUs)
       this.#newestReceived = message
     this.#received.add(message)
     this.#expected.delete(message)

@@ -20,6 +20,7 @@ export type RedisModelKeyspace = Pick<ProgramStoreView, 'newest' | 'newestFrom'>
 /** The fixed time of the model's clock. It is earlier than the start of every run. */
 export const REDIS_MODEL_FIXED_CLOCK_MS = asMillis(1_000_000_000_000)
 
+/** The model holds all keys, so a script may use any key that it has not declared. */
 const ANY_KEY = { isOnlyChain: true, use: () => {}, useAll: () => {} }
 
 export class RedisReferenceModel {
@@ -36,7 +37,7 @@ export class RedisReferenceModel {
    */
   run(
     input: RedisModelInput,
-    keys: RedisModelKeyspace,
+    keyspace: RedisModelKeyspace,
     seq = 1,
   ): { replies: RespReply[]; writes: readonly Mutation[] } {
     const { commands, databasePrefix, protocol } = input
@@ -50,7 +51,7 @@ export class RedisReferenceModel {
       grants: UNRESTRICTED_PRINCIPAL.grants,
       isOfProxy: true,
     }
-    const state = { seq: asSeq(seq), wallMs: REDIS_MODEL_FIXED_CLOCK_MS, undeclared: ANY_KEY, ...keys }
+    const state = { seq: asSeq(seq), wallMs: REDIS_MODEL_FIXED_CLOCK_MS, undeclared: ANY_KEY, ...keyspace }
     const { writes, reply } = this.#programRunner(
       { senderGrants: UNRESTRICTED_PRINCIPAL.grants, ...encodeProgram(requests, options) },
       state,

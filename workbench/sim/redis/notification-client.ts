@@ -8,16 +8,17 @@ import type { SimRedisClientConnection } from './connection.ts'
 export interface ExpectedNotification {
   /** Number of pings that the server has answered since this notification became due. */
   pings: number
+  /** A description of the notification, for the report of a failure. */
   readonly what: string
 }
 
-const PING_MS = 400
+const PING_INTERVAL_MS = 400
 
 /**
  * A client that stays connected to one server, and expects to be notified of changes while it is connected.
  */
 export abstract class NotificationClient extends SimRedisClient {
-  /** The rule that is violated if an expected message never arrives. */
+  /** The rule that is violated if an expected notification never arrives. */
   protected abstract readonly rule: string
   /**
    * An expected notification must arrive before the server has answered this many pings. By then the server
@@ -27,7 +28,7 @@ export abstract class NotificationClient extends SimRedisClient {
   protected abstract readonly pingsMax: number
   #connection: SimRedisClientConnection | null = null
 
-  /** Does some work on the connection, and returns the messages that are still expected. */
+  /** Does some work on the connection, and returns the notifications that are still expected. */
   protected abstract work(connection: SimRedisClientConnection): Promise<readonly ExpectedNotification[]>
 
   /** Called with each new connection on which the client expects notifications. */
@@ -47,11 +48,9 @@ export abstract class NotificationClient extends SimRedisClient {
     while (expectedCount > 0) expectedCount = await this.#pingAndCheck()
   }
 
-  /**
-   * Runs one round of work on the connection. @returns the number of notifications that are still expected.
-   */
+  /** Pings the server and does one round of work. Returns how many notifications are still expected. */
   async #pingAndCheck(): Promise<number> {
-    await this.sleep(PING_MS)
+    await this.sleep(PING_INTERVAL_MS)
     if (!this.#connection?.isOpen) {
       this.#connection = this.connectionTo(this.drawAddress('any port'))
       this.onListening(this.#connection)

@@ -18,8 +18,8 @@ export interface DrawnRedisCommand {
 
 /**
  * A time to live that ends during the run. The clock of the reference model stands still, so the model cannot
- * use the real value. It stores a unique number (`codeMs`) instead, which identifies the operation that set the
- * time to live.
+ * use the real value. It stores a unique number (`codeMs`) instead, which identifies the operation that set
+ * the time to live.
  */
 export interface CodedTtl {
   readonly ms: number

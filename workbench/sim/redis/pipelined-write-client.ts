@@ -26,6 +26,7 @@ export class PipelinedWriteClient extends SimRedisClient {
     const address = this.drawAddress(
       context.servers.some(context.isProxy) && rng.chance(0.7) ? 'proxy' : 'master',
     )
+    // This write only finds out whether the server redirects the key to another master.
     const master = parseMovedAddress(await this.connectionTo(address).ask(['del', keys[0] ?? '']))
     await this.#stream(this.connectionTo(master ?? address), keys)
   }

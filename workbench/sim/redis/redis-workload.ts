@@ -26,6 +26,8 @@ import { KeyspaceSubscriber } from './subscriber.ts'
 /** Number of the clients that a `RedisWorkload` adds. */
 export const REDIS_CLIENT_COUNT = 14
 const DONE_WITHIN_S = 120
+/** The name of the client that sends the long requests. */
+const LEDGER_CLIENT_NAME = 'ledger-1'
 /**
  * Extra tolerance for expiry times. It is needed because wall clocks show whole milliseconds, and a server
  * reads its clock only once for several requests.
@@ -33,8 +35,8 @@ const DONE_WITHIN_S = 120
 const CLOCK_STEP_US = 2_000
 
 /**
- * If all disks hang or all links lose packets, the manager needs two replacements to learn that they gain nothing.
- * A third may begin before the second member has recovered.
+ * If all disks hang or all links lose packets, the manager replaces two members before it learns that this
+ * does not help. It may begin to replace a third one before the second has recovered.
  */
 const FUTILE_DROPS_MAX = 3
 
@@ -83,21 +85,22 @@ export class RedisWorkload {
       ...[1, 2].map((number) => new SimCacheClient(context, `cache-${number}`)),
       ...[1, 2].map((number) => new KeyspaceSubscriber(context, `subscriber-${number}`)),
       ...[1, 2].map((number) => new MessageClient(context, `messages-${number}`)),
-      new LedgerClient(context, 'ledger-1'),
+      new LedgerClient(context, LEDGER_CLIENT_NAME),
     ]
     cluster.pluggableClients.push(...this.#clients)
     cluster.scheduler.settle = drainMicrotasks
   }
 
+  /** Called when the faults begin. */
   onBegun(): void {
     this.#initialConfigsText = this.#configsText
   }
 
-  /** Ends the time of the faults. If there were none, long work must not have changed any chain. */
+  /** Called when the faults are over. If there were none, long requests must not have changed any chain. */
   onHealed({ actions }: FaultPlan): void {
     const { cluster } = this.#context
     this.#context.phase = 'healed'
-    // A chain across sites changes by itself, to put them in order.
+    // The manager reorders a chain that spans sites even without a fault.
     const shouldStayUnchanged = actions.length === 0 && cluster.shape.sites === undefined
     const isEnvironmentHealthy = !hasHangingDisks(cluster.diskModel) && !hasLossyLinks(cluster.network.model)
     const hasChurned = isEnvironmentHealthy
@@ -105,7 +108,7 @@ export class RedisWorkload {
       : cluster.chains.some((chain) => cluster.observer.chains.dropCount(chain) > FUTILE_DROPS_MAX)
     if (shouldStayUnchanged && hasChurned)
       this.#context.fail(
-        'ledger-1',
+        LEDGER_CLIENT_NAME,
         'no request gets a member dropped or demoted',
         `${this.#initialConfigsText} became ${this.#configsText}`,
       )
@@ -132,9 +135,9 @@ export class RedisWorkload {
   async flushAll(): Promise<void> {
     const { cluster, servers, isProxy } = this.#context
     if (cluster.failure !== null) return
-    const first = this.#rng.below(SLOT_COUNT / 2)
+    const firstSlot = this.#rng.below(SLOT_COUNT / 2)
     if (servers.some(isProxy))
-      cluster.operator.moveSlots(this.#rng.pick(cluster.chains), [[first, first + SLOT_COUNT / 2]])
+      cluster.operator.moveSlots(this.#rng.pick(cluster.chains), [[firstSlot, firstSlot + SLOT_COUNT / 2]])
     cluster.scheduler.promised()
     void this.#scanner.flushAll(this.#rng.scale(20, 1_000))
     await this.#untilDone()

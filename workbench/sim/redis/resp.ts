@@ -17,8 +17,8 @@ const MAP_TYPE = '%'
 /** The first characters of an array, a set, a push and a map. */
 const AGGREGATE_TYPES = ['*', '~', '>', MAP_TYPE]
 /**
- * Matches the errors of requests that had no effect. The last alternative is the error about a damaged row,
- * before which a proxy puts the name of its request.
+ * Matches the errors of requests that had no effect. The last alternative is the error about a damaged row.
+ * A proxy begins that error with the name of its request.
  */
 const RETRYABLE_ERROR =
   /^-(MOVED|TRYAGAIN|CLUSTERDOWN|CROSSSLOT|EXECABORT|NOSCRIPT|OOM|READONLY|ERR WAIT cannot|ERR (.+: )?a row that) /
@@ -59,7 +59,7 @@ export function readReply(
 export const isErrorReply = (reply: RespReply | null | undefined): reply is `-${string}` =>
   typeof reply === 'string' && reply.startsWith('-')
 
-/** Whether an error says that nothing has happened, and that a later try may succeed. */
+/** Whether an error says that nothing has happened, and that a retry may succeed. */
 export const isRetryableError = (reply: RespReply | null): boolean =>
   isErrorReply(reply) && RETRYABLE_ERROR.test(reply)
 

@@ -20,9 +20,9 @@ import {
  * time.
  */
 const BULK_DATABASE = 1
-const BULK_KEYS = 60
+const BULK_KEY_COUNT = 60
 const THINK_MS = [100, 3_000] as const
-/** The client gives a scan up after the server has refused this many of its requests. */
+/** The client abandons a scan after the server has refused this many of its requests. */
 const REFUSALS_MAX = 10
 const LOST_SLOTS_ERROR = /^-ERR (invalid cursor|some slots have left)/
 
@@ -32,7 +32,7 @@ interface Scope {
   /** Converts a key name from a reply to its name in the store. */
   keyOf(name: string): Key
   /** Whether the reply must include this key, if the key existed throughout the request. */
-  has(key: Key): boolean
+  covers(key: Key): boolean
 }
 
 export class ScanClient extends SimRedisClient {
@@ -45,9 +45,9 @@ export class ScanClient extends SimRedisClient {
     const bulk = context.committed.now.newestFrom({
       prefix: databaseKeyPrefix(BULK_DATABASE),
       after: null,
-      limit: BULK_KEYS,
+      limit: BULK_KEY_COUNT,
     })
-    if (bulk.length < BULK_KEYS / 2) return this.#changeBulkKeys(address, BULK_KEYS / 2)
+    if (bulk.length < BULK_KEY_COUNT / 2) return this.#changeBulkKeys(address, BULK_KEY_COUNT / 2)
     if (rng.chance(0.2)) return this.#changeBulkKeys(address, 4)
     const command = rng.pick([
       'scan',
@@ -88,25 +88,28 @@ export class ScanClient extends SimRedisClient {
     const addresses = servers.some(isProxy)
       ? [this.drawAddress('proxy')]
       : [...masters].map((name) => `${name}:${SIM_REDIS_PORT}`)
-    // A server that is no longer a head refuses for good. Then begin again, with the present heads.
+    // A server that is no longer a head refuses every retry. In that case, begin again with the new heads.
     const isReadOnly = (reply: RespReply) => isErrorReply(reply) && reply.startsWith('-READONLY')
     for (const address of addresses)
       if (isReadOnly(await this.askUntilAccepted(address, ['flushall'], isReadOnly)))
         return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
-    // A move that was ordered during the faults may have carried keys to a master that was visited before
-    // (docs/using/REDIS-MODES.md). Only a proxy promises to miss none.
+    // A slot move that was ordered during the faults may have carried keys to a master that was already
+    // flushed (docs/using/REDIS-MODES.md). Only a proxy promises to miss no key.
     if (addresses.length > 1 && slotsNow() !== slotsBefore) return this.flushAll(SIM_REDIS_RETRY_DELAY_MS)
-    this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, has: () => true })
+    this.#checkFlushed('FLUSHALL', { sinceUs, keyOf: asKey, covers: () => true })
     this.waitsFor = null
   }
 
-  /** Sets or deletes keys that are spread over many hash slots. */
+  /**
+   * Sets or deletes keys that are spread over many hash slots. Only a proxy can select a database, so the
+   * keys are written in database 0, by their names in the store.
+   */
   async #changeBulkKeys(address: string, count: number): Promise<void> {
     const change = async (words: CommandWords) => {
       const master = parseMovedAddress(await this.#inDatabase(address, 0).ask(words))
       if (master !== null) await this.#inDatabase(master, 0).ask(words)
     }
-    const key = () => `${databaseKeyPrefix(BULK_DATABASE)}bulk:${this.rng.below(2 * BULK_KEYS)}`
+    const key = () => `${databaseKeyPrefix(BULK_DATABASE)}bulk:${this.rng.below(2 * BULK_KEY_COUNT)}`
     const draw = () =>
       this.rng.pick([
         ['set', key(), 'x'],
@@ -183,7 +186,7 @@ export class ScanClient extends SimRedisClient {
     return {
       sinceUs: this.context.nowUs,
       keyOf: (name) => asKey(databaseKeyPrefix(database) + name),
-      has: (key) => splitDatabaseKey(key).database === `${database}`,
+      covers: (key) => splitDatabaseKey(key).database === `${database}`,
     }
   }
 
@@ -200,18 +203,18 @@ export class ScanClient extends SimRedisClient {
     return {
       sinceUs: this.context.nowUs,
       keyOf: asKey,
-      has: (key) =>
+      covers: (key) =>
         mapNow() === map && headedChains.some(({ slots }) => rangesContainSlot(slots, slotOfKey(key))),
     }
   }
 
-  #checkListed(what: string, { sinceUs, keyOf, has }: Scope, names: readonly string[]): void {
+  #checkListed(what: string, { sinceUs, keyOf, covers }: Scope, names: readonly string[]): void {
     const { committed, cluster } = this.context
     const listed = new Set(names.map(keyOf))
     const missing = committed.keys.filter(
       (key) =>
         !listed.has(key) &&
-        has(key) &&
+        covers(key) &&
         committed.stayedSince(key, sinceUs) &&
         !cluster.atlas.wasMissingSince(key, sinceUs),
     )
@@ -224,10 +227,10 @@ export class ScanClient extends SimRedisClient {
     if (absent !== undefined) this.fail('a scan shows only keys that exist', `${what} has shown ${absent}`)
   }
 
-  #checkCount(what: string, { sinceUs, has }: Scope, count: number): void {
+  #checkCount(what: string, { sinceUs, covers }: Scope, count: number): void {
     const { committed, cluster } = this.context
-    const keys = committed.keys.filter(has)
-    // A store that lacks a row lacks it in a count as in a scan (docs/using/GUARANTEES.md).
+    const keys = committed.keys.filter(covers)
+    // A row that a store has lost may be missing from a count, as from a scan (docs/using/GUARANTEES.md).
     const countMin = keys.filter(
       (key) => committed.stayedSince(key, sinceUs) && !cluster.atlas.wasMissingSince(key, sinceUs),
     ).length
@@ -239,10 +242,10 @@ export class ScanClient extends SimRedisClient {
       )
   }
 
-  #checkFlushed(what: string, { sinceUs, has }: Scope): void {
+  #checkFlushed(what: string, { sinceUs, covers }: Scope): void {
     const { committed } = this.context
     const left = committed.keys.filter(
-      (key) => has(key) && committed.stayedSince(key, sinceUs) && !committed.changedSince(key, sinceUs),
+      (key) => covers(key) && committed.stayedSince(key, sinceUs) && !committed.changedSince(key, sinceUs),
     )
     if (left.length > 0)
       this.fail('a flush leaves no key', `${what} has left ${left.length} keys, such as ${left[0]}`)

@@ -1,24 +1,23 @@
 import type { ClientSocket } from '../../../server/redis/listener/environment.ts'
 import type { ConnectionEndpointHandlers, SimConnectionEndpoint } from '../kernel/connection.ts'
 
-/** The server's end of a Redis connection. The link carries texts with one character for each byte. */
+/** The server's end of a Redis connection. Its payloads are strings with one character for each byte. */
 export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHandlers {
   readonly remoteAddress: string
   readonly remotePort = 1
   /** Always 0: simulated clients always read, so nothing is buffered. */
   readonly writableLength = 0
   destroyed = false
-  readonly #link: SimConnectionEndpoint
-  readonly #later: (run: () => void) => void
+  readonly #endpoint: SimConnectionEndpoint
+  readonly #nextIteration: (run: () => void) => void
   readonly #listeners = new Map<string, (chunk: Buffer) => void>()
   readonly #unread: string[] = []
   #isPaused = false
 
-  /** @param later - runs a function in the next iteration of the event loop. */
-  constructor(link: SimConnectionEndpoint, later: (run: () => void) => void) {
-    this.remoteAddress = link.peer
-    this.#link = link
-    this.#later = later
+  constructor(endpoint: SimConnectionEndpoint, nextIteration: (run: () => void) => void) {
+    this.remoteAddress = endpoint.peer
+    this.#endpoint = endpoint
+    this.#nextIteration = nextIteration
   }
 
   on(event: string, listener: (chunk: Buffer) => void): void {
@@ -35,7 +34,7 @@ export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHan
   }
 
   write(bytes: Uint8Array): void {
-    this.#link.send(Buffer.from(bytes).toString('latin1'))
+    this.#endpoint.send(Buffer.from(bytes).toString('latin1'))
   }
 
   pause(): void {
@@ -44,7 +43,7 @@ export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHan
 
   resume(): void {
     this.#isPaused = false
-    this.#later(() => this.#deliver())
+    this.#nextIteration(() => this.#deliver())
   }
 
   setTimeout(): void {}
@@ -56,8 +55,8 @@ export class SimRedisServerSocket implements ClientSocket, ConnectionEndpointHan
   destroy(): void {
     if (this.destroyed) return
     this.destroyed = true
-    this.#link.close()
-    this.#later(() => this.#listeners.get('close')?.(Buffer.alloc(0)))
+    this.#endpoint.close()
+    this.#nextIteration(() => this.#listeners.get('close')?.(Buffer.alloc(0)))
   }
 
   #deliver(): void {

@@ -23,8 +23,8 @@ interface ExpectedEvent extends ExpectedNotification {
 export class KeyspaceSubscriber extends NotificationClient {
   protected readonly rule = 'a subscriber that stays connected hears every event'
   /**
-   * An expected event must arrive before the server has answered this many pings. That takes longer than 6 s.
-   * After 6 s without contact with the cluster, a server must disconnect its subscribers.
+   * The pings take longer than 6 s. After 6 s without contact with the cluster, a server must disconnect its
+   * subscribers.
    */
   protected readonly pingsMax = 20
   /** The connection whose subscription was confirmed. */
@@ -51,11 +51,11 @@ export class KeyspaceSubscriber extends NotificationClient {
     connection.send(['hello', this.rng.pick(['2', '3'])])
     connection.send(['subscribe', 'news'])
     connection.send(['ssubscribe', 'shard-news'])
-    const before = this.#slotsPublishedBy(connection.server)
+    const slotsBefore = this.#slotsPublishedBy(connection.server)
     connection.send(['psubscribe', '__keyspace@*'], (reply) => {
       if (reply === null || isErrorReply(reply)) return connection.close()
       this.#subscribed = connection
-      this.#slots = intersectRanges(before, this.#slotsPublishedBy(connection.server))
+      this.#slots = intersectRanges(slotsBefore, this.#slotsPublishedBy(connection.server))
     })
   }
 
@@ -86,8 +86,8 @@ export class KeyspaceSubscriber extends NotificationClient {
   }
 
   /**
-   * Expects a keyspace event for each change. The tests against redis-server check which event a command
-   * names.
+   * Expects a keyspace event for each change, except for a write of a collection's root that records no
+   * event. The tests against redis-server check that each command records the right event.
    */
   #onChange({ key, value, expiresAtWallMs, chain, atUs, event: commandEvent }: CommittedKeyChange): void {
     const connection = this.#subscribed

@@ -99,7 +99,7 @@ export const UNSUPPORTED_COMMAND_TEMPLATES = splitTemplates(`
   blpop q 0; brpop q 0; blmove q q LEFT LEFT 0; brpoplpush q q 0; blmpop 0 1 q LEFT; bzpopmin q 0
   bzpopmax q 0; bzmpop 0 1 q MIN; function list; fcall f 0; fcall_ro f 0`)
 
-/** Maps each Redis type to the command that reads the whole value of a key. */
+/** Maps each type of key to the command that reads the whole value. `$` stands for the key. */
 export const FULL_READ_COMMAND_BY_KEY_TYPE: Readonly<
   Record<keyof typeof COMMAND_TEMPLATES_BY_KEY_TYPE, string>
 > = {

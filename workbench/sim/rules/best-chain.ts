@@ -1,16 +1,16 @@
 /**
- * Says whether safe steps could lead to a better chain, given the true faults of the servers. It tries every
- * sequence of steps, and shares no code with the manager, whose choice it checks.
+ * Checks whether safe steps could lead to a better chain, given the true faults of the servers. It tries
+ * every sequence of steps, and shares no code with the manager, whose choice it checks.
  */
 
-/** The true state of one server. A server that is left out neither works nor joins. */
+/** The true state of a server that works. A server without such a record counts as failed. */
 export interface WorkingServer {
   readonly name: string
   readonly isFull?: boolean
   readonly isSlow?: boolean
   readonly isDrained?: boolean
   readonly hasWrongClock?: boolean
-  /** Set if it reaches no other server, so that clients may not reach it either. */
+  /** Set if the server reaches no other server. Clients may then be unable to reach it, too. */
   readonly isIsolated?: boolean
   readonly site?: string | undefined
   /** Set if the server cannot become a member, for example because the data would not fit. */
@@ -20,13 +20,14 @@ export interface WorkingServer {
 export interface TrueCluster {
   readonly working: readonly WorkingServer[]
   readonly isCut: (a: string, b: string) => boolean
+  /** The number of members that the chain should have. */
   readonly wanted: number
   readonly placement: readonly { readonly site: string; readonly members: number }[]
 }
 
 type Flaws = Record<string, number | boolean>
 
-/** Lists what a user would miss in a chain of these members, the most important first. */
+/** Returns the flaws of a chain with these members, the most important first. A higher value is worse. */
 export function flawsOf(cluster: TrueCluster, names: readonly string[]): Flaws {
   const { working, wanted, placement } = cluster
   const members = working.filter(({ name }) => names.includes(name))
@@ -60,18 +61,18 @@ const isStalling = ({ working, isCut }: TrueCluster, names: readonly string[], n
  * - A member leaves a chain that has too many, or a slow or full one leaves while two without that flaw stay.
  * - A server joins a chain that commits, and reaches all its members.
  *
- * @returns why the best of them is better than the chain `end`, or null if none is.
+ * @returns why one of these chains is better than the chain `end`, or null if none is.
  */
 export function findBetterChain(
   cluster: TrueCluster,
   start: readonly string[],
   end: readonly string[],
 ): string | null {
-  const presentFlaws = flawsOf(cluster, end)
+  const endFlaws = flawsOf(cluster, end)
   const reached = new Map([[start.toSorted().join(), start]])
   // This is a breadth-first search: the loop also visits the chains that it adds to the map.
   for (const names of reached.values()) {
-    const flaw = findImprovedFlaw(presentFlaws, flawsOf(cluster, names))
+    const flaw = findImprovedFlaw(endFlaws, flawsOf(cluster, names))
     if (flaw !== null && names.length <= cluster.wanted && canCommit(cluster, names))
       return `${end.join(' ')} ${flaw}, although ${names.join(' ')} could be the chain`
     for (const next of chainsAfterOneStep(cluster, names)) reached.set(next.toSorted().join(), next)

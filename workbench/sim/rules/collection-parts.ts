@@ -21,7 +21,7 @@ const RULE = {
 
 /**
  * Checks for leaked storage. Each part of a collection (a hash, a set and so on) is stored under its own key.
- * A collection that still exists must use it, or it must be scheduled for deletion.
+ * Each part must be in use by a collection that still exists, or be scheduled for deletion.
  */
 export function checkNoLeakedCollectionParts(store: CleanStore, who: string): void {
   if (!store.hasParts) return
@@ -31,7 +31,7 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
   )
   const checked = new Set<Key>()
   for (const { key } of store.scan({ ...all, prefix: RESERVED_KEYS_START })) {
-    if (isChangefeedHintKey(key)) throw new RuleViolation(RULE, `${who}: a note was stored`)
+    if (isChangefeedHintKey(key)) throw new RuleViolation(RULE, `${who}: a changefeed hint was stored`)
     const part = decodeCollectionPartKey(key)
     if (part === null || prefixesToDelete.has(part.partKeyPrefix) || checked.has(part.partKeyPrefix)) continue
     checked.add(part.partKeyPrefix)
@@ -45,13 +45,12 @@ export function checkNoLeakedCollectionParts(store: CleanStore, who: string): vo
   }
 }
 
-/** @throws if a list lacks one of its parts. */
+/** Whether the store holds more parts than the collection uses. Throws if a list lacks one of its parts. */
 function hasUnusedParts(store: CleanStore, root: CollectionRoot, prefix: Key): boolean {
   const parts = store.scan({ prefix, after: null, limit: Number.MAX_SAFE_INTEGER })
+  const [memberCount = 0] = root.counts
   if (root.type !== 'list')
-    return (
-      parts.filter(({ key }) => decodeCollectionPartKey(key)?.type != null).length > (root.counts[0] ?? 0)
-    )
+    return parts.filter(({ key }) => decodeCollectionPartKey(key)?.type != null).length > memberCount
   let used = 0
   const partAt = (suffix: string) => {
     used++

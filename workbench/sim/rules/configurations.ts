@@ -13,21 +13,17 @@ import { assertInvariant } from './violation.ts'
 interface Transition {
   readonly before: ChainConfig
   readonly after: ChainConfig
-  /** The name and the text for the report of a violation. */
+  /** The chain's name, for the report of a violation. */
   readonly who: string
   readonly describe: () => string
 }
 
 /**
  * Checks that a chain's configuration `after` may follow `before` (docs/internals/failover.md).
- * `overridden` means that an operator has ordered a reset of the chain, which may skip epochs and replace all
+ * `isReset` means that an operator has ordered a reset of the chain, which may skip epochs and replace all
  * members.
  */
-export function checkConfigTransition(
-  before: ChainConfig | null,
-  after: ChainConfig,
-  overridden = false,
-): void {
+export function checkConfigTransition(before: ChainConfig | null, after: ChainConfig, isReset = false): void {
   const who = after.chain
   const describe = () => `${describeChainConfig(before)} is followed by ${describeChainConfig(after)}`
   if (after.removed) {
@@ -45,9 +41,9 @@ export function checkConfigTransition(
   // slots, and when a chain gives up waiting for its last members.
   const mayJump = after.slots.length === 0 || after.wentOnAlone?.epoch === after.epoch
   const isForced = mayJump && after.epoch >= before.epoch + FORCED_RECOVERY_EPOCH_JUMP
-  const isNext = overridden || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
+  const isNext = isReset || isForced ? after.epoch > before.epoch : after.epoch === before.epoch + 1
   assertInvariant('EpochFence', isNext, who, describe)
-  if (overridden) return
+  if (isReset) return
 
   const transition = { before, after, who, describe }
   checkServingMembers(transition)
@@ -76,7 +72,7 @@ function checkServingMembers({ before, after, who, describe }: Transition): void
   for (const member of servingMembers(after)) {
     const previous = findMemberByIncarnation(before, member)
     // A server may serve only if it was already a member in the previous epoch, so that it could receive the
-    // data from its predecessor. The exception is a chain's only member that returns after a restart.
+    // data from its predecessor. The exception is a last member that restores the chain after an outage.
     assertInvariant(
       'HandoffBeforeServing',
       previous !== null || (!hasServingSurvivor && isRestoredByLastMember(before, after)),
@@ -113,8 +109,8 @@ function checkMemberOrder({ before, after, who, describe }: Transition): void {
 }
 
 /**
- * Whether one of the last members has restarted and is now the only member. This is the only case in
- * which a restarted server may serve without first receiving the data from a predecessor.
+ * Whether one of the last members has restarted and is now the only serving member. This is the only case
+ * in which a restarted server may serve without first receiving the data from a predecessor.
  */
 function isRestoredByLastMember(before: ChainConfig, after: ChainConfig): boolean {
   const [alone, ...others] = servingMembers(after)
@@ -128,13 +124,13 @@ export const findMemberByIncarnation = (
   config.members.find((member) => member.server === server && member.incarnation === incarnation) ?? null
 
 /**
- * Writes a configuration as `c0@7: n1/3 -> n2/1*, joining n3/2`, with the incarnation after each server. `*`:
- * not serving. `-`: leaving.
+ * Formats a configuration as `c0@7: n1/3 -> n2/1*, joining n3/2`, with the incarnation after each server.
+ * `*` marks a member that is not serving, and `-` one that is leaving.
  */
 export function describeChainConfig(config: ChainConfig | null): string {
   if (config === null) return 'nothing'
   const members = config.members.map(
-    (m) => `${m.server}/${m.incarnation}${m.serving ? '' : '*'}${m.leaving ? '-' : ''}`,
+    (one) => `${one.server}/${one.incarnation}${one.serving ? '' : '*'}${one.leaving ? '-' : ''}`,
   )
   const joining =
     config.joining === null ? '' : `, joining ${config.joining.server}/${config.joining.incarnation}`

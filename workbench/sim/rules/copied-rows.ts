@@ -5,9 +5,10 @@ import { asKey } from '../../../protocol/ids.ts'
 import { assertInvariant } from './violation.ts'
 
 /**
- * Checks the invariant CopiedRowsAreRight in a store that receives a snapshot.
+ * Checks the invariant CopiedRowsAreRight in a store that receives a snapshot. It checks nothing if the
+ * store's last applied entry is no longer in the committed log, as after a reset.
  *
- * @param committedAt - returns the chain's committed entry at a seq. A position that was lost is not checked.
+ * @param committedAt - returns the chain's committed entry at a seq.
  */
 export function checkCopiedRows(
   { items, meta }: { readonly items: readonly StoredItem[]; readonly meta: StoreMeta },

@@ -14,19 +14,22 @@ export interface SentEarlyAnswer {
 }
 
 /** The entries that any replica of a chain has ever committed. */
-interface History {
-  /** Whether a reset or a power cut has taken entries from it. */
+interface CommittedEntries {
+  /** Whether a reset or a power cut has lost some of these entries. */
   readonly hasLosses: boolean
   at(seq: number): Entry | null
   entryOfRequest(session: number, requestNumber: number): Entry | null
 }
 
-/** Checks the invariant AnswerAfterCommit. After a loss, a removed member may answer from another history. */
-export function checkEarlyAnswer(history: History, sent: SentEarlyAnswer, who: string): void {
-  if (history.hasLosses) return
+/**
+ * Checks the invariant AnswerAfterCommit. It checks nothing once committed entries were lost, because a
+ * removed member may still answer from those entries.
+ */
+export function checkEarlyAnswer(committed: CommittedEntries, sent: SentEarlyAnswer, who: string): void {
+  if (committed.hasLosses) return
   const { chain, session, owner, answer } = sent
   const request = `request ${answer.requestNumber} of session ${session} in ${chain}`
-  const result = history.entryOfRequest(session, answer.requestNumber)?.origin?.result
+  const result = committed.entryOfRequest(session, answer.requestNumber)?.origin?.result
   assertInvariant(
     'AnswerAfterCommit',
     result?.type === answer.result.type,
@@ -35,7 +38,7 @@ export function checkEarlyAnswer(history: History, sent: SentEarlyAnswer, who: s
   )
   assertInvariant(
     'AnswerAfterCommit',
-    (history.at(session)?.sessions?.owner ?? NON_USER_SESSION_OWNER) === owner,
+    (committed.at(session)?.sessions?.owner ?? NON_USER_SESSION_OWNER) === owner,
     who,
     () => `tells the user "${owner}" the result of ${request}, which belongs to another user`,
   )

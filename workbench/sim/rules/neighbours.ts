@@ -33,14 +33,14 @@ function checkPair(predecessor: Replica, successor: Replica): void {
         `holds ${last.epoch}/${last.seq}, which its predecessor ${predecessor.self} does not (${predecessor.log.last})`,
     )
   }
-  checkInprocess(predecessor, successor)
+  checkInprocessRequests(predecessor, successor)
 }
 
 /**
  * Checks the Inprocess Requests Invariant of chain replication. The successor holds at least the
  * entries that its predecessor counts as received, and at most those that it has sent.
  */
-function checkInprocess(predecessor: Replica, successor: Replica): void {
+function checkInprocessRequests(predecessor: Replica, successor: Replica): void {
   const { downstream } = predecessor
   if (downstream === null || !successor.upstream?.linked || !agreeOnLink(predecessor, successor)) return
   assertInvariant(

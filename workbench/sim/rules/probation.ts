@@ -19,7 +19,7 @@ export function checkRedundancyFirst(
   state: PlannerState,
   { proposals, demoted }: ClusterChangePlan,
 ): void {
-  for (const chain of new Set(demoted.map((note) => note.chain))) {
+  for (const chain of new Set(demoted.map((one) => one.chain))) {
     const config = view.chains.get(chain)?.config
     if (!config || proposals.some((one) => one.chain === chain)) continue
     const copies = config.members.filter((member) => member.serving && isMemberAlive(view, member))

@@ -37,10 +37,11 @@ export function checkLogMatching(
   other?: EntryWithPreviousTerm,
 ): void {
   if (other?.entry.term !== entry.term) return
-  const follows = previousTerm === null || other.previousTerm === null || previousTerm === other.previousTerm
+  const previousTermsAgree =
+    previousTerm === null || other.previousTerm === null || previousTerm === other.previousTerm
   assertInvariant(
     'LogMatching',
-    follows && isSameRaftEntry(entry, other.entry),
+    previousTermsAgree && isSameRaftEntry(entry, other.entry),
     who,
     () =>
       `entry ${entry.index} of term ${entry.term} differs from another member's, or follows another entry`,

@@ -15,7 +15,7 @@ export class RepeatedWriteChecker {
   onSend(state: ClientState, to: string, message: ClientToServerMessage): void {
     if (message.type !== 'write' || message.identity === null) return
     const { call, chain, identity, command } = message
-    // In a new epoch, the head may have changed and changed back.
+    // A write may be repeated in a new epoch, because the head may have changed and changed back meanwhile.
     const epoch = state.routing.route(chain)?.config.epoch
     const write = `${command.type} ${identity.session}/${identity.requestNumber} of ${chain} in epoch ${epoch}`
     const attempts = this.#unanswered.get(to) ?? new Map<number, string>()

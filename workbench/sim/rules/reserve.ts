@@ -13,7 +13,7 @@ interface FullDiskEpisode {
   readonly epoch: number
   /** The member's last entry at that time. Every ack of a later entry says that the disk is full. */
   readonly lastSeqBeforeFull: number
-  /** The head's last entry when such an ack had arrived. No later entry may grow the store. */
+  /** The head's last entry when the first such ack was seen. No later entry may grow the store. */
   lastGrowingSeq: number | null
   /** The size of the head's store at the last check, or null while it may still grow. */
   size: StoreSize | null
@@ -22,14 +22,17 @@ interface FullDiskEpisode {
 interface StoreSize {
   /** The size of the plain keys and their values, plus one for each key, so that an empty row counts too. */
   readonly bytes: number
-  /** The versions of the collections. A write that shrinks a collection may grow a plain key. */
+  /**
+   * The versions of the collections. Sizes are compared only while these stay the same, because a write that
+   * shrinks a collection may grow a plain key.
+   */
   readonly collections: string
 }
 
 export class ReserveChecker {
   #episodes = new Map<string, FullDiskEpisode>()
 
-  /** Call it more often than a disk can be emptied and filled again. */
+  /** Checks all chains. A disk must not be emptied and filled again between two calls. */
   check(servers: readonly SimDataServer[], chains: readonly ChainId[]): void {
     const before = this.#episodes
     this.#episodes = new Map()
@@ -93,7 +96,7 @@ function isFull({ disk: { space }, server }: SimDataServer, chain: ChainId): boo
   return isSpaceAtOrBelow(server?.space.registered?.chains[chain]?.level ?? 'ample', 'full')
 }
 
-/** Returns a replica of a chain or of primary/backup. A damaged one is left out, because it cannot be read. */
+/** Returns the server's replica (chain or primary/backup), or null if it has none or a damaged one. */
 function replicaOf(server: SimDataServer, chain: ChainId): Replica | null {
   const host = server.hosted(chain)
   const isIntact = server.stores.get(chain)?.damage === null

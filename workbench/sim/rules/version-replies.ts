@@ -11,8 +11,9 @@ type VersionReply = Extract<ChainMessage, { readonly type: 'version-reply' }>
  */
 export class VersionReplyChecker {
   /**
-   * The number of unsent replies to each query that may name a commit point, and the violation if a further
-   * one does. A slow process may get a query twice in one iteration, first with a lease and then without.
+   * The state of each query. `allowedCount` is the number of its unsent replies that may name a commit point.
+   * `violation` is reported if more replies name one. A count is needed because a slow process may get a
+   * query twice in one iteration, first with a lease and then without.
    */
   readonly #queries = new Map<string, { allowedCount: number; violation?: unknown }>()
 
@@ -29,7 +30,7 @@ export class VersionReplyChecker {
     }
   }
 
-  /** @returns the violation that this reply commits, or undefined if the reply is allowed. */
+  /** @returns the violation to report for this reply, or undefined if the reply is allowed. */
   onReplySent(chain: ChainId, asker: string, reply: VersionReply): unknown {
     if (reply.commit === null) return undefined
     const replies = this.#queries.get(queryKey(chain, asker, reply))

@@ -16,6 +16,7 @@ const STALE_VALUE = new TextEncoder().encode('stale')
 
 /** Writes that reach the disk together or not at all. */
 export interface AtomicStoreWriteBatch {
+  /** The position of the batch among all sealed batches, from 1. */
   readonly number: number
   readonly writes: readonly DeferredStoreWrite[]
   /** The store's metadata, such as its last applied log position, after these writes. */
@@ -32,7 +33,7 @@ export class CrashableStore extends DamageableStore {
   #unsealedWrites: DeferredStoreWrite[] = []
   #sealed: AtomicStoreWriteBatch[] = []
   #sealCount = 0
-  /** The rows whose repairs are not on the disk yet. They are damaged again after a crash. */
+  /** The rows whose repairs are not on the disk yet. These rows are damaged again after a crash. */
   readonly #unflushedRepairs = new Set<RowId>()
   /** Called for each entry that is applied. The same entry may be applied more than once. */
   onApply: (entry: Entry) => void = () => {}
@@ -99,7 +100,7 @@ export class CrashableStore extends DamageableStore {
     for (const { writes } of this.#sealed.splice(0, count)) for (const write of writes) write(this.#flushed)
   }
 
-  /** Drops the writes that are not on the disk, except for the first `kept` sealed batches. */
+  /** Imitates a crash: drops the writes that are not on the disk, except the first `kept` sealed batches. */
   forget(kept: number): void {
     this.flushSealed(kept)
     this.#unsealedWrites = []
@@ -116,7 +117,7 @@ export class CrashableStore extends DamageableStore {
     for (const row of damaged) if (this.hasRow(row)) this.damagedValues.add(row)
   }
 
-  /** Copies what is on the disk. @returns a function that replaces the content of this store with the copy. */
+  /** Copies what is on the disk, and returns a function that restores this store from the copy. */
   copy(): () => void {
     const { items, sessions, meta } = dumpStoreContent(this.#flushed)
     return () => {
@@ -200,15 +201,15 @@ export class CrashableStore extends DamageableStore {
   }
 }
 
-const ALL = Number.POSITIVE_INFINITY
+const NO_LIMIT = Number.POSITIVE_INFINITY
 
 /** Everything that a store holds, as plain data. A damaged row has its true value. */
 export function dumpStoreContent(store: CleanStore) {
   // The methods of `DamageableStore` throw at a damaged row, so use those of its base class.
   const { scan, sessionsAfter } = store instanceof DamageableStore ? MemoryStore.prototype : store
   return {
-    items: scan.call(store, { prefix: asKey(''), after: null, limit: ALL }),
-    sessions: sessionsAfter.call(store, asSessionId(0), ALL),
+    items: scan.call(store, { prefix: asKey(''), after: null, limit: NO_LIMIT }),
+    sessions: sessionsAfter.call(store, asSessionId(0), NO_LIMIT),
     meta: store.meta,
   }
 }

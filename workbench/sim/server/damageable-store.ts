@@ -28,14 +28,14 @@ import type { DurableStoreCallbacks } from '../../../storage/durable-store.ts'
  *   repaired in place, and a store may have several.
  * - `file`: no item can be read any more, as when the root of the tree is damaged.
  * - `expiry`: the key of a row in the index of expiries is damaged.
- * - `skipped`: long ranges of the whole store leave the key out, without an error. Copies read those.
+ * - `skipped`: the long scans with which the whole store is copied leave one key out, without an error.
  * - `position`: the store cannot be opened.
  */
 export const ROW_DAMAGE_KINDS = ['item', 'file', 'expiry', 'skipped', 'session', 'position'] as const
 export type RowDamageKind = (typeof ROW_DAMAGE_KINDS)[number]
 
-/** Joins, slot moves and recounts read at least this many rows at a time. */
-const COPIED_AT_ONCE = 512
+/** A scan of at least this many rows counts as a copy. Joins, slot moves and recounts make such scans. */
+const COPY_ROWS_MIN = 512
 
 /**
  * The values with a flipped bit, of all stores. A store returns one only in a mutant that has removed a call of
@@ -45,14 +45,14 @@ const flipped = new WeakSet<Uint8Array>()
 
 /** A store in memory that can have damaged rows, and treats them as the checksums of `LmdbStore` do. */
 export class DamageableStore extends MemoryStore {
-  /** Called whenever the store meets a damaged row. */
+  /** Called whenever the store finds a damaged row. */
   onDamage: DurableStoreCallbacks['onDamage'] = () => {}
   /** The rows whose values are damaged. The store keeps their true values, to check the repairs. */
   readonly damagedValues = new Set<RowId>()
   /** The damage of any other kind. A store has at most one. */
-  #damage: { readonly kind: RowDamageKind; readonly key: RowId } | null = null
+  #damage: { readonly kind: RowDamageKind; readonly row: RowId } | null = null
 
-  /** The worst kind of damage, whether or not anybody has met it. It is `item` for any value. */
+  /** The worst kind of damage, even if no read has found it yet. A damaged session counts as `item` too. */
   get damage(): RowDamageKind | null {
     return this.#damage?.kind ?? (this.damagedValues.size > 0 ? 'item' : null)
   }
@@ -61,7 +61,7 @@ export class DamageableStore extends MemoryStore {
     return super.sessionsAfter(asSessionId(0), Infinity).map(({ session }) => session)
   }
 
-  /** Whether a row exists, be it damaged or not. */
+  /** Whether a row exists. A damaged row counts too. */
   hasRow(row: RowId): boolean {
     return (isSessionRow(row) ? super.results(row) : super.get(row)) !== null
   }
@@ -73,9 +73,9 @@ export class DamageableStore extends MemoryStore {
     return items.filter((item) => kind !== 'expiry' || item.expiresAtWallMs !== 0).map(({ key }) => key)
   }
 
-  damageRow(kind: RowDamageKind, key: RowId = asKey('')): void {
-    if (kind === 'item' || kind === 'session') this.damagedValues.add(key)
-    else this.#damage = { kind, key }
+  damageRow(kind: RowDamageKind, row: RowId = asKey('')): void {
+    if (kind === 'item' || kind === 'session') this.damagedValues.add(row)
+    else this.#damage = { kind, row }
   }
 
   /** Undoes the damage, as a new file or an operator's write does. */
@@ -103,7 +103,7 @@ export class DamageableStore extends MemoryStore {
     const found = super.scan(options)
     if (this.damage === null) return found
     if (this.damage === 'file') this.#throwDamaged(null)
-    const isCopy = options.prefix === '' && options.limit >= COPIED_AT_ONCE && options.keysOnly !== true
+    const isCopy = options.prefix === '' && options.limit >= COPY_ROWS_MIN && options.keysOnly !== true
     return found.flatMap((item) => {
       if (isCopy && this.#hasDamage('skipped', item.key)) return []
       if (!this.damagedValues.has(item.key)) return item
@@ -126,7 +126,7 @@ export class DamageableStore extends MemoryStore {
     for (const { key, value } of entry.writes) {
       checkNotFlipped(key, value)
       if (this.damagedValues.delete(key)) this.#report(key, key)
-      if (this.#damage?.key === key && this.damage !== 'file') this.#damage = null
+      if (this.#damage?.row === key && this.damage !== 'file') this.#damage = null
     }
     for (const session of entry.sessions?.expired ?? []) this.damagedValues.delete(session)
     super.apply(entry)
@@ -165,9 +165,9 @@ export class DamageableStore extends MemoryStore {
     super.repairSession(record)
   }
 
-  #checkRepair(row: RowId, repaired: unknown, truth: unknown): void {
+  #checkRepair(row: RowId, repaired: unknown, original: unknown): void {
     const found = JSON.stringify(repaired)
-    const wanted = JSON.stringify(truth)
+    const wanted = JSON.stringify(original)
     invariant('RepairMatchesLog', found === wanted, () => `${JSON.stringify(row)} is ${found}, not ${wanted}`)
     this.damagedValues.delete(row)
   }
@@ -189,8 +189,8 @@ export class DamageableStore extends MemoryStore {
   }
 
   /**
-   * A small row that is damaged gets another checksum. The value of a large one is not read, so its damage
-   * stays hidden. Here the rows with an even version count as large.
+   * Returns a changed checksum for each small row that is damaged. `LmdbStore` does not read the value of a
+   * large row, so its damage stays hidden. Here the rows with an even version count as large.
    */
   override checksums(options: Pick<ScanOptions, 'after' | 'limit' | 'bytesMax'>): RowChecksum[] {
     // The base class reads rows through this store's methods, which would throw. So hide the damage meanwhile.
@@ -207,7 +207,7 @@ export class DamageableStore extends MemoryStore {
   }
 
   #hasDamage(kind: RowDamageKind, key: Key): boolean {
-    return this.#damage !== null && this.#damage.kind === kind && this.#damage.key === key
+    return this.#damage !== null && this.#damage.kind === kind && this.#damage.row === key
   }
 
   /** Reports the damage and throws. `#report` describes `key` and `row`. */

@@ -1,7 +1,6 @@
 import type { ChainId, LogPosition } from '../../../protocol/ids.ts'
-import type { ChainWalRecord } from '../../../storage/chain-log/chain-records.ts'
-import { decodeWalRecord } from '../../../storage/chain-log/chain-records.ts'
-import { RECORD_HEADER_BYTES } from '../../../storage/wal/format.ts'
+import { type ChainWalRecord, decodeWalRecord } from '../../../storage/chain-log/chain-records.ts'
+import { RECORD_HEADER_BYTES, RECORD_TYPE_OFFSET } from '../../../storage/wal/format.ts'
 import type { SimDataDirectory } from '../kernel/data-directory.ts'
 import { LogFileReader } from '../kernel/log-file-reader.ts'
 import { WalRecoveryReplayer } from './recovery-replayer.ts'
@@ -46,6 +45,6 @@ export function* readChainRecords(reader: LogFileReader): Generator<ChainWalReco
   for (const { type, bytes, position } of reader.readNew()) {
     if (type !== 'record') continue
     const payload = bytes.slice(RECORD_HEADER_BYTES)
-    yield* decodeWalRecord({ type: bytes[RECORD_HEADER_BYTES - 1] ?? 0, payload, position })
+    yield* decodeWalRecord({ type: bytes[RECORD_TYPE_OFFSET] ?? 0, payload, position })
   }
 }

@@ -65,16 +65,17 @@ interface SimDataServerOptions {
   readonly diskModel: DiskLatencyModel
   /** Names of the coordinators' processes. */
   readonly coordinators: readonly string[]
-  /** The cluster whose data it holds. Default: `DEFAULT_SIM_CLUSTER_ID`. */
+  /** The cluster whose data the server holds. Default: `DEFAULT_SIM_CLUSTER_ID`. */
   readonly clusterId?: string
   /** The server's site. Default: none. */
   readonly site?: string
-  /** Its zone. Default: the same for all servers. */
+  /** The server's zone. Default: the same for all servers. */
   readonly zone?: string
   /** The session timeout, or null to use the cluster's setting. */
   readonly sessionTimeoutMs: number | null
   /** See `MembershipOptions.steadyLeaseMs`. */
   readonly steadyLeaseMs?: number | undefined
+  /** Whether the server refuses its clients while it is cut off. Default: true. */
   readonly noticesCutOff?: boolean | undefined
   /**
    * When the server syncs its log. Default: `sync`, before each acknowledgement. With other values, a crash
@@ -121,7 +122,7 @@ interface ServerHooks {
   onAppended?(server: SimDataServer, chain: ChainId, record: WriteAheadLogRecord): void
   /** An entry was applied to the clean store, perhaps not for the first time. */
   onCommitted?(server: SimDataServer, chain: ChainId, entry: Entry): void
-  /** A tail has answered a version query with its commit point in this epoch. */
+  /** A tail has answered a version query with its commit point. `epoch` is the epoch of the query. */
   onVersionAnswered?(server: SimDataServer, replica: Replica, epoch: number): void
   /**
    * Called when the server sends a version reply in which `onVersionAnswered` has found a violation. Without
@@ -227,19 +228,22 @@ export class SimDataServer {
     this.#durableEntries.reset()
   }
 
-  /** Damages the old entries that the server keeps, which must do no harm. The process may be running. */
+  /** Damages the retained log of old entries. That must do no harm. The process may be running. */
   damageRetainedLog(): void {
     this.#directory.damageRetainedLog()
   }
 
-  /** Copies the files as they are on the disk now. Each function puts some back, while the process is down. */
+  /**
+   * Copies the files as they are on the disk now. Returns functions that put the log, the stores or all files
+   * back. Call them only while the process is down.
+   */
   copyFiles(): Readonly<Record<'log' | 'stores' | 'machine', () => void>> {
     const files = this.#directory.copy()
-    const putStoresBack = [...this.stores].map(([chain, store]) => ({ chain, store, putBack: store.copy() }))
+    const storeCopies = [...this.stores].map(([chain, store]) => ({ chain, store, putBack: store.copy() }))
     const log = () => this.damageLog(files.log)
     const stores = () => {
       for (const store of this.stores.values()) store.wipe()
-      for (const { chain, store, putBack } of putStoresBack) {
+      for (const { chain, store, putBack } of storeCopies) {
         putBack()
         this.stores.set(chain, store)
       }
@@ -260,7 +264,7 @@ export class SimDataServer {
 
   // Observers use the following members.
 
-  /** The state of its cluster that the server has stored. */
+  /** The state of the cluster that the server has saved on its disk. */
   get savedState(): SavedClusterState {
     return this.#savedState ?? openSavedClusterState(this.#directory.inspect())
   }
@@ -312,6 +316,10 @@ export class SimDataServer {
     return this.#server?.replicas.registrationState === 'connected'
   }
 
+  /**
+   * Returns the time on the clock that leases use. After a suspension of the machine it is infinite until a
+   * replica has learned the new time, because no lease may be valid until then.
+   */
   nowMs(): number {
     const { suspendedAtMs } = this.process
     if (suspendedAtMs === null) return this.process.nowMs()
@@ -323,7 +331,7 @@ export class SimDataServer {
     return this.process.suspendedAtMs !== null
   }
 
-  /** Whether this exact entry, or a state of the store that includes it, would survive a power cut now. */
+  /** Tells what would survive a power cut now: this exact entry, a store that includes it, or neither. */
   durablyHolds(chain: ChainId, position: LogPosition): 'entry' | 'state' | null {
     const held = this.#durableEntries.holds(chain, position)
     if (held !== null) return held
@@ -360,7 +368,7 @@ export class SimDataServer {
         ...wiring.callbacks(simIncarnation.onBug),
         noticesCutOff: this.#options.noticesCutOff ?? true,
         pausesHoldersWithoutLogin: false,
-        // Only the work of an extension takes time.
+        // Only an extension does long work, during which the server must show that it is alive.
         ...(this.#extension && {
           onWorkSign: () => process.inWork(() => wiring.agent?.keepAlive()),
           workSignCarrier: {
@@ -418,7 +426,7 @@ export class SimDataServer {
     this.#durableEntries.reset()
   }
 
-  /** The simulated stores take no room, and one that is replaced is not kept. */
+  /** A simulated store takes no disk space. When it is replaced, its old content is not set aside. */
   readonly #storeFiles: StoreFiles = {
     bytes: () => 0,
     replace: (chain) => this.stores.get(chain)?.startOver(),
@@ -441,14 +449,14 @@ export class SimDataServer {
         },
       }),
       storedChains: () => this.stores.keys(),
-      openStore: (chain, events) => {
+      openStore: (chain, callbacks) => {
         let store = this.stores.get(chain)
         if (store === undefined) {
           store = new SimStore(this.disk, this.#options.batchDelayMs, this.#options.hasSmallCopies)
           this.stores.set(chain, store)
         }
         const onApply = (entry: Entry) => this.#hooks.onCommitted?.(this, chain, entry)
-        return store.begin({ ...events, onApply })
+        return store.begin({ ...callbacks, onApply })
       },
       deleteStore: (chain) => {
         this.stores.delete(chain)
@@ -491,7 +499,7 @@ export class SimDataServer {
       })
   }
 
-  /** Handles each message of a batch separately, so that observers see the effect of each. */
+  /** Handles one message of a batch by itself, so that observers see its effect. */
   #onItem(server: DataServer, from: string, item: PeerMessageWithChainId, cluster?: string): void {
     const replica = getChainReplica(server.hosted(item.chain))
     const checkAfterHandling =
@@ -517,8 +525,8 @@ export class SimDataServer {
     const deliver = (from: string, request: ClientToServerMessage, principal: Principal) => {
       if (request.type === 'listen')
         this.#listens.set(`${from} ${request.call}`, { ...request, owner: sessionOwnerName(principal) })
-      const named = from === client ? cluster : undefined
-      server.incoming.onBatch(from, { type: 'client', cluster: named, messages: [request] }, principal)
+      const namedCluster = from === client ? cluster : undefined
+      server.incoming.onBatch(from, { type: 'client', cluster: namedCluster, messages: [request] }, principal)
     }
     const intrude = () => {
       if (forged !== null) deliver(INTRUDER_USER_NAME, forged, createSimUserPrincipal(INTRUDER_USER_NAME))
@@ -587,6 +595,6 @@ export class SimDataServer {
   }
 }
 
-/** Time that a stopping server gets to close its session, if a coordinator is reachable. */
+/** The time that a stopping server gets to close its session, before its process exits. */
 const STOP_MS = 200
 const EMPTY_STORE_META = { applied: { epoch: 0, seq: 0 }, receivingSnapshot: false } as const

@@ -11,7 +11,7 @@ import { type AtomicStoreWriteBatch, CrashableStore, type DeferredStoreWrite } f
  * batch earlier.
  */
 const BATCH_DELAY_MS = 5_000
-/** A batch also ends after this many rows of a snapshot, as a real one does when it is large. */
+/** A batch also ends after this many rows of a snapshot, as a real batch ends when it has grown large. */
 const BATCH_SNAPSHOT_ROWS = 3
 /** Writing a batch takes as long as this many syncs. */
 const SYNCS_PER_BATCH = 2
@@ -33,7 +33,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   /** The number of the first batch after `startOver`, or 0. */
   #firstBatchOfNewFile = 0
 
-  /** @param hasSmallCopies - tells whether `BATCH_SNAPSHOT_ROWS` applies. */
+  /** @param hasSmallCopies - tells whether a batch ends after `BATCH_SNAPSHOT_ROWS` rows of a snapshot. */
   constructor(disk: SimDisk, batchDelayMs = BATCH_DELAY_MS, hasSmallCopies = () => true) {
     super()
     this.#disk = disk
@@ -64,6 +64,7 @@ export class SimStore extends CrashableStore implements DurableStore {
   #crash(): void {
     const kept = this.#disk.survivors(this.sealed.length)
     const firstLost = this.sealed[kept]?.number ?? this.sealCount + 1
+    // If no batch of the new file survives, the store is empty: `startOver` has dropped the old file.
     if (firstLost <= this.#firstBatchOfNewFile) this.wipe()
     else this.forget(kept)
     this.#firstBatchOfNewFile = 0

@@ -8,12 +8,12 @@ import type { SimProcess } from '../kernel/process.ts'
 /** Adds a line to the trace for each new or renewed lease of this incarnation. */
 export function addLeasesToTrace(server: DataServer, process: SimProcess): void {
   const { trace, scheduler } = process.kernel
-  const renew = server.renewLease.bind(server)
+  const renewLease = server.renewLease.bind(server)
   server.renewLease = (untilMs, sentAtMs) => {
     const describeLease = () =>
       `lease until ${untilMs.toFixed(3)} ms, its clock shows ${process.nowMs().toFixed(3)} ms`
     trace.remark(scheduler.nowUs, process.name, describeLease)
-    renew(untilMs, sentAtMs)
+    renewLease(untilMs, sentAtMs)
   }
 }
 

@@ -7,7 +7,7 @@ import type { ClientToServerMessage } from '../../../protocol/client-messages.ts
 import { asKey } from '../../../protocol/ids.ts'
 import type { Rng } from '../kernel/rng.ts'
 
-const EVERYTHING = [{ role: 'write', prefix: asKey('') }] as const
+const WRITE_ANY_KEY = [{ role: 'write', prefix: asKey('') }] as const
 
 /**
  * The user who tries to write with other clients' sessions. It has the same write permissions as they have,
@@ -18,7 +18,7 @@ export const INTRUDER_USER_NAME = 'mallory'
 export const createSimUserPrincipal = (name: string): Principal => ({
   name,
   member: false,
-  grants: EVERYTHING,
+  grants: WRITE_ANY_KEY,
 })
 
 /**
@@ -28,8 +28,10 @@ export const createSimUserPrincipal = (name: string): Principal => ({
 const FORGED_SHARE = 0.02
 
 /**
- * Sometimes forges a request that uses the session of `message`, for another user to send. Every attempt to
- * listen is copied, because those are rare. @returns the forged request, or null.
+ * Sometimes forges a request that uses the session of `message`, for another user to send. Every request to
+ * start listening is copied, because those are rare.
+ *
+ * @returns the forged request, or null.
  */
 export function maybeForgeRequest(rng: Rng, message: ClientToServerMessage): ClientToServerMessage | null {
   if (message.type === 'listen') return message.isOn ? message : null

@@ -2,10 +2,10 @@ import { Worker } from 'node:worker_threads'
 import type { SoakRunReport, SoakWorkerTask } from './task.ts'
 
 /**
- * Memory settings of a worker thread. Almost all objects of a run are short-lived, so with a larger young
+ * Memory limits of a worker thread. Almost all objects of a run are short-lived, so with a larger young
  * generation the garbage collector copies fewer of them.
  */
-const LIMITS = { maxYoungGenerationSizeMb: 64 }
+const MEMORY_LIMITS = { maxYoungGenerationSizeMb: 64 }
 
 interface SoakOptions {
   /** Options of every run. */
@@ -13,7 +13,7 @@ interface SoakOptions {
   readonly fromSeed: number
   /** Number of seeds, or `Infinity` to run until the time is up. */
   readonly seeds: number
-  /** No run begins after this time, by `performance.now()`. */
+  /** No run begins after this time, which is a value of `performance.now()`. */
   readonly untilMs: number
   readonly workers: number
   /** Whether to continue after the first failure. */
@@ -55,7 +55,7 @@ export class SoakRunner {
 
   #runWorker(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const worker = new Worker(new URL('./worker.js', import.meta.url), { resourceLimits: LIMITS })
+      const worker = new Worker(new URL('./worker.js', import.meta.url), { resourceLimits: MEMORY_LIMITS })
       this.#workers.add(worker)
       const sendNextTask = () => {
         const task = this.#nextTask()

@@ -8,7 +8,7 @@ export interface SoakWorkerTask {
   readonly options: Omit<SimulationOptions, 'seed' | 'trace'>
 }
 
-/** The answer of a worker: the result without its history. */
+/** The answer of a worker: the result without its histories. */
 export interface SoakRunReport {
   readonly seed: number
   readonly failure: Omit<SimulationFailure, 'verdict'> | null

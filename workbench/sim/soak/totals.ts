@@ -24,8 +24,8 @@ export class SoakTotals {
     if (report.suspension !== null) this.suspendedSeeds.push(report.seed)
     this.virtualSeconds += report.virtualSeconds
     this.events += report.events
-    const ofRedis = report.redis === null ? [] : [report.redis.operations]
-    for (const { ok, failed, unknown } of [report.operations, report.znodeOperations, ...ofRedis]) {
+    const redisCounts = report.redis === null ? [] : [report.redis.operations]
+    for (const { ok, failed, unknown } of [report.operations, report.znodeOperations, ...redisCounts]) {
       this.ok += ok
       this.failed += failed
       this.unknown += unknown
@@ -35,12 +35,12 @@ export class SoakTotals {
     this.workMs += report.wallMs
   }
 
-  /** One line that describes the progress. */
-  progress(elapsedMs: number, left: string): string {
+  /** Returns one line that describes the progress. `remaining` says how much of the soak is left. */
+  progress(elapsedMs: number, remaining: string): string {
     const perSecond = (this.seeds / elapsedMs) * 1000
     const hoursPerMinute = (this.virtualSeconds / SECONDS_PER_HOUR / elapsedMs) * 60_000
     const failed = this.failures.length === 0 ? 'none failed' : `${this.failures.length} FAILED`
-    return `${this.seeds} seeds, ${perSecond.toFixed(1)} a second, ${hoursPerMinute.toFixed(1)} virtual hours a minute, ${failed}, ${left}`
+    return `${this.seeds} seeds, ${perSecond.toFixed(1)} a second, ${hoursPerMinute.toFixed(1)} virtual hours a minute, ${failed}, ${remaining}`
   }
 
   /** Virtual seconds for each second of work on one core. */

@@ -4,7 +4,7 @@ import { simulate } from '../simulate.ts'
 import { type SoakWorkerTask, toSoakRunReport } from './task.ts'
 
 parentPort?.on('message', async ({ seed, options }: SoakWorkerTask) => {
-  const began = performance.now()
+  const beganMs = performance.now()
   const result = await simulate({ ...options, seed })
-  parentPort?.postMessage(toSoakRunReport(result, performance.now() - began))
+  parentPort?.postMessage(toSoakRunReport(result, performance.now() - beganMs))
 })

@@ -4,6 +4,7 @@ export interface ChartOperation {
   readonly id: number
   readonly client: string
   readonly text: string
+  /** The time of the call, in any unit. The chart scales all times to its width. */
   readonly from: number
   /** The time of the answer, or null if no answer came. */
   readonly to: number | null
@@ -13,15 +14,15 @@ interface Chart {
   readonly operations: readonly ChartOperation[]
   /** The ids of the operations that are marked as wrong. */
   readonly culprits: ReadonlySet<number>
-  /** The time at which the chart ends. Default: with the last operation. */
+  /** The time at which the chart ends. Default: the time of the last call or answer. */
   readonly until?: number
-  /** Pixels from the first moment to the last. */
+  /** The length of the time axis, in pixels. */
   readonly width?: number
 }
 
 /**
  * A function that creates an HTML or SVG element. The teaching page passes Preact's `h`, and the checker's
- * report a function that returns markup.
+ * page passes a function that returns markup.
  */
 type MakeElement<Node> = (
   tag: string,

@@ -14,7 +14,7 @@ export function htmlElement(
   attributes: Readonly<Record<string, string | number>>,
   ...children: readonly (EscapedHtml | string)[]
 ): EscapedHtml {
-  const written = Object.entries(attributes).map(([name, value]) => ` ${name}="${escapeHtml(String(value))}"`)
+  const pairs = Object.entries(attributes).map(([name, value]) => ` ${name}="${escapeHtml(String(value))}"`)
   const content = children.map((child) => (typeof child === 'string' ? escapeHtml(child) : child.markup))
-  return { markup: `<${tag}${written.join('')}>${content.join('')}</${tag}>` }
+  return { markup: `<${tag}${pairs.join('')}>${content.join('')}</${tag}>` }
 }

@@ -101,18 +101,18 @@ function historySection(title: string, steps: readonly ExplanationStep[]): Escap
   const excerpt = selectExcerpt(steps)
   const { operations, width } = layOutOperations(excerpt)
   const culprits = new Set(excerpt.flatMap(({ operation, isCulprit }) => (isCulprit ? operation.id : [])))
-  const share = excerpt.length < steps.length ? `${excerpt.length} of ` : ''
-  const head = ['', 'client', 'operation', 'call', 'answer', ''].map((text) => htmlElement('th', {}, text))
+  const shownOf = excerpt.length < steps.length ? `${excerpt.length} of ` : ''
+  const headers = ['', 'client', 'operation', 'call', 'answer', ''].map((text) => htmlElement('th', {}, text))
   return htmlElement(
     'div',
     {},
-    htmlElement('h3', {}, `${title}: ${share}${formatCountWithNoun(steps.length, 'operation')}`),
+    htmlElement('h3', {}, `${title}: ${shownOf}${formatCountWithNoun(steps.length, 'operation')}`),
     htmlElement(
       'figure',
       { tabindex: 0 },
       renderHistoryChart(htmlElement, { operations, culprits, width, until: width }),
     ),
-    htmlElement('table', {}, htmlElement('tr', {}, ...head), ...excerpt.map(stepRow)),
+    htmlElement('table', {}, htmlElement('tr', {}, ...headers), ...excerpt.map(stepRow)),
   )
 }
 

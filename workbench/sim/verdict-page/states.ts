@@ -20,7 +20,7 @@ export const canReplayModel = (model: CheckerModelName): boolean => model !== 'z
 /**
  * Applies one operation.
  *
- * @returns why its answer does not fit the state before it; null where it fits.
+ * @returns why its answer does not fit the state before it; null if it fits.
  */
 export function replayOperation(state: ReplayedKeyValueState, operation: HistoryOperation): string | null {
   const { input, output } = toKeyValueOperation(operation)
@@ -44,7 +44,7 @@ export function replayOperation(state: ReplayedKeyValueState, operation: History
   return `read ${formatLabelValue(mismatch.value, VALUE_LENGTH_MAX)}, but here the value is ${formatKeyState(before.get(mismatch.key))}`
 }
 
-/** The whole state in one line, cut to `max` characters. */
+/** Formats the whole state as one line of at most `max` characters. */
 export function formatReplayedState(state: ReadonlyMap<string, ModelKeyState>, max = 160): string {
   const keys = [...state.keys()].sort()
   if (keys.length === 0) return 'nothing written yet'

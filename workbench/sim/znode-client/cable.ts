@@ -5,11 +5,11 @@ import type {
 } from '../../../client/coordinator/platform.ts'
 
 /**
- * Simulates a ZooKeeper client's network cable. Pulling it briefly makes the client reconnect to the next
- * coordinator. It can also stay unplugged for a while.
+ * Simulates a ZooKeeper client's network cable. `breakConnection` makes the client reconnect to the next
+ * coordinator. After `unplug`, the client reaches no coordinator until `plugIn`.
  */
 export class SimNetworkCable {
-  #connection: { readonly link: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
+  #connection: { readonly socket: CoordinatorSocket; readonly events: CoordinatorSocketEvents } | null = null
   #isUnplugged = false
 
   /** Returns a platform whose connections go through this cable. */
@@ -21,9 +21,9 @@ export class SimNetworkCable {
           platform.timers.after(1, () => events.onClose('nobody hears'))
           return { write: () => {}, destroy: () => {} }
         }
-        const link = platform.dial(address, events)
-        this.#connection = { link, events }
-        return link
+        const socket = platform.dial(address, events)
+        this.#connection = { socket, events }
+        return socket
       },
     }
   }
@@ -32,7 +32,7 @@ export class SimNetworkCable {
   breakConnection(): void {
     const connection = this.#connection
     this.#connection = null
-    connection?.link.destroy()
+    connection?.socket.destroy()
     connection?.events.onClose('the client moves on')
   }
 

@@ -1,5 +1,6 @@
 import type { CoordinatorClient, WatchCallback } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
+import { ANY_VERSION } from '../../../protocol/zookeeper/ops.ts'
 import type { ZnodeInput, ZnodeOutput } from '../checker/operations.ts'
 import type { HistoryRecorder } from '../client/history-recorder.ts'
 import type { Rng } from '../kernel/rng.ts'
@@ -33,7 +34,6 @@ const OPERATION_PERCENTAGES = {
   sync: 6,
 }
 
-const ANY_VERSION = -1
 const SUCCESS = { error: null }
 const decoder = new TextDecoder()
 
@@ -141,7 +141,7 @@ const children = (path: string, watchOption: WatchOption): DrawnZnodeOperation =
   call: (client) => client.getChildren(path, watchOption).then((names) => ({ ...SUCCESS, children: names })),
 })
 
-/** An operation that has begun and not ended. It is given up when its client crashes. */
+/** An operation that has begun and not ended. If its client crashes, its outcome is unknown. */
 export interface PendingZnodeOperation {
   readonly op: number
   readonly input: ZnodeInput
@@ -152,7 +152,7 @@ export interface PendingZnodeOperation {
  * Runs the operation with the client, and records the answer.
  *
  * @param context.addPending - adds the operation to the pending ones.
- * @param context.removePending - removes it from them. It returns false if the client has crashed meanwhile.
+ * @param context.removePending - removes the operation again. Returns false if the client has crashed.
  */
 export async function runAndRecordZnodeOperation(
   { input, call }: DrawnZnodeOperation,
@@ -191,7 +191,7 @@ export async function runAndRecordZnodeOperation(
   subtree.learn(input, received)
 }
 
-/** Records that the operation's outcome is unknown: it may have happened, or may still happen. */
+/** Records that a write may have happened, or may still happen. A read has no effect, so it just fails. */
 export function recordUnknownOutcome(
   { op, input, subtree }: PendingZnodeOperation,
   history: HistoryRecorder,

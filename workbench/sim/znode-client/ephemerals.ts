@@ -14,11 +14,11 @@ export class EphemeralOwnerChecker {
   readonly #ended = new Set<bigint>()
   #count = 0
 
-  ended(session: bigint): void {
-    this.#ended.add(session)
+  onSessionEnded(sessionId: bigint): void {
+    this.#ended.add(sessionId)
   }
 
-  /** Creates an ephemeral, and checks whether its session sees it. */
+  /** Creates an ephemeral, and checks that its session sees it, unless the session has ended meanwhile. */
   async create(session: ZnodeSession): Promise<void> {
     const path = `${ROOT}/${session.name.replaceAll('/', '-')}-${++this.#count}`
     const { nameInHistory } = session
@@ -67,4 +67,4 @@ export function sessionsOwningEphemerals(tree: ZnodeTree): readonly bigint[] {
     .map(([, node]) => node.ephemeralOwner)
 }
 
-const hex = (session: bigint) => session.toString(16)
+const hex = (sessionId: bigint) => sessionId.toString(16)

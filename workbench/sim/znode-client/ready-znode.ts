@@ -17,16 +17,11 @@ const decoder = new TextDecoder()
 
 /** Counts the outcomes of all reads of the configuration in a run. */
 export interface ConfigReadOutcomeCounts {
-  /**
-   * Reads of the configuration whose values were used, because the watch on `ready` had not fired when the
-   * last value arrived.
-   */
+  /** Reads whose values were used, because the watch on `ready` had not fired when the last one arrived. */
   used: number
-  /**
-   * Reads of the configuration whose values were discarded, because the watch on `ready` had fired. `torn`
-   * counts those that really mixed old and new values.
-   */
+  /** Reads whose values were discarded, because the watch on `ready` had fired and warned of a change. */
   warned: number
+  /** The `warned` reads that really mixed old and new values. */
   torn: number
   /** Reads without a result, because `ready` did not exist or the connection broke. */
   nothing: number
@@ -42,8 +37,8 @@ export const emptyConfigReadOutcomeCounts = (): ConfigReadOutcomeCounts => ({
 /**
  * The only writer of a configuration that spans several znodes (ZooKeeper §2.3). It deletes the znode
  * `ready`, writes all values without waiting, and creates `ready` again. After each restart the writer uses
- * new znodes for the values, and names them in `ready`. The reason: requests from before the crash may still
- * be executed, even after newer ones.
+ * new znodes for the values, and names them in `ready`, because requests from before the crash may still be
+ * executed, even after newer ones.
  */
 export class ReadyZnodeConfigWriter {
   readonly #session: ZnodeSession
@@ -56,12 +51,12 @@ export class ReadyZnodeConfigWriter {
     this.#directory = `${ROOT}/${session.name}`
   }
 
-  /** Writes the next version of the configuration, either as pipelined requests or in one transaction. */
+  /** Writes the next generation of the configuration, as pipelined requests or in one transaction. */
   async write(rng: Rng): Promise<void> {
     if (!this.#hasCreatedZnodes) await this.#createZnodes()
     if (!this.#hasCreatedZnodes) return
     const generation = `${++this.#generation}`
-    const paths = znodesOf(this.#directory)
+    const paths = valuePaths(this.#directory)
     const ready = `${this.#directory} ${generation}`
     if (this.#generation > 1 && rng.chance(0.2)) {
       await this.#session.attempt((client) =>
@@ -81,7 +76,7 @@ export class ReadyZnodeConfigWriter {
   }
 
   async #createZnodes(): Promise<void> {
-    const paths = [ROOT, this.#directory, ...znodesOf(this.#directory)]
+    const paths = [ROOT, this.#directory, ...valuePaths(this.#directory)]
     const results = await Promise.all(
       paths.map((path) => this.#session.attempt((client) => client.create(path, '0'))),
     )
@@ -91,7 +86,7 @@ export class ReadyZnodeConfigWriter {
   }
 }
 
-const znodesOf = (directory: string) =>
+const valuePaths = (directory: string) =>
   Array.from({ length: VALUE_ZNODE_COUNT }, (_, i) => `${directory}/c${i}`)
 
 /**
@@ -119,7 +114,7 @@ export async function readConfigGuardedByReadyZnode(
     return
   }
   const [directory = '', generation = ''] = ready.split(' ')
-  const paths = znodesOf(directory)
+  const paths = valuePaths(directory)
   const values: (string | null)[] = []
   const readOne = (path: string) => readText(session, (client) => client.getData(path))
   if (rng.chance(0.5)) values.push(...(await Promise.all(paths.map(readOne))))

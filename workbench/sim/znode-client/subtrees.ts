@@ -5,10 +5,10 @@ import type { Rng } from '../kernel/rng.ts'
  * Range of the number of operations after which a subtree is replaced. The checker's search gets slower with
  * every operation, especially with those of unknown outcome.
  */
-const OPERATIONS_MAX = [40, 160] as const
+const OPERATIONS_MAX_RANGE = [40, 160] as const
 /** A subtree is also replaced after this many operations of unknown outcome. */
-const UNKNOWN_MAX = 4
-/** Clients work on only this many sequential znodes, the newest ones. */
+const UNKNOWN_OUTCOMES_MAX = 4
+/** Clients work on at most this many sequential znodes: the newest ones. */
 const SEQUENTIAL_MAX = 4
 
 /**
@@ -34,6 +34,7 @@ export class WorkloadSubtree {
     // While the subtree's root does not exist, all requests for its children fail in the same way, which
     // tests little. So choose the root itself more often.
     if (!this.#versions.has(this.root) && rng.chance(0.5)) return this.root
+    // A fixed znode is twice as likely as a sequential one.
     return rng.pick([...this.#fixed, ...this.#fixed, ...this.#sequential])
   }
 
@@ -61,24 +62,24 @@ export class WorkloadSubtree {
 export class WorkloadSubtreeSequence {
   readonly #rng: Rng
   #count = 0
-  #present: WorkloadSubtree
+  #current: WorkloadSubtree
   #operationsMax: number
 
   constructor(rng: Rng) {
     this.#rng = rng
-    this.#present = this.#next()
-    this.#operationsMax = rng.scale(...OPERATIONS_MAX)
+    this.#current = this.#next()
+    this.#operationsMax = rng.scale(...OPERATIONS_MAX_RANGE)
   }
 
-  /** Returns the subtree for the next operation. If the present one is used up, a new one replaces it first. */
+  /** Returns the subtree for the next operation. If the current one is used up, it is replaced first. */
   advanceIfUsedUp(): WorkloadSubtree {
-    const { operationCount, unknownOutcomeCount } = this.#present
-    const isUsedUp = operationCount >= this.#operationsMax || unknownOutcomeCount >= UNKNOWN_MAX
+    const { operationCount, unknownOutcomeCount } = this.#current
+    const isUsedUp = operationCount >= this.#operationsMax || unknownOutcomeCount >= UNKNOWN_OUTCOMES_MAX
     if (isUsedUp) {
-      this.#present = this.#next()
-      this.#operationsMax = this.#rng.scale(...OPERATIONS_MAX)
+      this.#current = this.#next()
+      this.#operationsMax = this.#rng.scale(...OPERATIONS_MAX_RANGE)
     }
-    return this.#present
+    return this.#current
   }
 
   #next(): WorkloadSubtree {

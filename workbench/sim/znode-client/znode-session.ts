@@ -12,15 +12,16 @@ import { SimNetworkCable } from './cable.ts'
 interface ZnodeSessionOptions {
   readonly processAndNetwork: SimProcessAndNetwork
   /** Names of coordinators' processes. */
-  readonly servers: readonly string[]
+  readonly coordinators: readonly string[]
   readonly sessionTimeoutMs: number
+  /** Whether the client itself replaces an expired session. If not, it is asked to after `RENEW_AFTER_MS`. */
   readonly renewExpired: boolean
   /** Checks the session guarantees of this client. A client that restarts gets a new observer. */
   readonly observer: SessionGuaranteeObserver
   /**
    * Called when the client learns that this session has ended, which means that its ephemerals are deleted.
    */
-  readonly onEnded: (session: bigint) => void
+  readonly onEnded: (sessionId: bigint) => void
 }
 
 /** The result of a request, and its xid (ZooKeeper's request id). */
@@ -31,7 +32,7 @@ export interface ZnodeRequestResult<Result> {
 
 const RENEW_AFTER_MS = 100
 
-/** The real coordinator client. It goes on with a new session when one expires, until it is closed. */
+/** Wraps the real coordinator client. When a session expires, it opens a new one, until it is closed. */
 export class ZnodeSession {
   readonly cable = new SimNetworkCable()
   readonly incarnation: SimIncarnation
@@ -47,21 +48,21 @@ export class ZnodeSession {
 
   constructor(options: ZnodeSessionOptions) {
     this.#options = options
-    const { processAndNetwork, servers, sessionTimeoutMs, renewExpired, observer } = options
+    const { processAndNetwork, coordinators, sessionTimeoutMs, renewExpired, observer } = options
     this.observer = observer
     this.name = observer.name
     this.incarnation = new SimIncarnation(processAndNetwork)
     const platform = observer.watching(
       this.cable.over(createSimSessionEnvironment(processAndNetwork, this.incarnation)),
     )
-    this.#client = openCoordinatorClient({ servers, sessionTimeoutMs, renewExpired }, platform)
+    this.#client = openCoordinatorClient({ servers: coordinators, sessionTimeoutMs, renewExpired }, platform)
     this.#client.onState((state) => {
       if (state === 'connected') this.#id = this.#client.session.sessionId
       if (state === 'expired') this.#onExpired()
     })
   }
 
-  /** Id of the present session; 0n before the first one. */
+  /** The id of the current session, or 0n while there is none. */
   get id(): bigint {
     return this.#id
   }
@@ -77,7 +78,7 @@ export class ZnodeSession {
 
   /**
    * Sends a request, and returns its result with its xid. `call` must send exactly one request,
-   * because the id is found by counting the calls.
+   * because the xid is found by counting the calls.
    */
   send<Result>(call: (client: CoordinatorClient) => Promise<Result>): ZnodeRequestResult<Result> {
     return { xid: ++this.#xid, result: call(this.#client) }

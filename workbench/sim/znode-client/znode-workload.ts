@@ -61,7 +61,7 @@ const ACTIONS_PER_MILLE = {
   close: 12,
 }
 
-const BURST_MAX = 6
+const PIPELINED_REQUESTS_MAX = 6
 /** The share of sessions that rarely write (see `#isReader`), and the share of their actions that only read. */
 const READER_SHARE = 0.4
 const READER_READ_SHARE = 0.98
@@ -102,8 +102,8 @@ export class ZnodeWorkload {
   constructor(options: ZnodeWorkloadOptions) {
     this.#options = options
     this.#rng = options.process.rng.fork('znodes')
-    const raises = options.process.rng.fork('zxid floor')
-    this.#raiseRng = raises.chance(ZXID_RAISING_CLIENT_SHARE) ? raises : null
+    const raiseRng = options.process.rng.fork('zxid floor')
+    this.#raiseRng = raiseRng.chance(ZXID_RAISING_CLIENT_SHARE) ? raiseRng : null
   }
 
   get name(): string {
@@ -154,7 +154,7 @@ export class ZnodeWorkload {
     process.promiseTimers.after(0, tryRead)
   }
 
-  /** Id of the present session, while there is one. */
+  /** The id of the current session, or 0n while there is none. */
   get sessionId(): bigint {
     return this.#session?.id ?? 0n
   }
@@ -164,11 +164,11 @@ export class ZnodeWorkload {
     this.#isReader = this.#rng.chance(READER_SHARE)
     this.#session = new ZnodeSession({
       processAndNetwork: { process, network },
-      servers: coordinators,
+      coordinators,
       sessionTimeoutMs,
       renewExpired: this.#rng.chance(0.5),
       observer: observe(`${process.name}.${++this.#sessionCount}`),
-      onEnded: (session) => shared.ephemerals.ended(session),
+      onEnded: (sessionId) => shared.ephemerals.onSessionEnded(sessionId),
     })
     this.#writer = this.#options.writesConfiguration ? new ReadyZnodeConfigWriter(this.#session) : null
   }
@@ -182,8 +182,8 @@ export class ZnodeWorkload {
   }
 
   #think(): void {
-    const [from, to] = this.#options.thinkMs
-    this.#session?.incarnation.timers.after(from + this.#rng.fraction() * (to - from), () => this.#next())
+    const [min, max] = this.#options.thinkMs
+    this.#session?.incarnation.timers.after(min + this.#rng.fraction() * (max - min), () => this.#next())
   }
 
   #next(): void {
@@ -213,7 +213,7 @@ export class ZnodeWorkload {
         : this.#syncAndRead(session)
     const actions: Record<keyof typeof ACTIONS_PER_MILLE, () => Promise<unknown>> = {
       operation: () => this.#perform(session, this.#draw()),
-      pipeline: () => this.#pipeline(session, this.#rng.between(2, BURST_MAX)),
+      pipeline: () => this.#pipeline(session, this.#rng.between(2, PIPELINED_REQUESTS_MAX)),
       syncAndRead: () => this.#syncAndRead(session),
       config: () => this.#readOrWriteConfig(session),
       createEphemeral: () => shared.ephemerals.create(session),
@@ -231,7 +231,7 @@ export class ZnodeWorkload {
     return drawZnodeOperation(this.#rng, subtree, { value, watch: () => {} })
   }
 
-  /** Call it right after drawing `operation`, so that both steps use the same subtree. */
+  /** Runs and records an operation. Call it right after the draw, so that both use the same subtree. */
   #perform(session: ZnodeSession, operation: DrawnZnodeOperation): Promise<void> {
     const { shared, process } = this.#options
     process.note('asks', () => `${session.nameInHistory} ${JSON.stringify(operation.input)}`)
@@ -262,7 +262,7 @@ export class ZnodeWorkload {
     return readConfigGuardedByReadyZnode(session, this.#rng, this.#options.shared.readings)
   }
 
-  /** Asks the leader to let the zxid jump, as `catenary restore` does. */
+  /** Asks the leader to raise the zxid by a large step, as `catenary restore` does. */
   async #raiseZxid(session: ZnodeSession): Promise<void> {
     const path = CLUSTER_ZNODE_PATHS.zxidFloor
     const floor = String(Math.max(ZXID_FLOOR_MIN, session.observer.zxid) + ZXID_JUMP)
@@ -286,12 +286,12 @@ export class ZnodeWorkload {
     )
   }
 
-  /** Cuts the client off from all coordinators until its session has expired, or nearly so. */
+  /** Cuts the client off from all coordinators for a time in which its session may or may not expire. */
   async #unplugForAWhile(session: ZnodeSession): Promise<void> {
     session.cable.unplug()
     const [min, max] = UNPLUGGED_TIMEOUTS
-    const share = min + this.#rng.fraction() * (max - min)
-    await session.sleep(this.#options.sessionTimeoutMs * share)
+    const timeouts = min + this.#rng.fraction() * (max - min)
+    await session.sleep(this.#options.sessionTimeoutMs * timeouts)
     session.cable.plugIn()
     await this.#perform(session, this.#draw())
   }

@@ -17,12 +17,12 @@ export type ToSignThread =
       readonly server: string
       readonly address: Address | null
       /**
-       * The sign, encoded without and with `isResponsive`. The thread sends `held` while the main thread's
-       * ticks have stopped.
+       * The sign, encoded without and with `isResponsive`. The thread sends `held` while the main thread
+       * is held, which means that it does not tick.
        */
       readonly payloads: { readonly held: Uint8Array; readonly responsive: Uint8Array }
     }
-  /** These concern one connection to a coordinator, which has the number `socket`. */
+  /** The remaining messages concern one connection to a coordinator. `socket` is its number. */
   | { readonly type: 'dial'; readonly socket: number; readonly address: Address }
   | { readonly type: 'write'; readonly socket: number; readonly bytes: Uint8Array }
   | { readonly type: 'keep-alive'; readonly socket: number; readonly ping: Uint8Array }

@@ -10,7 +10,7 @@ import { openClientTransport } from '../../../../transport/open-client.ts'
 import { HELD_AFTER_MS } from '../../../data/health/work-signs.ts'
 import type { FromSignThread, SignThreadOptions, ToSignThread } from './messages.ts'
 
-/** A sign is repeated for five seconds at most. */
+/** A sign of life or a ping is repeated for five seconds at most. */
 const REPEATS = 25
 const REPEAT_EVERY_MS = 200
 /** The CPU time that the process must have used for a sign to be repeated. A hung disk uses none. */
@@ -19,7 +19,7 @@ const REPEAT_CPU_MS_MIN = 10
 const { tls: firstTls, ticks, ...options }: SignThreadOptions = workerData
 let tls = firstTls ?? {}
 const tlsSource = firstTls === null ? null : () => tls
-const coordinators = createNodePlatform(tlsSource)
+const platform = createNodePlatform(tlsSource)
 const sockets = new Map<number, CoordinatorSocket>()
 /** The timers that will repeat the last sign to each server, and the ping on each socket. */
 const repeatTimers = new Map<string | number, NodeJS.Timeout>()
@@ -31,6 +31,7 @@ const post = (message: FromSignThread) => parentPort?.postMessage(message)
 
 type Sign = Extract<ToSignThread, { type: 'sign' }>
 
+/** @param to - the name of a server, or the number of a socket. A new call replaces its earlier repeats. */
 function repeatLater(to: string | number, send: () => void, repeatsLeft = REPEATS): void {
   clearTimeout(repeatTimers.get(to))
   if (repeatsLeft === 0) return void repeatTimers.delete(to)
@@ -44,9 +45,9 @@ function repeatLater(to: string | number, send: () => void, repeatsLeft = REPEAT
 }
 
 function isMainThreadHeld(): boolean {
-  const now = { ticks: Atomics.load(ticks, 0), atMs: performance.now() }
-  if (now.ticks !== lastTick.ticks) lastTick = now
-  return now.atMs - lastTick.atMs >= HELD_AFTER_MS
+  const sample = { ticks: Atomics.load(ticks, 0), atMs: performance.now() }
+  if (sample.ticks !== lastTick.ticks) lastTick = sample
+  return sample.atMs - lastTick.atMs >= HELD_AFTER_MS
 }
 
 /** Sends a sign. One that cannot be sent is dropped, because the server's own links report what is wrong. */
@@ -70,7 +71,7 @@ function sendSign({ server, address, payloads }: Sign): void {
 }
 
 const dial = (socket: number, address: Address): CoordinatorSocket =>
-  coordinators.dial(address, {
+  platform.dial(address, {
     onConnect: () => post({ type: 'connect', socket }),
     onData: (chunk) => post({ type: 'data', socket, bytes: new Uint8Array(chunk) }),
     onClose: (reason) => {

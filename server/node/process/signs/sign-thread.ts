@@ -1,11 +1,11 @@
 /**
  * A thread that sends a server's signs of life while long work holds the main thread
- * (docs/internals/health.md#long-work). It has connections of its own to the other servers, and repeats
- * the last sign while the process uses the CPU, because none is made during a garbage collection.
+ * (docs/internals/health.md#long-work). It has connections of its own to the other servers, and repeats the
+ * last sign while the process uses the CPU, because the main thread makes none during a garbage collection.
  *
  * A plain TCP socket takes any number of writes from a busy main thread. But Node.js sends only one write of
  * a TLS socket in each iteration of the event loop, and the NATS client none. So with TLS the thread also
- * carries the connection to the coordinators, of which a session has only one.
+ * carries the session's only connection to the coordinators, on which the pings must be sent.
  */
 
 import { Worker } from 'node:worker_threads'
@@ -25,8 +25,8 @@ export class SignThread {
   /** The thread is started when it is first needed. */
   #worker: Worker | null = null
   #isClosed = false
-  readonly #tlsNow: (() => TlsOptions) | null
-  #tls: TlsOptions | null = null
+  readonly #tlsSource: (() => TlsOptions) | null
+  #lastSentTls: TlsOptions | null = null
   readonly #addresses = new Map<string, Address>()
   readonly #sockets = new Map<number, CoordinatorSocketEvents>()
   #lastSocket = 0
@@ -35,7 +35,7 @@ export class SignThread {
   /** @param tls - returns the present certificates of this process. Null without TLS. */
   constructor(options: Omit<SignThreadOptions, 'tls' | 'ticks'>, tls: (() => TlsOptions) | null) {
     this.#options = options
-    this.#tlsNow = tls
+    this.#tlsSource = tls
   }
 
   /** Returns the carrier through which a data server sends its signs over this thread. */
@@ -43,7 +43,7 @@ export class SignThread {
     const encode = (message: WorkSign) =>
       new Uint8Array(encodePeerPayloads([{ chain: NO_CHAIN_ID, message }], clusterId)[0] ?? [])
     return {
-      isOnlyWay: this.#tlsNow !== null || this.#options.transport !== 'tcp',
+      isOnlyWay: this.#tlsSource !== null || this.#options.transport !== 'tcp',
       setAddress: (server, address) => void this.#addresses.set(server, address),
       onTick: () => void Atomics.add(this.#ticks, 0, 1),
       send: (server, { isResponsive: _, ...sign }) => {
@@ -59,7 +59,7 @@ export class SignThread {
     this.#sockets.set(socket, events)
     this.#post({ type: 'dial', socket, address })
     return {
-      // The copy keeps the rest of a shared buffer out of the message.
+      // Copy the bytes. They may be a view of a larger buffer, which `postMessage` would send whole.
       write: (bytes) => this.#post({ type: 'write', socket, bytes: new Uint8Array(bytes) }),
       keepAlive: (ping) => this.#post({ type: 'keep-alive', socket, ping: new Uint8Array(ping) }),
       destroy: () => this.#post({ type: 'destroy', socket }),
@@ -73,11 +73,11 @@ export class SignThread {
 
   #post(message: ToSignThread): void {
     if (this.#isClosed) return
-    const tls = this.#tlsNow?.() ?? null
+    const tls = this.#tlsSource?.() ?? null
     this.#worker ??= this.#start(tls)
-    if (tls !== null && tls !== this.#tls)
+    if (tls !== null && tls !== this.#lastSentTls)
       this.#worker.postMessage({ type: 'tls', tls } satisfies ToSignThread)
-    this.#tls = tls
+    this.#lastSentTls = tls
     this.#worker.postMessage(message)
   }
 

@@ -7,7 +7,7 @@
  * least two children. The id of a node is never used again.
  *
  * An object of this class serves one batch of commands. It reads each node once, and `flush` writes each
- * once.
+ * changed node once.
  */
 
 import type { ScoredMember } from '../../../../protocol/sorted-set-layout.ts'
@@ -21,8 +21,9 @@ export interface TreeNodeStore {
 }
 
 /**
- * The sizes above which nodes are split. A node below a quarter of its size is merged with a neighbour. Long
- * names can make a node larger, because one member or three children are never split.
+ * The sizes above which nodes are split. A node below a quarter of its limit is merged with a neighbour. Long
+ * names can make a node exceed its limit: a leaf is split only if it has at least two members, and an inner
+ * node only if it has at least four children.
  */
 export interface TreeNodeSizeLimits {
   readonly leafBytesMax: number
@@ -80,13 +81,13 @@ export class CountedTree {
   /** Finds the member that has `rank` members before it. It must exist. */
   seek(rank: number): { readonly leaf: TreeNode; readonly index: number } {
     let node = this.top
-    let left = rank
+    let remaining = rank
     while (node.height > 0) {
       let index = 0
-      while (left >= node.size(index)) left -= node.size(index++)
+      while (remaining >= node.size(index)) remaining -= node.size(index++)
       node = this.#node(node.child(index))
     }
-    return { leaf: node, index: left }
+    return { leaf: node, index: remaining }
   }
 
   /** Fills an empty tree. The members must be in order. */
@@ -203,11 +204,13 @@ export class CountedTree {
     const left = this.#edit(parent.child(index))
     const right = this.dismantle(parent.child(index + 1))
     const firstMovedIndex = left.count
+    // The first separator of `right` had no meaning. In the merged node it needs the one from the parent.
     if (right.height > 0)
       right.splice(0, 1, [innerEntry(parent.scored(index + 1), right.child(0), right.size(0))])
     left.append(right)
     parent.resize(index, parent.size(index) + parent.size(index + 1))
     parent.splice(index + 1, index + 2)
+    // An only child may have stayed too small. It now has a neighbour to merge with.
     if (left.height > 0 && right.count === 1) this.#rebalanceChild(left, firstMovedIndex)
     if (left.height > 0 && firstMovedIndex === 1) this.#rebalanceChild(left, 0)
     return left

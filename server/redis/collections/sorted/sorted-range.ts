@@ -66,7 +66,7 @@ const FORWARD_WITHOUT_LIMIT: RangeDirectionAndLimit = { isReverse: false, offset
 
 /** The members that a request selects. */
 export interface SortedSetSelection extends RankRange {
-  /** If present, only those members within the ranks are selected that pass this test. */
+  /** If present, a member within the ranks is selected only if it passes this test. */
   readonly admits?: ((member: ScoredMember) => boolean) | undefined
 }
 
@@ -119,7 +119,7 @@ export const LINEAR_SEARCH_MEMBERS_MAX = 128
  */
 function byName(zset: SortedSet, { min, max }: SortedSetRange & { type: 'name' }): SortedSetSelection {
   if (min.at === null) return EMPTY_SELECTION
-  // The range goes from `firstName` up to `endName`. The successor of a name has one more 0 byte.
+  // The range goes from `firstName` up to `endName`. Appending a 0 byte gives the next greater name.
   const firstName = min.isOpen ? `${min.at}\0` : min.at
   const endName = max.at === null || max.isOpen ? max.at : `${max.at}\0`
   const first = zset.at(0)

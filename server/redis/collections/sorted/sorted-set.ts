@@ -3,9 +3,9 @@
  * set's root, and its other nodes are parts. Until that node is first split, the set is packed. From then on,
  * each member also has a *score part*, which finds its score by its name.
  *
- * The tree alone decides who is a member. A large trim takes whole subtrees out of it, and leaves the score
- * parts of their members to be deleted in the background. Until then these parts are *stale*, so each score
- * part that is read has to be checked against the tree.
+ * The tree alone decides which names are members. A large trim takes whole subtrees out of it, and leaves the
+ * score parts of their members to be deleted in the background. Until then these parts are *stale*, so each
+ * score part that is read has to be checked against the tree.
  */
 
 import type { BackgroundStepBudget } from '../../../../chain/extensions/background/budget.ts'
@@ -65,13 +65,13 @@ const LIMITS: TreeNodeSizeLimits = {
 
 /** A trim of more members than this leaves most of their score parts to the background. */
 const DELETED_AT_ONCE_MAX = 1000
-/** The units of work for changing the tree, or for a random access to it, besides those for its nodes. */
+/** The units of work for one change or lookup in the tree. Access to its nodes is counted separately. */
 const COST_OF_DESCENT = 0.5
 /** The units of work for a member that is read in order. */
 const COST_OF_VISIT = 0.4
 
 /** The most bytes that follow the type tag in the key of a node or of a trim's job. */
-export const TREE_NODE_ID_BYTES_MAX = 7
+export const INTERNAL_PART_ID_BYTES_MAX = 7
 
 /** Parses the value of a score part. The score is stored as text, so that watchers of the key can read it. */
 export const parseStoredScore = (value: Uint8Array): number => Number(decodeLatin1(value))
@@ -94,7 +94,7 @@ export class SortedSet {
   readonly #partKeys: CollectionPartKeys
   /** Whether Redis would still use its compact encoding. It never switches back. */
   #isCompact: boolean
-  /** Whether score parts may be stale. It is undefined after an earlier trim, until it is looked up. */
+  /** Whether score parts may be stale, or undefined until `#mayHaveStale` has looked up the trim record. */
   #hasStale: boolean | undefined
   #deletedCount = 0
 
@@ -125,7 +125,7 @@ export class SortedSet {
         this.#keyspace.item(this.#partKeys.of(treeNodeKeySuffix(id)))?.value ?? throwMissingTreeNode(),
       write: (id, bytes) => {
         const part = this.#partKeys.of(treeNodeKeySuffix(id))
-        return bytes === null ? this.#keyspace.deleteItem(part) : this.#keyspace.putItem(part, bytes)
+        return bytes === null ? this.#keyspace.deletePart(part) : this.#keyspace.putPart(part, bytes)
       },
     }
   }
@@ -133,7 +133,7 @@ export class SortedSet {
   /** @throws {ReplyError} the name is too long for a member of this set. */
   checkName(name: string): void {
     // The keys of all other parts must fit, too.
-    const idBytes = Math.max(MEMBER_NAME_HASH_BYTES + name.length, TREE_NODE_ID_BYTES_MAX)
+    const idBytes = Math.max(MEMBER_NAME_HASH_BYTES + name.length, INTERNAL_PART_ID_BYTES_MAX)
     if (this.#partKeys.prefix.length + MEMBER_KEY_TYPE_TAGS.zset.length + idBytes > KEY_BYTES_MAX)
       throw new ReplyError(ERR_MEMBER_NAME_TOO_LONG)
   }
@@ -163,7 +163,7 @@ export class SortedSet {
     return leaf.scored(index)
   }
 
-  /** Calls `visit` with the entries of a range that each leaf has, the last leaf first if `isReverse`. */
+  /** Calls `visit` for each leaf with its entries in the range, from the last leaf if `isReverse`. */
   visit(
     { from, to }: RankRange,
     isReverse: boolean,
@@ -213,7 +213,7 @@ export class SortedSet {
   *members(position: number, wanted: number): Generator<ScannedMember, void> {
     if (this.#tree.top.height === 0)
       return yield* this.#byPosition()
-        .map(memberOf)
+        .map(toMemberWithPosition)
         .filter((each) => each.position >= position)
     const prefix = this.#partKeys.of(MEMBER_KEY_TYPE_TAGS.zset)
     for (const page of scanCollectionMemberPages(this.#keyspace, prefix, {
@@ -239,7 +239,7 @@ export class SortedSet {
     const moved = new Map<number, number>()
     for (let left = this.size; drawn.length < count && left > 0; ) {
       const at = Math.floor(random() * left)
-      drawn.push(memberOf(this.at(moved.get(at) ?? at)))
+      drawn.push(toMemberWithPosition(this.at(moved.get(at) ?? at)))
       if (mode === 'with-repeats') continue
       left--
       moved.set(at, moved.get(left) ?? left)
@@ -262,11 +262,11 @@ export class SortedSet {
     // After the first split, every member needs a score part. Watchers have seen these members already.
     if (wasPacked && !this.#isPacked)
       for (const each of this.inOrder())
-        this.#keyspace.putItemSilently(this.#scorePartKey(each.name), encodeScore(each.score))
+        this.#keyspace.putPartSilently(this.#scorePartKey(each.name), encodeScore(each.score))
   }
 
   /**
-   * Fills a new set, and writes it. The names must be distinct. Watchers are shown them in the given order.
+   * Fills a new set, and writes it. The names must be distinct. Watchers see the members in this order.
    *
    * @throws {ReplyError} a name is too long.
    */
@@ -303,7 +303,7 @@ export class SortedSet {
     return true
   }
 
-  /** Removes a range of ranks, and calls `close`. Watchers are shown the greatest first if `isReverse`. */
+  /** Removes a range of ranks, and calls `close`. With `isReverse`, watchers see the greatest first. */
   removeRanks(ranks: RankRange, isReverse = false): void {
     const count = ranks.to - ranks.from
     if (count === 0) return
@@ -345,7 +345,7 @@ export class SortedSet {
         const part = this.#scorePartKey(name)
         const score = this.#scoreInPart(name)
         // The member may have been added again since the trim, even with the same score.
-        if (score !== null && !this.#tree.has({ name, score })) this.#keyspace.deleteItem(part)
+        if (score !== null && !this.#tree.has({ name, score })) this.#keyspace.deletePart(part)
         budget.spend(part.length)
       }
     } while (subtrees.length > 0 && !budget.isSpent)
@@ -393,7 +393,7 @@ export class SortedSet {
     const part = this.#scorePartKey(name)
     const existed = change === 'changed'
     if (this.#isPacked) this.#keyspace.note(part, encodeScore(score), existed)
-    else this.#keyspace.putItem(part, encodeScore(score))
+    else this.#keyspace.putPart(part, encodeScore(score))
     if (existed) return
     this.size++
     this.#isCompact &&= fitsCompactEncoding('zset', { size: this.size, name, value: EMPTY_MEMBER_VALUE })
@@ -403,7 +403,7 @@ export class SortedSet {
   #recordRemoval(name: string): void {
     const part = this.#scorePartKey(name)
     if (this.#isPacked) this.#keyspace.note(part, null, true)
-    else this.#keyspace.deleteItem(part)
+    else this.#keyspace.deletePart(part)
     this.#deletedCount++
     this.size--
   }
@@ -469,7 +469,7 @@ export function replaceKeyWithSortedSet(
   if (members.length > 0) newSortedSet(keyspace, key).fill(members)
 }
 
-const memberOf = ({ name, score }: ScoredMember): PackedCollectionMember => ({
+const toMemberWithPosition = ({ name, score }: ScoredMember): PackedCollectionMember => ({
   name,
   value: encodeScore(score),
   position: hashMemberName(name),

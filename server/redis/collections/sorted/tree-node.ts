@@ -38,11 +38,11 @@ export class TreeNode {
   /** True while the bytes belong to the store. They are copied before the first change. */
   #isShared = true
   /** The number of bytes that follow the name in each entry. */
-  readonly #tailBytes: number
+  readonly #suffixBytes: number
 
   constructor(bytes: Uint8Array) {
     this.height = bytes[0] ?? 0
-    this.#tailBytes = this.height === 0 ? 0 : TREE_NODE_ID_BYTES + SUBTREE_SIZE_BYTES
+    this.#suffixBytes = this.height === 0 ? 0 : TREE_NODE_ID_BYTES + SUBTREE_SIZE_BYTES
     this.#bytes = bytes
     this.#findStarts(0, bytes.length)
   }
@@ -85,7 +85,7 @@ export class TreeNode {
   }
 
   nameEnd(index: number): number {
-    return this.#start(index + 1) - this.#tailBytes
+    return this.#start(index + 1) - this.#suffixBytes
   }
 
   /** Returns a member of a leaf, or a separator of an inner node. */
@@ -94,7 +94,7 @@ export class TreeNode {
     return { name, score: this.score(index) }
   }
 
-  /** Returns the entries from index `from` up to `to`. This is faster than `scored` for each. */
+  /** Returns the entries from index `from` up to `to`. This is faster than a call of `scored` for each. */
   slice(from = 0, to = this.count): ScoredMember[] {
     const text = decodeLatin1(this.#bytes)
     const found: ScoredMember[] = []
@@ -176,7 +176,7 @@ export class TreeNode {
     const end = this.#start(to)
     let at = this.#start(from)
     let newEnd = at
-    for (const { name } of entries) newEnd += MEMBER_NAME_OFFSET + name.length + this.#tailBytes
+    for (const { name } of entries) newEnd += MEMBER_NAME_OFFSET + name.length + this.#suffixBytes
     const length = byteLength + newEnd - end
     this.#reserve(Math.max(byteLength, length))
     this.#bytes.copyWithin(newEnd, end, byteLength)
@@ -221,7 +221,7 @@ export class TreeNode {
   #findStarts(from: number, length: number): void {
     const bytes = this.#bytes
     const starts = this.#starts
-    const fixedBytes = MEMBER_NAME_OFFSET + this.#tailBytes
+    const fixedBytes = MEMBER_NAME_OFFSET + this.#suffixBytes
     let index = from
     let at = this.#start(from)
     while (at < length) {
@@ -247,7 +247,7 @@ function writeEntry(bytes: Uint8Array, start: number, entry: ScoredMember | Inne
 
 /**
  * Writes an integer of `length` bytes, the highest byte first.
- * @returns the offset behind it.
+ * @returns the offset after the integer.
  */
 function writeNumber(bytes: Uint8Array, at: number, number: number, length: number): number {
   for (let i = length - 1, rest = number; i >= 0; i--, rest = Math.floor(rest / 0x100))

@@ -29,6 +29,7 @@ import { type HttpListener, openHttpListener } from '../../../../runtime/http/li
 import { backupRoute } from '../../../../server/data/backup/backup-route.ts'
 import {
   BACKUP_BUSY_STATUS,
+  BACKUP_MAGIC_BYTES,
   collectionMemberNameOfItem,
   decodeItemBlock,
 } from '../../../../server/data/backup/format.ts'
@@ -231,10 +232,10 @@ describe('a backup', () => {
       let sum = 0
       for (let n = 0; n < ACCOUNTS; n++) sum += Number(items.get(account(tag, n))?.text.split(' ')[0])
       expect(sum, `money in ${tag}`).toBe(OPENING_BALANCE * ACCOUNTS)
-      const at = taken.chains[i]?.seq ?? 0
-      expect(commits[i], 'it was written meanwhile').toBeGreaterThan(at)
+      const backupSeq = taken.chains[i]?.seq ?? 0
+      expect(commits[i], 'the chain was written during the backup').toBeGreaterThan(backupSeq)
       // The entry at that seq may be a transfer whose comparison has failed, and which has written nothing.
-      const before = loads[i]?.versions.filter((version) => version <= at) ?? []
+      const before = loads[i]?.versions.filter((version) => version <= backupSeq) ?? []
       const savedVersions = [...items]
         .filter(([key]) => key.startsWith(`{${tag}}`))
         .map(([, { version }]) => version)
@@ -283,7 +284,7 @@ describe('a backup', () => {
     )
   })
 
-  test('copies a chain again from another member if a transfer breaks off', async () => {
+  test('copies a chain again from another member if the download breaks off', async () => {
     const breakingProxy = createServer((request, response) => {
       get({ host: '127.0.0.1', port: shared.http.port, path: request.url ?? '' }, (whole) => {
         whole.once('data', (chunk) => response.write(chunk, () => response.destroy()))
@@ -305,19 +306,19 @@ describe('a backup', () => {
       ]),
     } as unknown as ClusterMetadata
     const file = join(folder, 'second-try.backup')
-    const troubles: string[] = []
+    const warnings: string[] = []
     const { end } = await takeBackup(file, async () => metadata, {
-      callbacks: { onTrouble: (text) => troubles.push(text) },
+      callbacks: { onTrouble: (text) => warnings.push(text) },
     })
-    expect(troubles).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])
+    expect(warnings).toEqual([expect.stringMatching(/^c0 from n2: /), expect.stringMatching(/^c1 from n2: /)])
     expect((await readAndVerifyBackup(await openBackup(file))).end).toEqual(end)
     expect(end.items).toBe(KEY_COUNT)
   })
 
   test('is refused if it is damaged, cut short or extended', async () => {
-    const file = join(folder, 'sound.backup')
+    const file = join(folder, 'intact.backup')
     await takeBackup(file, async () => shared.metadata)
-    const sound = readFileSync(file)
+    const intact = readFileSync(file)
     const bad = join(folder, 'bad.backup')
     const expectRefused = async (bytes: Buffer, what: string) => {
       writeFileSync(bad, bytes)
@@ -325,15 +326,17 @@ describe('a backup', () => {
         /bad\.backup.*(damaged|incomplete|after its end|first bytes are wrong|it is empty|SHA-256)/,
       )
     }
-    for (let n = 0; n < 24; n++) {
-      const at = Math.floor((sound.length * n) / 24)
-      const flipped = Buffer.from(sound)
+    const positionCount = 24
+    for (let n = 0; n < positionCount; n++) {
+      const at = Math.floor((intact.length * n) / positionCount)
+      const flipped = Buffer.from(intact)
       flipped.writeUInt8(flipped.readUInt8(at) ^ 0x10, at)
       await expectRefused(flipped, `a bit of byte ${at}`)
-      await expectRefused(sound.subarray(0, at), `cut at byte ${at}`)
+      await expectRefused(intact.subarray(0, at), `cut at byte ${at}`)
     }
-    await expectRefused(Buffer.concat([sound, sound.subarray(8)]), 'twice')
-    await expectRefused(Buffer.concat([sound, Buffer.from('x')]), 'one byte more')
+    const blocks = intact.subarray(BACKUP_MAGIC_BYTES.length)
+    await expectRefused(Buffer.concat([intact, blocks]), 'all blocks twice')
+    await expectRefused(Buffer.concat([intact, Buffer.from('x')]), 'one byte more')
   })
 
   test('is refused to an earlier build, which would misread it', async () => {
@@ -381,9 +384,11 @@ async function contentsOf(client: Client): Promise<Map<string, unknown>> {
     if (type === 'hash')
       for await (const field of client.hash(keyBytes).scan({ pageSize: 5000 }))
         fields.set(Buffer.from(field.fieldBytes).toString('latin1'), String(field.value))
-    const all = READ_ALL[type]
+    const readAll = READ_ALL[type]
     const plain =
-      all === undefined ? Buffer.from(value).toString() : await client.script(all, { keys: [keyBytes] })
+      readAll === undefined
+        ? Buffer.from(value).toString()
+        : await client.script(readAll, { keys: [keyBytes] })
     contents.set(key, { type, value: type === 'hash' ? fields : plain, expiresAt })
   }
   return contents
@@ -430,7 +435,7 @@ async function writeCollections(client: Client): Promise<void> {
   await fillHash('dead', 2, 'new')
 }
 
-test('collections come back as they were, in a cluster with other data, other seqs and more chains', async () => {
+test('collections are restored unchanged into a cluster with other data, other seqs and more chains', async () => {
   const source = await startServer('hashes', 'cluster-3')
   const target = await startServer('other', 'cluster-4', { chains: 5 })
   try {
@@ -481,7 +486,7 @@ test('a restore that overwrites keeps a live key whose copy has expired', async 
 })
 
 test.each(['list', 'zset'] as const)(
-  'a %s is saved as it was, while a trim is unfinished and the key is written again',
+  'a %s is saved without its trimmed members during an unfinished trim, and without later writes',
   async (type) => {
     const { client, server, close } = await startServer(`trimmed-${type}`, 'cluster-5', { chains: 1 })
     try {
@@ -531,7 +536,7 @@ test.each(['list', 'zset'] as const)(
   },
 )
 
-test('an old backup brings back no fields that a deleted hash of the same key has left', () => {
+test('an old backup restores a hash without the leftover fields of a deleted hash of the same key', () => {
   const key = asKey('h')
   const value = Buffer.from('v')
   const item = (itemKey: string) => ({
@@ -545,14 +550,14 @@ test('an old backup brings back no fields that a deleted hash of the same key ha
     item(`${collectionPartKeyPrefix(key, createdAt)}${MEMBER_KEY_TYPE_TAGS.hash}1234${name}`)
   const deletedHash = asSeq(3)
   const liveHash = asSeq(7)
-  const hashes = new LegacyBackupItemConverter()
+  const converter = new LegacyBackupItemConverter()
   const records = [
     item(tombstoneKey(key, deletedHash)),
     field(deletedHash, 'old'),
     field(liveHash, 'a'),
     field(liveHash, 'b'),
-  ].flatMap((each) => hashes.take(each))
-  expect([...records, ...hashes.end()]).toEqual([
+  ].flatMap((each) => converter.take(each))
+  expect([...records, ...converter.end()]).toEqual([
     {
       key: Buffer.from('h'),
       type: 'hash',
@@ -582,6 +587,7 @@ test('a server with the only replica logs each damaged key that stops a backup, 
   await expect(backUp()).rejects.toThrow(/the data of c0 on n1 is damaged: .* "Damaged data"/)
   expect(lines).toContain('the key "hash" cannot be read, because it is damaged')
   await client.delete('hash')
+  // Wait until the fields are removed in the background, so that only the row of `plain` remains.
   await expect.poll(() => server.hosted(asChainId('c0'))?.store.rowCount).toBe(1)
   await expect(backUp()).rejects.toThrow(/is damaged/)
   expect(lines).toContain('the key "plain" cannot be read, because it is damaged')
@@ -649,7 +655,7 @@ describe('a stale backup', () => {
       return chains.map(({ isStale }) => (isStale ? 'stale' : 'current'))
     }
 
-    // This spares the test the timeouts of the strong reads.
+    // Without a session, the replica refuses strong reads at once, so the test need not wait for timeouts.
     survivor.server.replicas.stepChain(C0, { type: 'session-lost' })
     expect(await backUpAndRestore(survivor, 'from-running')).toEqual(['stale', 'current'])
 
@@ -659,10 +665,10 @@ describe('a stale backup', () => {
     expect(await backUpAndRestore(restarted, 'from-restarted')).toEqual(['stale', 'stale'])
   })
 
-  test('is not taken while a member confirms, or is only busy', async () => {
-    const sound = await startServer('sound', 'cluster-11', { chains: 1 })
-    onTestFinished(sound.close)
-    const { head } = await takeBackup(join(folder, 'confirmed'), withVersion(sound, 11), allowStale(sound))
+  test('is not taken if a member confirms that it has all writes, or is only busy', async () => {
+    const intact = await startServer('intact', 'cluster-11', { chains: 1 })
+    onTestFinished(intact.close)
+    const { head } = await takeBackup(join(folder, 'confirmed'), withVersion(intact, 11), allowStale(intact))
     expect(head.format).toBe(3)
     expect(head.isStale).toBeUndefined()
 
@@ -673,12 +679,12 @@ describe('a stale backup', () => {
     await new Promise<void>((resolve) => void busy.listen(0, '127.0.0.1', resolve))
     onTestFinished(() => void busy.close())
     const servers = new Map([['n1', { host: '127.0.0.1', httpPort: (busy.address() as AddressInfo).port }]])
-    const readMetadata = async () => ({ ...sound.metadata, servers })
-    await expect(takeBackup(join(folder, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow(
+    const readMetadata = async () => ({ ...intact.metadata, servers })
+    await expect(takeBackup(join(folder, 'busy'), readMetadata, allowStale(intact))).rejects.toThrow(
       'n1: busy',
     )
-    refusal = { status: 503, headers: { 'retry-after': '1' } } // it is loading the users
-    await expect(takeBackup(join(folder, 'busy'), readMetadata, allowStale(sound))).rejects.toThrow(
+    refusal = { status: 503, headers: { 'retry-after': '1' } } // the server is still loading the users
+    await expect(takeBackup(join(folder, 'busy'), readMetadata, allowStale(intact))).rejects.toThrow(
       'n1: busy',
     )
   })
@@ -686,11 +692,11 @@ describe('a stale backup', () => {
   // Release 0.4.0 refuses format 4. A cluster at protocol version 10 may still go back to that release, so its
   // backup keeps format 3, and has the field `znodesLeftOut`, which 0.4.0 reads as incomplete.
   test.each([
-    { version: 10, guard: { format: 3, znodesLeftOut: 0 } },
-    { version: 11, guard: { format: 4 } },
+    { version: 10, formatFields: { format: 3, znodesLeftOut: 0 } },
+    { version: 11, formatFields: { format: 4 } },
   ])(
     'names a chain without a copy, and does not look complete to release 0.4.0, in protocol version $version',
-    async ({ version, guard }) => {
+    async ({ version, formatFields }) => {
       const survivor = await startServer(`half-${version}`, 'cluster-12')
       onTestFinished(survivor.close)
       vi.spyOn(survivor.server.hosted(C0) ?? expect.fail(), 'held', 'get').mockReturnValue(null)
@@ -698,7 +704,7 @@ describe('a stale backup', () => {
       const file = join(folder, `half-${version}.backup`)
       await takeBackup(file, withVersion(survivor, version), allowStale(survivor))
       const { head } = await readAndVerifyBackup(await openBackup(file))
-      expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...guard })
+      expect(head).toMatchObject({ isStale: true, chains: ['c1'], chainsLeftOut: ['c0'], ...formatFields })
     },
   )
 })

@@ -56,13 +56,13 @@ test('the start of a TLS handshake is answered with 400', async () => {
   expect(await sendRaw('\x16\x03\x01\x02\x00')).toMatch(/^HTTP\/1\.1 400 /)
 })
 
-test('a method that the path does not have is answered with 405', async () => {
+test('a method that the path does not support is answered with 405', async () => {
   expect(await sendRaw('PUT /status HTTP/1.1\r\nhost: localhost\r\nconnection: close\r\n\r\n')).toMatch(
     / 405 /,
   )
 })
 
-test('a path that is too long for a header is answered with 431', async () => {
+test('a path that exceeds the size limit of the headers is answered with 431', async () => {
   expect(await get(`/${'x'.repeat(100_000)}`)).toMatch(/ 431 /)
 })
 
@@ -74,7 +74,7 @@ test('an unhealthy process answers 503', async () => {
   expect(await get('/healthz')).toMatch(/ 503 /)
 })
 
-test('a client that holds all connections open does not keep out a short request', async () => {
+test('idle connections are closed to make room for a new request, and a busy connection is kept', async () => {
   const small = await openHttpListener({
     host: '127.0.0.1',
     port: 0,

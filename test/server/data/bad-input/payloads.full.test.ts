@@ -1,4 +1,4 @@
-/** Payloads that lie about their size, or would take a server too long. */
+/** Tests payloads that lie about their size, or that would take a server too long to decode. */
 import { describe, expect, test } from 'vitest'
 import { decodeClientOrPeerBatch, decodeMessageBatch } from '../../../../protocol/codec/batch.ts'
 import { encodeClientBatch, encodeClientPayloads } from '../../../../protocol/codec/client-codec.ts'
@@ -40,13 +40,13 @@ describe('a long payload', () => {
   }
 
   test.each([
-    ['of a get of very many keys', withHeader(...GET_MANY_START, varint(2 ** 21)), /more than 65536 items/],
-    ['of a list longer than itself', withHeader(...GET_MANY_START, varint(2 ** 28 - 1)), /a shorter list/],
-    ['of a value longer than itself', withHeader(...PUT_START, 'k', varint(2 ** 28 - 1)), /bytes/],
-    ['of a count that never ends', withHeader(BATCH.client, KIND.mapRequest, ENDLESS_COUNT), /a count/],
-    ['of nothing', withHeader(), /unknown batch kind 0/],
+    ['with a get of too many keys', withHeader(...GET_MANY_START, varint(2 ** 21)), /more than 65536 items/],
+    ['with a list longer than itself', withHeader(...GET_MANY_START, varint(2 ** 28 - 1)), /a shorter list/],
+    ['with a value longer than itself', withHeader(...PUT_START, 'k', varint(2 ** 28 - 1)), /bytes/],
+    ['with a count that never ends', withHeader(BATCH.client, KIND.mapRequest, ENDLESS_COUNT), /a count/],
+    ['with only zeros', withHeader(), /unknown batch kind 0/],
     [
-      'of replies without end',
+      'with too many replies',
       new Uint8Array(4 * MIB).fill(1).fill(BATCH.server, 0, 1),
       /more than 262144 messages/,
     ],
@@ -86,7 +86,7 @@ test('a client payload with too many messages is refused', () => {
 test.each([
   ['many keys', Array(32_768).fill(asKey('k')), /more than 65536 items/],
   ['long keys', Array(1000).fill(asKey('k'.repeat(4096))), /bytes of keys/],
-])('the largest commands with %s pass, but not many in one payload', (_, keys, expectedError) => {
+])('three gets with %s are refused in one payload, but pass in two', (_, keys, expectedError) => {
   const command = { type: 'get', keys } as const
   const messages = Array(3).fill({
     type: 'read',

@@ -12,24 +12,24 @@ const bytes = (...parts: readonly (number | readonly number[])[]) => Uint8Array.
 const repeated = (count: number, ...part: readonly number[]) =>
   Array.from({ length: count }, () => part).flat()
 
-describe('a payload of a peer that is refused before it is unpacked', () => {
+describe('a payload of a peer is refused before it is unpacked if it holds', () => {
   // These are msgpack's type bytes: 0x91, 0x92 and 0xdd begin an array, 0xa0, 0xa1 and 0xdb a string, 0xc6
-  // binary data, and 0xcf a 64-bit integer.
+  // binary data, and 0xcf a 64-bit integer. 0xc0 is nil.
   test.each<[string, Uint8Array, RegExp]>([
-    ['an array of four thousand million', bytes(0xdd, 0xff, 0xff, 0xff, 0xff), /an array is too long/],
+    ['an array that claims 2^32 - 1 items', bytes(0xdd, 0xff, 0xff, 0xff, 0xff), /an array is too long/],
     [
-      'arrays that each claim a quarter of a gigabyte',
+      'nested arrays that each claim 2^25 - 1 items',
       bytes(repeated(100, 0xdd, 1, 0xff, 0xff, 0xff)),
       /an array is too long/,
     ],
-    ['arrays are nested too deeply', bytes(repeated(100_000, 0x91), 0xc0), /arrays are nested too deeply/],
+    ['100,000 nested arrays', bytes(repeated(100_000, 0x91), 0xc0), /arrays are nested too deeply/],
     ['a map', bytes(0x92, 0xa0, 0x81, 0xa1, 0x61, 0x01), /kind 0x81/],
     ['an extension', bytes(0x92, 0xa0, 0xd4, 0x78, 0x00), /kind 0xd4/],
     ['a text longer than the payload', bytes(0x91, 0xdb, 0x7f, 0xff, 0xff, 0xff, 0x61), /cut short/],
     ['bytes longer than the payload', bytes(0x91, 0xc6, 0xff, 0xff, 0xff, 0xff), /cut short/],
     ['half a number', bytes(0x91, 0xcf, 0, 0, 0), /cut short/],
     ['nothing', bytes(), /cut short/],
-    ['two payloads', bytes(0x91, 0xa0, 0x91, 0xa0), /after its end/],
+    ['a second array after the first', bytes(0x91, 0xa0, 0x91, 0xa0), /after its end/],
   ])('%s', (_, payload, expectedError) => {
     expect(() => decodeCoordinatorMessageBatch(payload)).toThrow(FrameError)
     expect(() => decodeCoordinatorMessageBatch(payload)).toThrow(expectedError)

@@ -21,7 +21,7 @@ const GROWTH: Readonly<Record<Bound, (size: number) => number>> = {
 }
 /** A cost may also differ by this much, because a range may or may not cross the end of a chunk or node. */
 const SLACK: Cost = { items: 8, bytes: 8192 }
-/** Each random member costs between 2 and 17 items, so two draws of the same count differ by more. */
+/** Commands that draw random members need more slack, because one member costs between 2 and 17 items. */
 const RANDOM_SLACK: Cost = { items: 200, bytes: 16_384 }
 
 /** The commands that never use the store, or that are always refused. Every other command needs a case. */
@@ -53,7 +53,8 @@ function expand(text: string): string[] {
   for (let depth = 0; depth >= 0; at++) {
     if (text[at] === '{') depth++
     else if (text[at] === '}') depth--
-    if (depth >= 0 && (depth > 0 || text[at] !== '|')) continue
+    const endsAlternative = depth < 0 || (depth === 0 && text[at] === '|')
+    if (!endsAlternative) continue
     alternatives.push(text.slice(from, at))
     from = at + 1
   }
@@ -87,11 +88,11 @@ function measure(text: string, size: number, { leavesGarbage }: Pick<Group, 'lea
  * Measures the cases of a group at `SMALL` and at `size`. @returns for each case how it fails its bound, or
  * null. An error fails every bound, because a refusal is cheap only by not doing the work.
  */
-async function verdictsOf(group: Group, size: number, form = (text: string): string | null => text) {
+async function verdictsOf(group: Group, size: number, wrap = (text: string): string | null => text) {
   const verdicts = new Map<string, string | null>()
   const slack = group.isRandom ? RANDOM_SLACK : SLACK
-  const smallCases = casesOf(group, SMALL).map(form)
-  for (const [i, text] of casesOf(group, size).map(form).entries()) {
+  const smallCases = casesOf(group, SMALL).map(wrap)
+  for (const [i, text] of casesOf(group, size).map(wrap).entries()) {
     if (text === null) continue
     const small = await measure(smallCases[i] ?? '', SMALL, group)
     expect(small.error, text).toBeNull()
@@ -126,7 +127,7 @@ test.each(BOUNDED)('$title: the cost is $bound at most', async (group) => {
 })
 
 test.each(BOUNDED.filter(({ bound }) => bound !== 'linear'))(
-  '$title: also in a transaction',
+  '$title: the cost in a transaction is logarithmic at most',
   async (group) => {
     // The transaction's own change of a sorted set is logarithmic.
     expect(failuresIn(await verdictsOf({ ...group, bound: 'logarithmic' }, LARGE, inTransaction))).toEqual([])
@@ -141,7 +142,7 @@ test.each(REFUSED)('$title: the cost is $bound until the request is refused', as
   ).toEqual([])
 })
 
-test.each(EXCEPTIONS)('each case of the exception $title does exceed its bound', async (group) => {
+test.each(EXCEPTIONS)('$title: each case of this exception exceeds its bound', async (group) => {
   expect((await verdictsOf(group, LARGE)).filter(([, failure]) => failure === null)).toEqual([])
 })
 
@@ -185,8 +186,8 @@ test('every option that Redis documents for a command on keys has a case', async
   const documented: string[] = []
   for (const [name, words] of wordsByCommand()) {
     if (name === 'cluster' || name === 'script') continue
-    const documents = await wire.ask('COMMAND', 'DOCS', name)
-    for (const [, option = ''] of documents.matchAll(/\ntoken\r\n\$\d+\r\n(\w+)/g)) {
+    const docsReply = await wire.ask('COMMAND', 'DOCS', name)
+    for (const [, option = ''] of docsReply.matchAll(/\ntoken\r\n\$\d+\r\n(\w+)/g)) {
       documented.push(`${name} ${option}`)
       if (!words.has(option)) missing.push(`${name} ${option}`)
     }

@@ -7,10 +7,10 @@ import { afterAll, beforeAll, expect, test } from 'vitest'
 import { REDIS_COMMANDS_BY_NAME } from '../../../../server/redis/registry.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import {
+  elementsOf,
   encodeRequest,
   type RealRedis,
   RedisWire,
-  replyEnd,
   startRealRedis,
 } from '../../../support/redis-wire.ts'
 import { type SoloServer, startSoloServer } from '../../../support/solo-server.ts'
@@ -88,17 +88,10 @@ async function repliesOf(wire: RedisWire, steps: readonly Step[]): Promise<strin
   for (const { sent, commands } of steps) {
     let reply = ''
     for (const _ of sent) reply = await wire.reply()
-    const isList = sent.length > 1 && reply.startsWith('*')
-    replies.push(...(isList ? elementsOf(reply) : commands.map(() => reply)))
+    const isExecArray = sent.length > 1 && reply.startsWith('*')
+    replies.push(...(isExecArray ? elementsOf(reply) : commands.map(() => reply)))
   }
   return replies
-}
-
-function elementsOf(reply: string): string[] {
-  const elements: string[] = []
-  for (let at = reply.indexOf('\r\n') + 2; at < reply.length; at = replyEnd(reply, at))
-    elements.push(reply.slice(at, replyEnd(reply, at)))
-  return elements
 }
 
 /** These commands return members in no defined order. */
@@ -159,7 +152,7 @@ test(`${ROUNDS} rounds of generated requests get the same replies as from Redis`
   expect(known).toBeLessThanOrEqual(KNOWN_DIFFERENCES_MAX)
 })
 
-/** Such a BITFIELD may lengthen its string. Redis then tells nobody of the change, and we do. */
+/** A BITFIELD with OVERFLOW FAIL may fail and still lengthen its string. Only we report that change. */
 const isFailedOverflow = ({ request }: Answered): boolean =>
   request[0] === 'BITFIELD' && request[3] === 'FAIL'
 
@@ -218,7 +211,7 @@ async function compareSideEffects(servers: readonly ObservedServer[], seed: numb
   return { differences, comparedCount }
 }
 
-test('generated requests cause the same events, aborts and invalidations', {
+test('generated requests cause the same events, aborts and invalidations as in Redis', {
   timeout: TIMEOUT_MS,
 }, async () => {
   const servers = await Promise.all(
@@ -239,7 +232,10 @@ test('generated requests cause the same events, aborts and invalidations', {
   expect(rounds.some(({ comparedCount }) => comparedCount > 0)).toBe(true)
 })
 
-/** Runs the writes of one seed at both servers. @returns our misplaced invalidations, and how many Redis sent. */
+/**
+ * Runs the writes of one seed at both servers.
+ * @returns our misplaced invalidations, and how many invalidations Redis has sent.
+ */
 async function compareInvalidations(mode: string, seed: number) {
   const ports = [solo.listener.port, real.port]
   const rng = new Rng(seed)
@@ -253,13 +249,16 @@ async function compareInvalidations(mode: string, seed: number) {
   for (const step of [...writes, plain([rng.pick(['FLUSHALL', 'FLUSHDB'])])]) {
     // A transaction first reads all keys, so that its reply carries their older values.
     const sent = step.sent.flatMap((words) => (words[0] === 'MULTI' ? [words, ['EXISTS', ...KEYS]] : [words]))
-    const read = sent.length > 1 && mode !== 'OPTIN' ? KEYS : []
+    const readKeys = sent.length > 1 && mode !== 'OPTIN' ? KEYS : []
     const watch = rng.chance(0.2) ? { key: rng.pick(KEYS), isChangedFirst: rng.chance(0.5) } : null
     const [ours, theirs] = await Promise.all(clients.map((client) => client.run(sent, watch)))
     // The first test checks the replies. If they differ, the request may have changed other keys.
     if (ours === undefined || ours.lastReply !== theirs?.lastReply) continue
     invalidationCount += theirs.invalidations.length
-    const misplaced = [...findLateInvalidations(ours, theirs), ...findEarlyInvalidations(ours, theirs, read)]
+    const misplaced = [
+      ...findLateInvalidations(ours, theirs),
+      ...findEarlyInvalidations(ours, theirs, readKeys),
+    ]
     faults.push(...misplaced.map((fault) => `seed ${seed}: ${fault}: ${abbreviate(sent)}`))
   }
 
@@ -292,7 +291,7 @@ test('generated requests on large sorted sets get the same replies as from Redis
   for (const wire of wires) wire.close()
 })
 
-test('each command is generated, or has a reason why not', () => {
+test('each command is either generated, or listed with the reason why it is not', () => {
   const others = Object.values(NOT_GENERATED).flatMap((names) => names.split(/\s+/))
   expect([...GENERATED, ...others].sort()).toEqual([...REDIS_COMMANDS_BY_NAME.keys()].sort())
 })

@@ -48,7 +48,7 @@ test.each(EXCESSIVE_SCRIPTS)('a script that needs too much is stopped: %s', (sou
   expect(run('return 7')).toBe(':7\r\n')
 })
 
-test('memory has a bound, which a script can notice', () => {
+test('a script that exceeds the memory limit gets an error, which pcall can catch', () => {
   const small = new LuaScriptInterpreter({ memoryBytesMax: 20 * 1024 * 1024 })
   const allocate25Megabytes = 'local t = {} for i = 1, 25 do t[i] = ("x"):rep(1000000 + i) end'
   const reply = new ReplyWriter()
@@ -74,7 +74,7 @@ test('what a command throws reaches the caller, and the next script runs', () =>
   expect(run('return 7')).toBe(':7\r\n')
 })
 
-test('the least recently used script is evicted, and compiled again for its next run', () => {
+test('a full cache keeps the newest script, and the oldest is compiled again for its next run', () => {
   // These scripts have 6 MB together, and the cache holds 2 MiB.
   const scriptCount = 1500
   const source = (number: number) => `local a = '${'x'.repeat(4000)}' return ${number}`

@@ -1,4 +1,4 @@
-/** Every type of reply that a command can have, as scripts see it and as they return it. */
+/** Tests how scripts see and return the types of reply that a command can have. */
 import { expect, test } from 'vitest'
 import { LuaScriptInterpreter } from '../../../../server/redis/lua/interpreter.ts'
 import { ReplyWriter } from '../../../../server/redis/resp/reply-writer.ts'
@@ -7,10 +7,11 @@ import { luaMeter } from '../../../support/program-host.ts'
 const interpreter = new LuaScriptInterpreter()
 
 /** Runs a script whose commands all have the same reply. */
-function run(source: string, answer: string, protocol: 2 | 3): string {
+function run(source: string, commandReply: string, protocol: 2 | 3): string {
   const reply = new ReplyWriter()
   reply.protocol = protocol
-  interpreter.run({ source, keys: [], args: [] }, () => Buffer.from(answer, 'latin1'), reply, luaMeter())
+  const runCommand = () => Buffer.from(commandReply, 'latin1')
+  interpreter.run({ source, keys: [], args: [] }, runCommand, reply, luaMeter())
   return reply.written.toString('latin1')
 }
 
@@ -32,6 +33,7 @@ const REPLIES = [
   ['*0\r\n', '{}'],
 ] as const
 
+/** A script that calls a command, and describes the Lua value that it gets. */
 const SHOW = `
   local function show(value)
     if type(value) ~= 'table' then return type(value) .. ':' .. tostring(value) end
@@ -43,12 +45,12 @@ const SHOW = `
   return show(redis.call('get', 'a'))
 `
 
-test.each(REPLIES)('a script sees %j as %s, and can return it', (answer, seen) => {
-  expect(run(SHOW, answer, 2)).toBe(`$${seen.length}\r\n${seen}\r\n`)
-  expect(run("redis.setresp(3) return redis.call('get', 'a')", answer, 3)).toBe(answer)
+test.each(REPLIES)('a script sees %j as %s, and can return it', (commandReply, seen) => {
+  expect(run(SHOW, commandReply, 2)).toBe(`$${seen.length}\r\n${seen}\r\n`)
+  expect(run("redis.setresp(3) return redis.call('get', 'a')", commandReply, 3)).toBe(commandReply)
 })
 
-test('a null reply is false in RESP2, and nil in RESP3', () => {
+test('a script sees the null replies of RESP2 as false, and that of RESP3 as nil', () => {
   expect(run(SHOW, '$-1\r\n', 2)).toContain('boolean:false')
   expect(run(SHOW, '*-1\r\n', 2)).toContain('boolean:false')
   expect(run(SHOW, '_\r\n', 2)).toContain('nil:nil')

@@ -1,4 +1,4 @@
-/** A script is stopped by the count of its work, in Lua's own code and in the libraries. */
+/** A script is stopped after a fixed amount of work, which is counted in Lua code and in the libraries. */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import { LuaScriptInterpreter } from '../../../../server/redis/lua/interpreter.ts'
 import { LuaVm } from '../../../../server/redis/lua/lua-vm.ts'
@@ -34,8 +34,8 @@ test.each([
   // The first three bytes begin a MessagePack array of 10,000 items.
   ['unpacking', 'return #cmsgpack.unpack(ARGV[1])', `\xdc\x27\x10${'\x01'.repeat(10_000)}`],
   ['a format of struct', 'return struct.size(ARGV[1])', 'b'.repeat(5000)],
-  ['a number', 'return tonumber(ARGV[1], 16) > 0', '1'.repeat(20_000)],
-])('work is counted inside %s, although it takes at most one Lua instruction', (_, source, argument) => {
+  ['parsing a number', 'return tonumber(ARGV[1], 16) > 0', '1'.repeat(20_000)],
+])('work is counted inside %s, and not only for Lua instructions', (_, source, argument) => {
   // The meter has enough left to pass the argument, but not for the work. A fresh meter has enough for both.
   expect(() => run('return #ARGV[1]', nearlySpent(), [argument])).not.toThrow()
   expect(() => run(source, nearlySpent(), [argument])).toThrow(tooMuchLua(WORK_UNITS_MAX))

@@ -53,7 +53,7 @@ describe('a load on the store', () => {
       expect(get).toHaveBeenCalledTimes(64)
       expect(submitToStateMachine).toHaveBeenCalledTimes(0)
 
-      // A write has no fast path, so it shows that the count works.
+      // A write has no fast path, so it shows that the spy sees the other path.
       await submitAll(target, [update('a')])
       expect(submitToStateMachine).toHaveBeenCalledTimes(1)
     },
@@ -77,11 +77,11 @@ describe('a load on the store', () => {
     expect(scans[0]?.command).toEqual({ type: 'scan', prefix: '', after: 'user4\xff', limit: 3, lastMove: 0 })
   })
 
-  test('counts a refused request as an error', async () => {
-    const failure = { type: 'failure', code: 'BAD_ARGUMENT', message: 'as told' } as const
+  test('reports a refused request as an error', async () => {
+    const failure = { type: 'failure', code: 'BAD_ARGUMENT', message: 'refused' } as const
     const { target } = await openTarget({
       answer: ({ call }) => ({ type: 'failed', call, failure, map: null }),
     })
-    expect(await submitAll(target, [read('a')])).toEqual([expect.stringContaining('as told')])
+    expect(await submitAll(target, [read('a')])).toEqual([expect.stringContaining('refused')])
   })
 })

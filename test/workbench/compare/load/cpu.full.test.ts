@@ -39,7 +39,7 @@ describe.runIf(hasProc)('CPU time of a process', () => {
 })
 
 describe('a CPU quota', () => {
-  test('bounds a process in a control group, which is removed at the end', async ({ skip }) => {
+  test('limits a process through a control group, which `close` removes', async ({ skip }) => {
     let quota: CpuQuotaGroups
     try {
       quota = openCpuQuotaGroups()
@@ -53,14 +53,14 @@ describe('a CPU quota', () => {
     quota.limit('spinning', pid, 20)
     const folder = join(groupRoot(quota.version), ownGroup(pid, quota.version))
     expect(folder).toContain('spinning')
-    // The quota is 20 % of a core. The bound allows for the coarse accounting of CPU time.
+    // The quota is 20 % of a core. The threshold allows for the coarse accounting of CPU time.
     expect(await measureCpuShare(pid)).toBeLessThan(0.35)
 
     quota.close()
     expect(existsSync(folder)).toBe(false)
   })
 
-  test('a machine without control groups gets a reason', () => {
+  test('is refused with a reason on a machine without usable control groups', () => {
     const folder = mkdtempSync(join(tmpdir(), 'catenary-quota-'))
     onTestFinished(() => rmSync(folder, { recursive: true }))
     const [mounts, ownGroups] = [join(folder, 'mounts'), join(folder, 'groups')]

@@ -34,22 +34,23 @@ test('a load reports the first error of a target that fails from its tenth reque
   expect((await runLoad(shortLoad(), [target])).firstError).toBe('error 10')
 })
 
-const TEN_RECORDS = ycsbWorkload('A', { recordCount: 10, valueBytes: 10 })
+const ONE_RECORD = ycsbWorkload('A', { recordCount: 1, valueBytes: 10 })
 
 test('inserting gives up after 20 refusals, and names the last error', async () => {
+  let refusals = 0
   const failing: LoadTarget = {
-    submit: (_, done) => setImmediate(() => done('no room')),
+    submit: (_, done) => setImmediate(() => done(`error ${++refusals}`)),
     close: async () => {},
   }
-  await expect(insertInitialRecords(failing, TEN_RECORDS)).rejects.toThrow(
-    'was refused 20 times; the last time: no room',
+  await expect(insertInitialRecords(failing, ONE_RECORD)).rejects.toThrow(
+    'was refused 20 times; the last time: error 20',
   )
 })
 
 test('inserting stops when its signal aborts, although the target never answers', async () => {
   const silent: LoadTarget = { submit() {}, close: async () => {} }
   const stop = new AbortController()
-  const loading = insertInitialRecords(silent, TEN_RECORDS, stop.signal)
+  const inserting = insertInitialRecords(silent, ONE_RECORD, stop.signal)
   stop.abort(new Error('enough'))
-  await expect(loading).rejects.toThrow('enough')
+  await expect(inserting).rejects.toThrow('enough')
 })

@@ -65,7 +65,7 @@ function run(change: Partial<LoadSpec>, store: FakeStore, { clientCount = 1 } = 
   return { ...load.finish(), clients, endedMs: now(), firstError: load.firstError }
 }
 
-test('the first requests of a closed loop can start one after the other, and then stay apart', () => {
+test('`startGapMs` spaces out the first requests of a closed loop, and later ones keep that gap', () => {
   const sentMs: number[] = []
   const store: FakeStore = (_, nowMs) => {
     sentMs.push(nowMs)
@@ -98,7 +98,7 @@ describe.each([{ type: 'closed', outstanding: 1 } as const, openLoop(100)])(
       expect((all?.count ?? 0) / 400).toBeCloseTo(1, 1)
     })
 
-    test('does not count requests that fail as enough', () => {
+    test('does not count failed requests as samples', () => {
       expect(run({ ...load, enough }, (_, nowMs) => ({ atMs: nowMs + 1, error: 'no' })).isCapped).toBe(true)
     })
 
@@ -137,7 +137,7 @@ describe('a closed loop', () => {
     expect(result.reads).toEqual({ count: 200, meanUs: 5000, p50Us: 5000, p99Us: 5000, maxUs: 5000 })
   })
 
-  test.each([80, 160, 500])('finds the true rate of requests that end in waves of %i ms', (ms) => {
+  test.each([80, 160, 500])('measures the true rate if all its requests end together every %i ms', (ms) => {
     const outstanding = 4
     const result = run({ loop: { type: 'closed', outstanding } }, answeringAfterMs(ms))
     expect(result.perSecond).toBeCloseTo((outstanding * 1000) / ms, 1)
@@ -195,11 +195,11 @@ describe('an open loop', () => {
     const result = run({ loop: openLoop(1000, { outstandingMax: 10 }) }, stalling)
     expect(result.clients[0]?.inFlightMax).toBe(10)
     expect(result.all?.count).toBe(200)
-    // 150 of the 200 requests are due in the stall, and wait from 150 ms down to 0. So the median is near 50 ms.
+    // 150 of the 200 requests are due in the stall, and wait for 0 to 150 ms. So the median is near 50 ms.
     expect(result.all?.p50Us).toBeGreaterThan(45_000)
   })
 
-  test('counts a request that it could never send with the time that it waited, and does not send it later', () => {
+  test('records the waiting time of a request that it could not send, and does not send it later', () => {
     const result = run({ loop: openLoop(20_000, { outstandingMax: 10 }) }, answeringAfterMs(20))
     // 4,000 requests are due in the 200 ms, but only 10 are answered every 20 ms. So most are never sent.
     expect(result).toMatchObject({ perSecond: 500, all: { count: 4000 } })
@@ -207,7 +207,7 @@ describe('an open loop', () => {
     expect(result.endedMs).toBeLessThan(400)
   })
 
-  test('keeps reading while the writes are blocked, and shows both at the time they were due', () => {
+  test('keeps reading while writes are blocked, and records each request at the time it was due', () => {
     const load = {
       loop: openLoop(2000, { outstandingMax: 10 }),
       workload: halfWrites,

@@ -52,7 +52,7 @@ describe('the operations of a workload', () => {
     expect(drawWithSeed(1)).not.toEqual(drawWithSeed(2))
   })
 
-  test('scan lengths are uniform from 1 to 100', () => {
+  test('scan lengths range from 1 to 100, with their mean in the middle', () => {
     const scans = draw(ycsbWorkload('E', { recordCount: 100, valueBytes: 1 })).flatMap((operation) =>
       operation.type === 'scan' ? [operation.limit] : [],
     )
@@ -62,17 +62,18 @@ describe('the operations of a workload', () => {
     expect(Math.abs(meanLength - (1 + 100) / 2)).toBeLessThan(1.5)
   })
 
-  test('inserts are new records, one after another; the newest are read most', () => {
+  test('in workload D, inserts add consecutive records, and most reads go to those new records', () => {
     const operations = draw(ycsbWorkload('D', { recordCount: 1000, valueBytes: 1 }))
     const inserts = operations.filter(({ type }) => type === 'insert').map(({ key }) => key)
     expect(inserts.slice(0, 3)).toEqual([ycsbKeyName(1000), ycsbKeyName(1001), ycsbKeyName(1002)])
     expect(new Set(inserts).size).toBe(inserts.length)
-    const newest = new Set(inserts)
-    const late = operations.slice(-1000).filter(({ type }) => type === 'read')
-    expect(late.filter(({ key }) => newest.has(key)).length / late.length).toBeGreaterThan(0.5)
+    const newKeys = new Set(inserts)
+    const lastReads = operations.slice(-1000).filter(({ type }) => type === 'read')
+    // At the end, half of the records are new, so uniform reads would give 0.5.
+    expect(lastReads.filter(({ key }) => newKeys.has(key)).length / lastReads.length).toBeGreaterThan(0.8)
   })
 
-  test('a zipfian draw finds only records that are there', () => {
+  test('a zipfian scan starts only at records that exist, while inserts add more', () => {
     const operations = draw(spec({ shares: { scan: 0.5, insert: 0.5 }, scanLengthMax: 5 }), {
       count: 5000,
       seed: 1,

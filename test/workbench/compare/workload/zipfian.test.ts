@@ -13,7 +13,7 @@ import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 
 const DRAWS = 200_000
 
-/** Returns how often `next` draws each of the items 0 to `count - 1`. Any other draw fails the test. */
+/** Returns the share of the draws that each of the items 0 to `count - 1` gets. Any other draw fails. */
 function shares(count: number, next: () => number): number[] {
   const found = new Array<number>(count).fill(0)
   for (let i = 0; i < DRAWS; i++) {
@@ -55,7 +55,7 @@ describe('an exact Zipf distribution', () => {
     },
   )
 
-  test('with a single key draws only that', () => {
+  test('with a single item always draws rank 1', () => {
     const rng = new Rng(5)
     const ranks = Array.from({ length: DRAWS }, () => drawZipfRank(rng, { count: 1, skew: 1 }))
     expect(new Set(ranks)).toEqual(new Set([1]))
@@ -109,9 +109,8 @@ describe('scrambled zipfian', () => {
     const rng = new Rng(11)
     const draw = createScrambledZipfianPicker(1000)
     const found = shares(1000, () => draw(rng))
-    // Item 0 gets 1/26.47 of all draws, and item 1 about half as many, at their scrambled positions. The rest
-    // is spread evenly over all records.
-    // The long numbers are the FNV hashes of 0 and 1.
+    // Item 0 gets 1/26.47 of all draws, and item 1 about half as many. Their records are chosen by the FNV
+    // hashes of 0 and 1, which are the long numbers below. The other items are spread over all records.
     const first = Number(6284781860667377211n % 1000n)
     const second = Number(8517097267634966620n % 1000n)
     expect(found.indexOf(Math.max(...found))).toBe(first)

@@ -29,8 +29,8 @@ test.each([1, 2, 3, 4])('a correct solution of lab %i gets all points', async (l
 
 /**
  * A mutant is a solution with one deliberate bug. `seeds` is given where the default is too few to find it.
- * `points` is 100 minus the points of the violated properties in the mutant's lab (see properties.ts). A mutant
- * that completes fewer than half of the runs gets only the 5 points for running without an error.
+ * `points` is 100 minus the points of the violated properties in the mutant's lab (see properties.ts). A
+ * mutant that completes fewer than half of the runs gets only the 5 points for running without an error.
  */
 const EXPECTED_BY_MUTANT: Readonly<
   Record<string, { violates: GradedPropertyId[]; points: number; seeds?: number }>
@@ -134,7 +134,7 @@ test('the page’s backend survives a malformed request, and stops a replay at a
   const backend = new LabPageBackend(async () => inProcess(solution(1, null)))
   await expect(backend.answer(null)).rejects.toThrow('the type of a request')
   const put = { type: 'put', at: 'n1', key: 'x' }
-  // The replay stops at the wrong move, so its two steps are the initial state and the first put.
+  // The replay stops at the impossible move, so its two steps are the initial state and the first put.
   for (const impossibleMove of [null, { ...put, at: 'n2' }, { type: 'deliver', at: 'n3', from: 'n2' }])
     expect(await backend.answer({ type: 'replay', moves: [put, impossibleMove, put] })).toHaveProperty(
       'steps.length',

@@ -4,32 +4,34 @@ import { expect, test } from 'vitest'
 import { formatGrade } from '../../../../workbench/learn/grade/grade.ts'
 import { gradeFile, handIn } from './students.ts'
 
-const grade = (file: string, timeoutMs?: number) => gradeFile(file, 2, timeoutMs)
+const SEED_COUNT = 2
+const grade = (file: string, timeoutMs?: number) => gradeFile(file, SEED_COUNT, timeoutMs)
 
-/** Creates a program that runs this code when its first event arrives. */
-const script = (text: string) =>
-  handIn('replica', `#!/bin/sh\necho '{"type":"hello","lab":1}'\nread event\n${text}\nsleep 600\n`)
+/** Creates a program that runs these shell commands when its first event arrives. */
+const script = (commands: string) =>
+  handIn('replica', `#!/bin/sh\necho '{"type":"hello","lab":1}'\nread event\n${commands}\nsleep 600\n`)
 
 test.each([
   ['crashes', 'echo oh no >&2; exit 3', /n1 prints: oh no\n.*n1 ended with status 3/],
   ['is killed', 'kill -KILL $$', /ended with SIGKILL/],
   ['prints to standard output', 'echo here I am', /not JSON: here I am\n.*standard error/],
-  ['writes bytes', String.raw`printf '\033[2J\377\n'`, /not JSON: \?\[2J/],
+  ['writes unprintable bytes', String.raw`printf '\033[2J\377\n'`, /not JSON: \?\[2J/],
   ['writes an unknown effect', 'echo null', /"type" must be one of/],
   ['forgets a field', `echo '{"type":"done"}'`, /"log" must be a list of request numbers/],
   ['prints for ever', 'yes >&2', /lines are left out.*more than a million characters/s],
   ['writes a line without an end', 'cat /dev/zero', /more than a million characters/],
-])('a program that %s is told so', async (_, text, message) => {
-  const result = await grade(script(text))
+])('the grade of a program that %s names the problem', async (_, commands, message) => {
+  const result = await grade(script(commands))
   expect(result).toMatchObject({ points: 0, runs: 1 })
   expect(formatGrade(result)).toMatch(message)
 })
 
-test('a program that hangs is told so', async () => {
-  expect(formatGrade(await grade(script(''), 50))).toMatch(/did not finish the event "start".*flush/s)
+test('the grade of a program that hangs names the unfinished event', async () => {
+  const timeoutMs = 50
+  expect(formatGrade(await grade(script(''), timeoutMs))).toMatch(/did not finish the event "start".*flush/s)
 })
 
-test('the processes that a program has started end with it', async () => {
+test('a background process that a program has started ends with the program', async () => {
   const file = script('sleep 600 & echo $! > "$0.pid"; echo garbage')
   await grade(file)
   const pid = readFileSync(`${file}.pid`, 'utf8').trim()
@@ -37,7 +39,7 @@ test('the processes that a program has started end with it', async () => {
   await expect.poll(isRunning).toBe(false)
 })
 
-test('a file that cannot be started is not graded', async () => {
+test('a file that is missing, cannot be started, or names an unknown lab is not graded', async () => {
   await expect(grade('none.ts')).rejects.toThrow('there is no file')
   await expect(grade('docs')).rejects.toThrow('there is no file')
   await expect(grade(handIn('replica', '#!/no/such/interpreter\n'))).rejects.toThrow('cannot be started')

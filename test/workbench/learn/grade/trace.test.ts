@@ -35,10 +35,10 @@ describe('the trace of a graded run', () => {
 
   test('that is too long keeps its end', () => {
     const steps = Array.from({ length: 400 }, (_, i) => `${i} ${'x'.repeat(1000)}`)
-    const read = decodeRunTraceFromUrl(encodeRunTraceForUrl({ ...trace, steps }))
-    if ('error' in read) throw new Error(read.error)
-    expect(read.steps.length).toBeLessThan(steps.length)
-    expect(read.steps.at(-1)).toBe(steps.at(-1))
+    const decoded = decodeRunTraceFromUrl(encodeRunTraceForUrl({ ...trace, steps }))
+    if ('error' in decoded) throw new Error(decoded.error)
+    expect(decoded.steps.length).toBeLessThan(steps.length)
+    expect(decoded.steps.at(-1)).toBe(steps.at(-1))
   })
 
   test.each([

@@ -53,7 +53,7 @@ function flawsOf(
 }
 
 describe.each([true, false])('narrow: %s', (isNarrow) => {
-  test.each([true, false])('every cluster that the board allows fits, with details: %s', (isDetailed) => {
+  test.each([true, false])('small and large clusters fit, with details: %s', (isDetailed) => {
     for (const servers of [1, 2, 3, 4, 7, 10])
       for (const coordinators of [0, 1, 3, 5])
         for (const clients of [0, 1, 2, 8]) {
@@ -86,14 +86,14 @@ describe('messages', () => {
       isNarrow: false,
     },
   )
-  const message = (id: number, more: Partial<Message> = {}): Message => ({
+  const message = (id: number, overrides: Partial<Message> = {}): Message => ({
     id,
     from: 'client-1',
     to: 'server-2',
     share: 0.5,
     tone: 'write',
     sign: 'A',
-    ...more,
+    ...overrides,
   })
 
   test('at the same position of a link are drawn as one, unless the reader has chosen one', () => {
@@ -101,10 +101,10 @@ describe('messages', () => {
     const back = message(4, { from: 'server-2', to: 'client-1' })
     const placed = placeMessages({ messages: [message(1), message(2), chosen, back], links: [] }, layout)
     // `coveredCount` counts the messages that are hidden behind this one.
-    expect(placed.map(({ message, coveredCount }) => [message.id, coveredCount])).toEqual([
-      [1, 1],
-      [3, 0],
-      [4, 0],
+    expect(placed.map(({ message, coveredCount }) => ({ id: message.id, coveredCount }))).toEqual([
+      { id: 1, coveredCount: 1 },
+      { id: 3, coveredCount: 0 },
+      { id: 4, coveredCount: 0 },
     ])
   })
 
@@ -121,7 +121,7 @@ describe('messages', () => {
   })
 })
 
-test('the timers of Raft’s followers run down while their leader is dead', () => {
+test('the timer of a Raft follower runs down while its leader is dead', () => {
   const leaderlessFrame = leaderCrashSlideshow().find(({ caption }) => caption.includes('heartbeats stop'))
   if (leaderlessFrame === undefined) throw new Error('the slideshow has changed')
   // The first server's timeout is 15 ticks. `played` is the share of the frame's animation that has run.

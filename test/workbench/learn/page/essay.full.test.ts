@@ -1,4 +1,4 @@
-/** Checks the first screen and the essay in a browser. The tests count animation frames, and never seconds. */
+/** Checks the first screen and the essay in a browser. The tests wait for frames, not for fixed times. */
 import type { Locator, Page } from 'playwright-core'
 import { expect, test } from 'vitest'
 import { PAGE_DOCUMENTS } from '../../../../workbench/learn/page/documents.ts'
@@ -102,7 +102,7 @@ test('the keyboard moves the slider, and more writes make more reads dirty and t
   expect(await isMoving(figure), 'with reduced motion').toBe(false)
 })
 
-test('on a phone with reduced motion, nothing moves, and the keyboard reaches a wrong answer', async () => {
+test('on a phone with reduced motion, nothing moves, and the keyboard steps to a stale read', async () => {
   const page = await open({ hash: '#five-minutes', ...PHONE })
   expect(await page.locator('.opening button').textContent()).toBe('Play')
   const load = figureWith(page, '100 reads a second')
@@ -121,7 +121,7 @@ test('on a phone with reduced motion, nothing moves, and the keyboard reaches a 
   expect(await page.evaluate('document.documentElement.scrollWidth')).toBe(PHONE.width)
 })
 
-test('the essay ends with links to the labs and the store, which need no other file', async () => {
+test('the essay links to the labs and the store, which open within the same page', async () => {
   const page = await open({ hash: '#five-minutes', ...PHONE })
   await page.getByRole('link', { name: 'The store' }).click()
   await page.getByText('npx catenary dev').waitFor()
@@ -134,5 +134,6 @@ test('the essay ends with links to the labs and the store, which need no other f
 
 test.each(PAGE_DOCUMENTS)('the address $fragment shows its document', async ({ fragment, title }) => {
   const page = await goTo(fragment)
+  // The title must be followed by a body, for which 300 characters are enough evidence.
   expect(await page.locator('main').textContent()).toMatch(new RegExp(`^${title}.{300}`, 's'))
 })

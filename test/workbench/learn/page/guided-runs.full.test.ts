@@ -60,9 +60,9 @@ test('a student follows chapter 7: the question, the stops, the violation, and o
 })
 
 test('Step skips no scripted action, in a guided run or after the visitor has left it', async () => {
-  for (const leaves of [false, true]) {
+  for (const leavesGuidedRun of [false, true]) {
     const page = await goTo('7/old-clean', { details: true })
-    if (leaves) await leaveGuidedRun(page)
+    if (leavesGuidedRun) await leaveGuidedRun(page)
     const answers = () =>
       page
         .locator('[data-node=client-2] title', { hasText: '→' })
@@ -74,7 +74,7 @@ test('Step skips no scripted action, in a guided run or after the visitor has le
   }
 })
 
-test('Space pauses a scenario that was clicked, and does not click it again', async () => {
+test('after a click has opened a scenario, Space does not repeat that click and restart the scenario', async () => {
   const page = await open({ hash: '#7' })
   await page.getByRole('button', { name: 'Next: The run' }).click()
   await ready(page)
@@ -121,7 +121,8 @@ test('Share keeps the rest of the script after the visitor has left the guided r
   expect(await page.evaluate('window.catenary.player.scriptLeft')).toBe(2)
 })
 
-test('an embedded scene opens at its stop, has no bars, and does not lead away', async () => {
+test('an embedded scenario opens at its stop, has no toolbars, and does not lead to the next scenario', async () => {
+  // A stop beyond the end selects the last stop.
   const page = await open({ hash: '?embed#1/memory/99', width: 800, height: 450 })
   await page.locator('.sentence.is-bad').waitFor()
   expect(await page.locator('.next').isDisabled()).toBe(true)
@@ -134,7 +135,7 @@ test('an embedded scene opens at its stop, has no bars, and does not lead away',
   await page.locator('.letter.is-lease').first().waitFor({ state: 'attached' })
 })
 
-/** Collects the end points of all diagonal lines that are drawn from now on. */
+/** A browser script that collects the end points of all diagonal lines that are drawn from now on. */
 const WATCH_ARROWS = `{
   const drawing = CanvasRenderingContext2D.prototype
   let path = []
@@ -159,9 +160,9 @@ test('in the diagram of a slideshow, a reply leaves after its request has arrive
   await waitForAddress(page, '#13/stale/3')
 })
 
-test('no elements overlap in the scene of the lock with a herd effect', async () => {
-  const desk = { width: 1280, height: 800, textPx: 10, lecture: false }
-  expect(await flawsAt(await goTo('13'), ['13/herd'], desk)).toEqual([])
+test('no elements overlap in the scenario of the lock with a herd effect', async () => {
+  const desktop = { width: 1280, height: 800, textPx: 10, lecture: false }
+  expect(await flawsAt(await goTo('13'), ['13/herd'], desktop)).toEqual([])
 })
 
 // screens.long.test.ts makes this check for every stop of the guide.

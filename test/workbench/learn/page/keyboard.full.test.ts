@@ -1,6 +1,6 @@
 /**
- * Tests the keyboard control of the teaching page. A hash is `#chapter/scene/stop`, and a stop is a point at
- * which the animation pauses.
+ * Tests the keyboard control of the teaching page. A hash is `#chapter/scenario/stop`, and a stop is a point
+ * at which the animation pauses.
  */
 import type { Page } from 'playwright-core'
 import { expect, test } from 'vitest'
@@ -9,8 +9,9 @@ import { pagesFromDisk, ready } from './open-page.ts'
 const { open } = pagesFromDisk()
 
 /**
- * Presses keys from inside the page, so that no frame is drawn between them. @returns after each key, the
- * number of the stop, followed by `moves` while an animation plays.
+ * Presses keys from inside the page, so that no frame is drawn between them.
+ *
+ * @returns the number of the stop after each key, followed by `moves` if an animation plays.
  */
 const pressKeys = (page: Page, ...keys: readonly string[]) =>
   page.evaluate(`(async () => {
@@ -52,15 +53,15 @@ test('Next plays to the next stop, and jumps at a second press or with reduced m
   expect(await pressKeys(page, 'ArrowRight', 'ArrowRight')).toEqual(['3 moves', '3'])
 })
 
-test('Next ends a stretch of a race after about six seconds, even at the lowest speed', async () => {
+test('Next reaches the next stop of a race within a minute, even at the lowest speed', async () => {
   const page = await open({ hash: '#15/writes/1', reducedMotion: false, details: true })
   await page.getByLabel('speed').selectOption('0.02')
   expect(await pressKeys(page, 'PageDown')).toEqual(['1 moves'])
-  // Play would take four minutes. The limit leaves time for a busy machine.
+  // Play would take four minutes, and Next takes about six seconds. The limit allows for a busy machine.
   await page.locator('.sentence', { hasText: 'the chains win' }).waitFor({ timeout: 60_000 })
 })
 
-test('a checkbox, a button, a message, a tab, a summary and a list keep the keys that operate them', async () => {
+test('a key operates the focused checkbox, button, message, tab, summary or list, and not the playback', async () => {
   const page = await open({ hash: '#7/old-clean/2', details: true })
 
   const heartbeats = page.getByRole('checkbox', { name: 'heartbeats' })

@@ -14,7 +14,7 @@ const { open } = pagesFromDisk()
 const PROGRAM = join(import.meta.dirname, '../../../../dist/cli/main.js')
 const END_OF_ESTIMATE = 'The formulas count only the network'
 
-/** Starts a command of the page, and ends it after its estimate. @returns the cells of each printed row. */
+/** Runs a command that the page shows until it has printed its estimate. Returns the cells of each row. */
 async function printedEstimate(command: string): Promise<string[][]> {
   const cwd = mkdtempSync(join(tmpdir(), 'catenary-map-'))
   const words = command.replace(/^npx catenary /, '').split(' ')
@@ -36,7 +36,7 @@ async function printedEstimate(command: string): Promise<string[][]> {
   )
 }
 
-/** @returns the command, whose printed estimate has all the rows that the page shows. */
+/** Checks that the page's command prints all rows of the page's estimate, and returns that command. */
 async function expectEstimateOfCommand(page: Page): Promise<string> {
   const command = (await page.locator('.estimate code').textContent()) ?? ''
   const shownRows = (await page.locator('.estimate tbody tr').allInnerTexts()).map((row) => row.split('\t'))
@@ -60,16 +60,18 @@ test('the estimate is what its command prints, for a published workload and at b
   await page.waitForFunction("location.hash.startsWith('#15/map?rate=20000&reads=99&skew=2.8&regions=')")
 })
 
-test('the map has the winners of the comparison, and follows the rival and a click on a dot', async () => {
+test('the map counts the wins of CRAQ against the chosen rival, and a click on a dot selects its workload', async () => {
   const page = await open({ hash: '#15/map' })
-  const winners = async () => {
+  const resultsOfCraq = async () => {
     await page.locator('.map .figure[aria-busy=false]').waitFor()
-    return (await page.locator('.map-legend').textContent())?.match(/(?<=: )\d+/g)
+    const legend = (await page.locator('.map-legend').textContent()) ?? ''
+    const [wins, ties, losses] = legend.match(/(?<=: )\d+/g)?.map(Number) ?? []
+    return { wins, ties, losses }
   }
   // docs/comparing/MAP.md has these numbers in the first row of its table.
-  expect(await winners()).toEqual(['31', '6', '14'])
+  expect(await resultsOfCraq()).toEqual({ wins: 31, ties: 6, losses: 14 })
   await page.getByLabel('rival').selectOption('raft-quorum-leases')
-  expect(await winners()).toEqual(['0', '48', '3'])
+  expect(await resultsOfCraq()).toEqual({ wins: 0, ties: 48, losses: 3 })
   await page.locator('.workload', { hasText: /^twitter-17$/ }).click()
   await page.locator('.estimate code', { hasText: '--workload twitter-17' }).waitFor()
 })

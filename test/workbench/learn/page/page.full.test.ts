@@ -18,22 +18,26 @@ const FIND_UNNAMED_CONTROLS = `[...document.querySelectorAll('button, input, sel
  * because they would change nothing.
  */
 const CLICK_ALL = `(async () => {
-  const frame = () => new Promise((resolve) => setTimeout(resolve))
-  const settled = async () => { await frame(); await window.catenary.player.seek(Infinity); await frame() }
+  const nextTask = () => new Promise((resolve) => setTimeout(resolve))
+  const settle = async () => {
+    await nextTask()
+    await window.catenary.player.seek(Infinity)
+    await nextTask()
+  }
   let clicked = 0
-  const click = async (element) => { element.click(); clicked++; await settled() }
+  const click = async (element) => { element.click(); clicked++; await settle() }
   for (const dialog of ['setup', 'share', 'keys', 'source']) {
     window.catenary.set({ dialog })
-    await frame()
+    await nextTask()
     for (const button of [...document.querySelectorAll('dialog button')].reverse()) await click(button)
     window.catenary.set({ dialog: null })
-    await frame()
+    await nextTask()
   }
   const openers = '[aria-label$=": faults"], [aria-label="faults of everybody"]'
   for (const ariaLabel of [...document.querySelectorAll(openers)].map((opener) => opener.ariaLabel)) {
     const toggle = () => {
       document.querySelector('[aria-label="' + ariaLabel + '"]').dispatchEvent(new MouseEvent('click', { bubbles: true }))
-      return frame()
+      return nextTask()
     }
     for (let i = 0; ; i++) {
       await toggle()
@@ -51,10 +55,10 @@ const FIND_OVERLAPS = `(() => {
   const rects = (selector) => [...document.querySelectorAll(selector)]
     .map((element) => [element.dataset.node ?? element.textContent, element.getBoundingClientRect()])
   const labels = rects('.letter .label').filter(([, { width }]) => width > 0)
-  const meet = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1
-  const cards = rects('.figure .box')
+  const overlap = (a, b) => a.left < b.right - 1 && b.left < a.right - 1 && a.top < b.bottom - 1 && b.top < a.bottom - 1
+  const boxes = rects('.figure .box')
   return labels.flatMap(([text, rect], i) =>
-    [...cards, ...labels.slice(i + 1)].filter(([, other]) => meet(rect, other)).map(([other]) => text + ' on ' + other))
+    [...boxes, ...labels.slice(i + 1)].filter(([, other]) => overlap(rect, other)).map(([other]) => text + ' on ' + other))
 })()`
 
 async function expectFaultMenusHaveNames(page: Page): Promise<void> {
@@ -75,7 +79,7 @@ async function sendCasAndBoundedRead(page: Page): Promise<void> {
 }
 
 describe('controls', () => {
-  test('each can be clicked, and has a name', async () => {
+  test('of the board can be clicked without an error, and have accessible names', async () => {
     const page = await open({ reducedMotion: false })
     await page.getByRole('button', { name: 'Write B' }).click()
     await page.getByRole('button', { name: 'Details' }).click()
@@ -111,7 +115,7 @@ describe('controls', () => {
     expect(await page.locator('.notice').allTextContents()).toEqual([])
   })
 
-  test('the answer of the coordinators to a request is shown', async () => {
+  test('send a request to the coordinators, and show the answer', async () => {
     const page = await open({ details: true })
     await press(page, 'Znodes and sessions')
     await page.getByLabel('znode operation', { exact: true }).selectOption('get')
@@ -120,15 +124,15 @@ describe('controls', () => {
     await expect.poll(() => step(page, 20).then(answers)).toMatch(/get \/mine.*: NO_NODE/)
   })
 
-  test('every choice of every menu and every button of every dialog can be used', async () => {
+  test('in the fault menus and in four dialogs can all be clicked, and the run goes on', async () => {
     const page = await open({ details: true })
     const clicked = await page.evaluate<number>(CLICK_ALL)
     expect(clicked).toBeGreaterThan(50)
     await step(page, 3)
-    expect(await page.locator('.machine.server').count()).toBeGreaterThan(3)
+    expect(await page.locator('.machine.server').count(), 'a choice has added a server').toBeGreaterThan(3)
   })
 
-  test('a new run can leave a rule out, and refuses absurd numbers', async () => {
+  test('for a new run refuse 999 servers, and start a large cluster that leaves out a rule', async () => {
     const page = await open({ dark: true, width: 820, details: true })
     await press(page, 'New run')
     await page.locator('input[name=servers]').fill('999')
@@ -196,7 +200,7 @@ describe('messages', () => {
 })
 
 describe('a share link', () => {
-  test('replays to the same hash, here and in Node', async () => {
+  test('replays to the same trace hash in the browser and in Node', async () => {
     const page = await goTo('#board', { details: true })
     await act(page, put('1'))
     await step(page, 6)
@@ -209,17 +213,17 @@ describe('a share link', () => {
 
     await page.getByRole('button', { name: 'Share' }).click()
     const link = await page.getByLabel('link to this run').inputValue()
-    const hash = await hashOf(page)
+    const traceHash = await hashOf(page)
 
     const recording = Board.fromLink(link.replace('#run=', ''))
     if ('error' in recording) throw new Error(recording.error)
     const { options, actions, untilMs } = recording
     const board = await Board.open(options, actions, { untilMs })
-    expect(board.hash).toBe(hash)
+    expect(board.hash).toBe(traceHash)
 
     await press(page, 'close')
     const secondPage = await open({ hash: link })
-    expect(await hashOf(secondPage)).toBe(hash)
+    expect(await hashOf(secondPage)).toBe(traceHash)
   })
 
   test('that is broken shows a message and a usable run', async () => {
@@ -227,7 +231,7 @@ describe('a share link', () => {
     const dismissExplanation = async () => {
       await page.getByRole('alert').waitFor()
       const explanation = await page.getByRole('alert').textContent()
-      expect(explanation?.length).toBeGreaterThan(30)
+      expect(explanation?.length, 'the length of a whole sentence').toBeGreaterThan(30)
       await page.getByRole('button', { name: 'All right' }).click()
     }
     await dismissExplanation()
@@ -253,14 +257,14 @@ describe('a share link', () => {
   })
 })
 
-/** Opens each chapter, and in it the first scenario of each kind. @returns what went wrong. */
+/** A browser script that opens the first scenario of each kind in each chapter. It returns all notices. */
 const OPEN_ALL = `(async (chapters) => {
   const until = async (what, isThere) => {
     for (let i = 0; i < 2000; i++) {
       if (isThere()) return
       await new Promise((resolve) => setTimeout(resolve, 4))
     }
-    throw new Error(what + ' did not come')
+    throw new Error(what + ' did not appear')
   }
   const find = (selector) => document.querySelector(selector)
   const notices = []

@@ -14,7 +14,7 @@ const waitForLanes = (page: Page) => page.locator('.lanes[aria-busy=false] .lane
 const waitForText = (page: Page, words: string) => page.locator('main').getByText(words).first().waitFor()
 const waitForAddress = (page: Page, hash: string) => page.waitForFunction(`location.hash === '${hash}'`)
 
-test('the checker answers while a bar is dragged, and after each key', async () => {
+test('the checker answers while a bar is dragged and after a read is added, and a key moves a bar', async () => {
   const page = await goTo('14/history-2')
   await waitForText(page, 'Decide first')
   await page.keyboard.press('PageDown')
@@ -51,14 +51,14 @@ test('a race plays to its next stop, and its address follows the sliders and the
   expect(await page.locator('.lane .server').count()).toBe(8)
 })
 
-test('a race fits a projector, with type of 24 px at 1920 x 1080, and the width of a phone', async () => {
+test('a race fits a projector and a phone, with text that is large enough', async () => {
   const page = await goTo('15/two-sites')
   await waitForText(page, 'further away')
   await waitForLanes(page)
   for (const screen of SCREENS) expect(await flawsAt(page, ['15/two-sites'], screen)).toEqual([])
 })
 
-test('the last stop of a race is there before its clusters have run, and they then show the same', async () => {
+test('the last stop of a race is shown before its simulations have run, and they then give the same text', async () => {
   const page = await goTo('15', { details: true })
   await waitForText(page, 'Choose an answer')
   // This script reads the page before any timer can fire. So the simulated clusters have not run yet, and the

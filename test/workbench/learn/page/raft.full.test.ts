@@ -8,10 +8,10 @@ const { open } = pagesFromDisk()
 const textOf = async (page: Page, selector: string) =>
   (await page.locator(selector).textContent())?.trim() ?? ''
 const sentenceOf = (page: Page) => textOf(page, '.what-happened')
-const countServers = (page: Page, server: RegExp) => page.getByRole('group', { name: server }).count()
+const countServers = (page: Page, name: RegExp) => page.getByRole('group', { name }).count()
 
-async function stepUntil(page: Page, holds: () => Promise<boolean>): Promise<void> {
-  for (let steps = 0; !(await holds()); steps++) {
+async function stepUntil(page: Page, isReached: () => Promise<boolean>): Promise<void> {
+  for (let steps = 0; !(await isReached()); steps++) {
     expect(steps, await sentenceOf(page)).toBeLessThan(60)
     await press(page, 'step')
   }
@@ -39,7 +39,7 @@ test('a command is committed, and outlives its leader', async () => {
   await untilSentence(page, /S[2-5] commits entr.* 3:/)
 })
 
-test('Back and a clicker step through an election, and only its start and the key n leave it', async () => {
+test('Back and the keys step through an election, and Back at its start or the key n leaves the slide', async () => {
   const page = await open({ hash: '#12/live' })
   const shown = async () => [await sentenceOf(page), await textOf(page, '.drawing')]
   const steps = [await shown()]
@@ -59,9 +59,9 @@ test('Back and a clicker step through an election, and only its start and the ke
     ['PageDown', 1],
     ['ArrowRight', 2],
   ] as const
-  for (const [key, at] of keys) {
+  for (const [key, stepIndex] of keys) {
     await page.keyboard.press(key)
-    expect(await shown(), key).toEqual(steps[at])
+    expect(await shown(), key).toEqual(steps[stepIndex])
   }
 
   await press(page, 'back', 'back', 'back')
@@ -88,16 +88,17 @@ test('one message is dropped by the keyboard and one by a finger, and nextIndex 
 
   await untilSentence(page, /nextIndex for S2 and S3 back from 3 to 2/)
   const nextIndexes = await page.locator('.logs text', { hasText: 'nextIndex' }).allTextContents()
-  expect(nextIndexes.map((text) => text.at(-1))).toEqual(['2', '2', '3', '3'])
+  const [S2, S3, S4, S5] = nextIndexes.map((text) => Number(text.at(-1)))
+  expect({ S2, S3, S4, S5 }).toEqual({ S2: 2, S3: 2, S4: 3, S5: 3 })
 })
 
-test('with motion, the servers run by themselves', async () => {
+test('unless motion is reduced, the servers run by themselves', async () => {
   const page = await open({ hash: '#12/live', reducedMotion: false })
   await press(page, 'Submit a command')
   await page.locator('.logs').getByText('commit 2').first().waitFor()
 })
 
-test('two servers lead at once', async () => {
+test('the challenge of two leaders is solved by cutting off the first leader', async () => {
   const page = await open({ hash: '#12/two-leaders' })
   await press(page, 'choose S1', 'Cut the link to S2', 'choose S1', 'Cut the link to S3')
   await press(page, 'choose S2', 'Let its timer run out')

@@ -3,7 +3,7 @@ import { simulate } from '../../../../workbench/sim/simulate.ts'
 
 const TIMEOUT_MS = 300_000
 
-// In the last seed, the power fails as soon as the groups serve.
+// With the last seed, the power fails as soon as the groups serve.
 test.each([1, 3, 3610000100])(
   'seed %i of abd is linearizable, and keeps SyncedAtMajority and OneValuePerTag',
   { timeout: TIMEOUT_MS },

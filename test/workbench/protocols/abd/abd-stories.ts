@@ -2,7 +2,7 @@
  * One scenario for each rule of ABD. abd.test.ts runs them. In a build without the rule
  * (workbench/sim/broken/abd-rules.ts), the checker finds that the history is not linearizable.
  *
- * Each scenario asks the checker first, and only then makes sure that its operations have had their replies.
+ * Each scenario runs the checker before it compares values, so that such a build fails in the checker.
  */
 import assert from 'node:assert/strict'
 import { ERRORS } from '../../../../protocol/errors.ts'
@@ -23,7 +23,7 @@ export const ABD_STORIES: Stories = {
     group.roundTrip(A, B) // B has the value in memory only
     group.take(A, C)
     group.cutPower(B)
-    conclude(group, [group.read(B, C)], [null])
+    assertReads(group, [group.read(B, C)], [null])
     assert.equal(group.resultOf(put), null)
   },
 
@@ -37,19 +37,19 @@ export const ABD_STORIES: Stories = {
     group.ask(A, B)
     group.cutPower(A)
     group.cutPower(B)
-    conclude(group, [first, group.read(B, C)], [null, null])
+    assertReads(group, [first, group.read(B, C)], [null, null])
   },
 
-  'ABD: a member never gives a counter twice (OneValuePerTag)': async () => {
+  'ABD: a member never assigns the same counter twice (OneValuePerTag)': async () => {
     const group = new AbdGroup()
     group.put(A, '1')
     group.put(A, '2')
     group.roundTrip(A, B) // both puts have found the same highest tag
     group.take(A, C)
-    group.deliverLate(group.take(A, B).slice(-1)) // B gets only the second
+    group.deliverLate(group.take(A, B).slice(-1)) // B gets only the store request of the second put
     group.sync(A)
     group.sync(B)
-    conclude(group, [group.read(A, C), group.read(B, C), group.read(A, C)], ['2', '2', '2'])
+    assertReads(group, [group.read(A, C), group.read(B, C), group.read(A, C)], ['2', '2', '2'])
   },
 
   'ABD: a tag names the incarnation of its writer (OneValuePerTag)': async () => {
@@ -62,7 +62,7 @@ export const ABD_STORIES: Stories = {
     group.cutPower(A) // only B has the first put, and A has forgotten its counter
     group.put(A, '2')
     group.finish(A, C)
-    conclude(group, [group.read(A, C), group.read(B, C), group.read(A, C)], ['2', '2', '2'])
+    assertReads(group, [group.read(A, C), group.read(B, C), group.read(A, C)], ['2', '2', '2'])
   },
 
   'ABD: a put is never repeated once it has a tag': async () => {
@@ -70,11 +70,11 @@ export const ABD_STORIES: Stories = {
     const put = group.writing('1')
     // The client repeats its put after a definite failure, as real clients do.
     let isRepeated = false
-    const record = group.reply.bind(group)
+    const recordReply = group.reply.bind(group)
     group.reply = (request, result) => {
       const isDefinite = result.type === 'failure' && ERRORS[result.code].outcome === 'definite'
       if (request === put.request && isDefinite) isRepeated = true
-      else record(request, result)
+      else recordReply(request, result)
     }
     group.iterate(A, put)
     group.ask(A, B)
@@ -87,7 +87,7 @@ export const ABD_STORIES: Stories = {
     group.finish(B, C)
     if (isRepeated) group.iterate(C, put)
     group.finish(C, B)
-    conclude(group, [first, group.read(B, C)], ['1', '2'])
+    assertReads(group, [first, group.read(B, C)], ['1', '2'])
   },
 
   'ABD: a member without its disk answers nobody': async () => {
@@ -98,7 +98,7 @@ export const ABD_STORIES: Stories = {
     group.sync(B)
     group.cutPower(B) // a further restart does not make it a member again
     const [atB, atC] = [group.read(B, C), group.read(C, B)]
-    conclude(group, [atB, atC, group.read(A, C)], [undefined, undefined, '1'])
+    assertReads(group, [atB, atC, group.read(A, C)], [undefined, undefined, '1'])
     assert.match(JSON.stringify(group.resultOf(atB)), /NOT_SERVING.*lost its disk/)
   },
 
@@ -106,14 +106,14 @@ export const ABD_STORIES: Stories = {
     const group = new AbdGroup()
     group.get(A)
     group.deliver(A, B)
-    const late = group.take(B, A)
+    const lateReply = group.take(B, A)
     group.cutPower(A)
     group.put(B, '1')
     group.finish(B, C)
     const read = group.get(A) // this round has the same number as the one before the restart
-    group.deliverLate(late)
+    group.deliverLate(lateReply)
     group.finish(A, B)
-    conclude(group, [read], ['1'])
+    assertReads(group, [read], ['1'])
   },
 
   'ABD: a read shares no answer that is older than itself': async () => {
@@ -131,7 +131,7 @@ export const ABD_STORIES: Stories = {
     group.step(A, { type: 'durable' })
     group.deliver(A, C)
     const late = group.read(A, B)
-    conclude(group, [early.request, late], [null, '1'])
+    assertReads(group, [early.request, late], [null, '1'])
   },
 }
 
@@ -143,10 +143,11 @@ export function readAfterPartialWrite(group: AbdGroup): void {
   group.wire = []
   const first = group.get(B)
   group.finish(B, A)
-  conclude(group, [first, group.read(C, B)], ['1', '1'])
+  assertReads(group, [first, group.read(C, B)], ['1', '1'])
 }
 
-function conclude(group: AbdGroup, reads: readonly RequestId[], values: readonly unknown[]): void {
+/** Checks the history, and then each read's value: null for an absent key, undefined for a failed read. */
+function assertReads(group: AbdGroup, reads: readonly RequestId[], values: readonly unknown[]): void {
   group.assertLinearizable()
   assert.deepEqual(
     reads.map((read) => group.valueOf(read)),

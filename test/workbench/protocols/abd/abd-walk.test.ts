@@ -28,18 +28,18 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): n
   const limits = { roundBytesMax: rng.pick([4, 1000]), inFlightBytesMax: rng.pick([2000, 100_000]) }
   const group = new AbdGroup({ memberCount, writesBack, limits })
   const members = Array.from({ length: memberCount }, (_, member) => member)
-  /** Links differ in speed, so that members fall behind. */
+  /** The chance of delivery on each link. The links differ, so that members fall behind. */
   const deliveryChances = members.map(() => members.map(() => 0.05 + rng.fraction() ** 2))
   /** The requests whose member has not restarted since. */
   const awaitedRequests = members.map((): RequestId[] => [])
-  let requests = 0
+  let requestCount = 0
   let hasLostDisk = false
 
   const sendRequest = (member: number) => {
     const key = rng.pick(['a', 'a', 'b'])
-    const value = rng.chance(0.1) ? null : `value ${requests}`
+    const value = rng.chance(0.1) ? null : `value ${requestCount}`
     const event = rng.chance(0.65) ? group.reading(key) : group.writing(value, key)
-    requests++
+    requestCount++
     awaitedRequests[member]?.push(event.request)
     group.step(member, event)
     if (rng.chance(0.6)) group.iterate(member)
@@ -64,7 +64,7 @@ function walk(seed: number, { writesBack }: { readonly writesBack: boolean }): n
     const member = rng.pick(members)
     // The thresholds are cumulative: 5 % of the steps are requests, the next 8 % are syncs, and so on.
     const percentile = 100 * rng.fraction()
-    if (percentile < 5 && requests < REQUESTS_MAX) sendRequest(member)
+    if (percentile < 5 && requestCount < REQUESTS_MAX) sendRequest(member)
     else if (percentile < 13) group.sync(member)
     else if (percentile < 16) group.tick(member, TICK_MS)
     else if (percentile < 16.5) restart(member)
@@ -100,7 +100,7 @@ test('random walks are linearizable, and every operation ends', () => {
   expect(successCount, 'the walks have done some work').toBeGreaterThan(WALKS)
 }, 600_000)
 
-test('the same walks find a stale read if the write-back is left out', () => {
+test('such walks find a non-linearizable history if the write-back is left out', () => {
   expect(() => {
     for (let seed = 1; seed <= 1000; seed++) walk(seed, { writesBack: false })
   }).toThrow(/^not-linearizable/)

@@ -27,13 +27,13 @@ function settle(group: AbdGroup, members: readonly number[] = [A, B, C]): void {
 describe('the rules of ABD', () => {
   test.each(Object.entries(ABD_STORIES))('%s', (_, story) => story())
 
-  test('without the write-back, R + W > N is not linearizable', () => {
+  test('without the write-back, overlapping quorums do not make reads linearizable', () => {
     expect(() => readAfterPartialWrite(new AbdGroup({ writesBack: false }))).toThrow(/^not-linearizable/)
   })
 })
 
 describe('what an operation costs', () => {
-  test('the operations of an iteration share one query to one peer, and one store to each', () => {
+  test('the operations of an iteration share one query to one peer, and one store request to each peer', () => {
     const group = new AbdGroup()
     group.iterate(A, group.reading('a'), group.reading('a'), group.writing('1', 'b'), group.writing('2', 'c'))
     expect(requestsOf(group)).toEqual(['query 3 to B'])
@@ -56,11 +56,11 @@ describe('what an operation costs', () => {
     /** Completes a round trip from A to B, and returns how many values B has sent. */
     const valuesSent = () => {
       group.deliver(A, B)
-      const answers = group.wire.flatMap(({ message }) =>
+      const registers = group.wire.flatMap(({ message }) =>
         message.type === 'answer' ? message.registers : [],
       )
       group.deliver(B, A)
-      return answers.filter(({ value }) => value !== null).length
+      return registers.filter(({ value }) => value !== null).length
     }
     // A has missed the write.
     const read = group.get(A)
@@ -74,7 +74,7 @@ describe('what an operation costs', () => {
     expect(valuesSent()).toBe(0)
   })
 
-  test('an answer with large values is cut, and the other keys are asked for again', () => {
+  test('an answer with large values is cut short, and the other keys are asked for again', () => {
     const group = new AbdGroup({ limits: { roundBytesMax: 10 } })
     const keys = ['a', 'b', 'c']
     for (const key of keys) {
@@ -147,11 +147,11 @@ describe('a slow or dead minority', () => {
     const queriesOfRead = ({ delayOfBMs }: { delayOfBMs: number }) => {
       group.nowMs += 100
       group.get(A)
-      const asked = requestsOf(group)
+      const firstQueries = requestsOf(group)
       for (const peer of [C, D, E]) group.roundTrip(A, peer)
       group.nowMs += delayOfBMs
       group.roundTrip(A, B)
-      return asked
+      return firstQueries
     }
     queriesOfRead({ delayOfBMs: 20 })
     expect(queriesOfRead({ delayOfBMs: 20 })).toEqual(['query 1 to C', 'query 1 to D'])
@@ -175,7 +175,7 @@ describe('a slow or dead minority', () => {
     expect(group.resultOf(put)).toMatchObject({ type: 'written' })
   })
 
-  test('a member whose own disk hangs completes writes with the others, until its bound is reached', () => {
+  test('a member whose own disk hangs completes writes with the others, up to its limit of unsynced bytes', () => {
     const group = new AbdGroup({ limits: { unsyncedBytesMax: 100 } })
     const put = group.put(A, '1')
     group.roundTrip(A, B)
@@ -189,12 +189,12 @@ describe('a slow or dead minority', () => {
     expect(group.resultOf(group.put(A, '2'))).toMatchObject({ code: 'OVERLOADED' })
   })
 
-  test('a store is repeated if it was lost, but not while the peer syncs it', () => {
+  test('a store request is repeated if it was lost, but not while the peer syncs its value', () => {
     const group = new AbdGroup()
     group.put(A, '1')
     group.roundTrip(A, B)
     group.deliver(A, B)
-    // The store to C is lost. B has received its store, but has not synced it.
+    // The store request to C is lost. B has received the value, but has not synced it.
     group.take(A, C)
     group.ask(A, B)
     group.roundTrip(A, C)
@@ -204,7 +204,7 @@ describe('a slow or dead minority', () => {
 })
 
 describe('without a majority', () => {
-  test('only a write that has its tag fails indefinitely, and too many requests are refused', () => {
+  test('only a write that has its tag fails with an indefinite error, and excess requests are refused', () => {
     const group = new AbdGroup({ limits: { waitingMax: 3 } })
     const tagged = group.put(A, '1')
     group.roundTrip(A, B)

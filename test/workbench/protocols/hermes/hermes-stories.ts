@@ -1,36 +1,39 @@
 /**
- * One scenario for each rule of Hermes. Its history is linearizable, and is not without the rule
- * (workbench/sim/broken/hermes-rules.ts). The comments tell what happens without the rule. The key is 1 at first.
+ * One scenario for each rule of Hermes. In a build without the rule (workbench/sim/broken/hermes-rules.ts),
+ * the history is not linearizable. The comments in a scenario say what happens in such a build.
+ *
+ * A write sends an INV (invalidation) to all members, and a VAL (validation) once each has sent its ACK. All
+ * scenarios use one key, whose value is 1 at the start.
  */
 import assert from 'node:assert/strict'
 import type { Stories } from '../leaderless/stage.ts'
 import { HermesGroup, type HermesParcel } from './hermes-group.ts'
 
-/** Runs a scenario, heals the group, and checks the history. Every member must then read `last`. */
-const story = (last: number, tell: (group: HermesGroup) => void) => async () => {
+/** Runs a scenario, heals the group, and checks the history. Every member must then read `finalValue`. */
+const story = (finalValue: number, run: (group: HermesGroup) => void) => async () => {
   const group = new HermesGroup()
   group.put('n1', 1)
   group.settle()
-  tell(group)
+  run(group)
   group.heal()
   const reads = group.config.members.map(({ server }) => group.get(server))
   group.assertLinearizable()
-  for (const read of reads) assert.equal(group.valueOf(read), String(last))
+  for (const read of reads) assert.equal(group.valueOf(read), String(finalValue))
 }
 
-const link =
+const isOnLink =
   (from: string, to: string) =>
   (parcel: HermesParcel): boolean =>
     parcel.from === from && parcel.to === to
 
-/** Takes the INV of n1 to the others, and their ACKs back. Only the servers in `synced` sync in between. */
+/** Delivers the INV of n1 to the others, and then their ACKs. Only the servers in `synced` sync between. */
 function roundOfN1(group: HermesGroup, synced: readonly string[]): void {
   for (const name of ['n2', 'n3']) group.deliver('n1', name)
   group.sync(...synced)
   for (const name of ['n2', 'n3']) group.deliver(name, 'n1')
 }
 
-/** Drops n3, which hears of that. */
+/** Drops n3, and tells all servers, including n3. */
 function dropN3(group: HermesGroup): void {
   group.configure('n1 n2', group.names)
 }
@@ -74,7 +77,7 @@ export const HERMES_STORIES: Stories = {
   'the ACK of an older write waits for the sync of the newer one': story(1, (group) => {
     group.put('n2', 3)
     group.wire = []
-    group.put('n1', 2) // n2 does not store it, because it has a higher tag
+    group.put('n1', 2) // n2 does not store 2, because its own write has a higher tag
     roundOfN1(group, ['n1', 'n3'])
     group.cutPower('n2') // n2 has neither write, although that of n1 was answered
   }),
@@ -108,12 +111,12 @@ export const HERMES_STORIES: Stories = {
     group.sync('n1')
     group.deliver('n1', 'n2')
     group.deliver('n3', 'n2')
-    group.get('n2') // finds 20, and then the increment makes 11
+    group.get('n2') // finds 20, and then the increment writes 11
   }),
 
   'a write adds more to the counter than a read-modify-write': story(11, (group) => {
     group.put('n1', 10)
-    group.increment('n2', 1) // wins by its position, and makes 2: the put is lost
+    group.increment('n2', 1) // wins the tie by its position and writes 2, so the put is lost
   }),
 
   'an older read-modify-write gets no ACK': story(12, (group) => {
@@ -135,10 +138,10 @@ export const HERMES_STORIES: Stories = {
     dropN3(group) // n1 commits 2 with the old ACK, and then n2 replays 11
   }),
 
-  'the replay of an own open read-modify-write gets no ACK': story(12, (group) => {
+  'a member sends no ACK for a replay of its own open read-modify-write': story(12, (group) => {
     const hasVal = ({ message }: HermesParcel) => message.type === 'batch' && message.vals.length > 0
     const isLost = (parcel: HermesParcel) =>
-      link('n3', 'n1')(parcel) || (parcel.to === 'n1' && hasVal(parcel))
+      isOnLink('n3', 'n1')(parcel) || (parcel.to === 'n1' && hasVal(parcel))
     group.increment('n1', 1)
     group.settle(isLost)
     group.configure('n1 n2 n3') // n2 replays the increment and commits it, but n1 does not hear of that
@@ -153,7 +156,7 @@ export const HERMES_STORIES: Stories = {
     group.put('n3', 30)
     group.deliver('n3', 'n1') // n1 says that the increment has certainly failed
     group.wire = []
-    group.configure('n2', group.names) // n2 replays it
+    group.configure('n2', group.names) // n2 replays the increment
   }),
 
   'an invalid key is copied as invalid': story(2, (group) => {
@@ -186,13 +189,13 @@ export const HERMES_STORIES: Stories = {
   }),
 
   'the tag of a Hermes write names the epoch': story(3, (group) => {
-    const isLost = link('n2', 'n1') // so n1 cannot replay
+    const isLost = isOnLink('n2', 'n1') // so n1 cannot replay
     group.put('n3', 2)
     group.deliver('n3', 'n1')
     group.wire = []
     dropN3(group)
     joinN3(group, isLost)
-    group.put('n3', 3) // gets the tag of 2 again, so its VAL validates 2 at n1
+    group.put('n3', 3) // gets the same tag as the put of 2, so its VAL validates 2 at n1
     group.settle(isLost)
   }),
 }

@@ -10,29 +10,30 @@ import { HermesGroup } from './hermes-group.ts'
 
 const WALKS = Number(process.env['WALKS'] ?? 100)
 const STEPS = 600
-const REQUESTS = 16
-/** One INV in flight, and one in a batch. */
+const REQUESTS_MAX = 16
+/** Limits that allow only one INV (invalidation) in flight, and only one in a batch. */
 const SMALL_WINDOW = { inFlightBytesMax: 1, appendBytesMax: 1 }
 
 /** Formats a member for `group.configure`. A star marks one that does not serve yet. */
 const formatMember = ({ server, serving }: Member) => (serving ? server : `${server}*`)
 
-function drawInput(rng: Rng, number: number): KvInput {
-  const [key, value] = [rng.pick(['a', 'a', 'a', 'b']), String(1000 * number)]
+/** Draws the request with this serial number. Values are far apart, so increments rarely repeat one. */
+function drawInput(rng: Rng, serial: number): KvInput {
+  const [key, value] = [rng.pick(['a', 'a', 'a', 'b']), String(1000 * serial)]
   return rng.pick<KvInput>([
     { f: 'get', key },
     { f: 'get', key },
     { f: 'get', key },
     { f: 'put', key, value },
     { f: 'put', key, value },
-    { f: 'increment', key, by: number },
-    { f: 'increment', key, by: number },
-    { f: 'cas', key, expect: { value: rng.chance(0.5) ? null : String(1000 * (number - 1)) }, value },
+    { f: 'increment', key, by: serial },
+    { f: 'increment', key, by: serial },
+    { f: 'cas', key, expect: { value: rng.chance(0.5) ? null : String(1000 * (serial - 1)) }, value },
     { f: 'delete', key },
   ])
 }
 
-/** Does what the manager would do next for a server: it joins, begins to serve, or is dropped. */
+/** Does what the manager would do next for a server: lets it join, lets it serve, or drops it. */
 function manage(group: HermesGroup, name: string, { mayDrop }: { mayDrop: boolean }): void {
   const { members, epoch } = group.config
   const member = findMember(group.config, asServerId(name))
@@ -50,10 +51,10 @@ function manage(group: HermesGroup, name: string, { mayDrop }: { mayDrop: boolea
 
 interface Action {
   readonly weight: number
-  readonly run: (server: string) => void
+  readonly run: (name: string) => void
 }
 
-function runRandomActions(rng: Rng, servers: readonly string[], actions: readonly Action[]): void {
+function runRandomActions(rng: Rng, names: readonly string[], actions: readonly Action[]): void {
   // Each walk scales each weight by a factor between 1/3 and 3, so that walks differ in their mix.
   const scaled = actions.map(({ weight, run }) => ({ weight: weight * 3 ** (2 * rng.fraction() - 1), run }))
   const totalWeight = scaled.reduce((sum, { weight }) => sum + weight, 0)
@@ -62,7 +63,7 @@ function runRandomActions(rng: Rng, servers: readonly string[], actions: readonl
     for (const { weight, run } of scaled) {
       remaining -= weight
       if (remaining >= 0) continue
-      run(rng.pick(servers))
+      run(rng.pick(names))
       break
     }
   }
@@ -81,12 +82,12 @@ function walk(seed: number): void {
   const rng = new Rng(seed)
   const names = ['n1', 'n2', 'n3', 'n4'].slice(0, rng.pick([2, 3, 3, 4]))
   const group = new HermesGroup(names, { snapshotPageBytes: 1, ...(rng.chance(0.3) && SMALL_WINDOW) })
-  /** Links differ in speed, so that members fall behind. */
+  /** The chance of delivery on each link. The links differ, so that members fall behind. */
   const deliveryChances = new Map(names.flatMap((a) => names.map((b) => [a + b, 0.05 + rng.fraction() ** 2])))
   const keepsOrder = rng.chance(0.5)
   const lossShare = rng.pick([0, 0.03, 0.2])
   let awaitedRequests: RequestId[] = []
-  let requests = 0
+  let requestCount = 0
 
   const deliver = () => {
     if (group.wire.length === 0) return
@@ -100,14 +101,14 @@ function walk(seed: number): void {
   }
   const cutPower = (name: string) => {
     if (findMember(group.config, asServerId(name))?.serving !== true) return
-    const behind = group.config.members.filter(({ serving }) => !serving).map(({ server }) => server)
+    const joiners = group.config.members.filter(({ serving }) => !serving).map(({ server }) => server)
     awaitedRequests = []
-    group.cutPower(name, behind)
+    group.cutPower(name, joiners)
   }
   const sendRequest = (name: string) => {
-    if (requests >= REQUESTS) return
-    requests++
-    awaitedRequests.push(group.ask(name, drawInput(rng, requests)))
+    if (requestCount >= REQUESTS_MAX) return
+    requestCount++
+    awaitedRequests.push(group.ask(name, drawInput(rng, requestCount)))
   }
 
   runRandomActions(rng, names, [

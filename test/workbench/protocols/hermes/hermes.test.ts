@@ -6,7 +6,7 @@
 import { describe, expect, test } from 'vitest'
 import { asKey, type RequestId } from '../../../../protocol/ids.ts'
 import { RMWS_PER_ROUND_MAX } from '../../../../workbench/protocols/hermes/core/limits.ts'
-import { HermesGroup } from './hermes-group.ts'
+import { HermesGroup, type HermesParcel } from './hermes-group.ts'
 import { HERMES_STORIES } from './hermes-stories.ts'
 
 describe('ValidMeansSynced, OneValuePerTag: each rule keeps a history linearizable', () => {
@@ -16,7 +16,7 @@ describe('ValidMeansSynced, OneValuePerTag: each rule keeps a history linearizab
 const invsOn = ({ wire }: HermesGroup) =>
   wire.flatMap(({ message }) => (message.type === 'batch' ? message.invs : []))
 
-/** Delivers what is on the wire, and syncs all disks. A write takes three hops: its INV, the ACKs and its VAL. */
+/** Delivers all messages on the wire, and syncs all disks. A write takes three hops: INV, ACK and VAL. */
 function hop(group: HermesGroup): void {
   group.deliverLate(group.wire.splice(0))
   group.sync(...group.names)
@@ -24,7 +24,7 @@ function hop(group: HermesGroup): void {
 
 function versionOf(group: HermesGroup, request: RequestId): number {
   const result = group.resultOf(request)
-  return result?.type === 'written' ? result.version : expect.fail(`request ${request} has not written`)
+  return result?.type === 'written' ? result.version : expect.fail(`request ${request} did not succeed`)
 }
 
 test('§3.2: any member answers a write after one round trip, and a read without a message', () => {
@@ -72,20 +72,18 @@ test('the waiting writes of a hot key share one INV, and each gets a version of 
   expect(group.valueOf(group.get('n1'))).toBe('199')
 })
 
-test('a member whose increments are aborted wins against one that always has a full round', () => {
+test('an aborted increment succeeds soon, although another member keeps sending full rounds of increments', () => {
   const group = new HermesGroup()
-  const add = (name: string, count: number) =>
-    group.iterate(
-      name,
-      ...Array.from({ length: count }, () => group.call({ f: 'increment', key: 'k', by: 1 })),
-    )
-  add('n3', 20 * RMWS_PER_ROUND_MAX)
+  const backlog = Array.from({ length: 20 * RMWS_PER_ROUND_MAX }, () =>
+    group.call({ f: 'increment', key: 'k', by: 1 }),
+  )
+  group.iterate('n3', ...backlog)
   const competingIncrement = group.increment('n1', 1)
-  // Six hops are three rounds, so n3 is still far from the end of its twenty.
+  // Six hops are three rounds, so n3 is still far from the end of its twenty rounds.
   for (let i = 0; i < 6; i++) hop(group)
   expect(group.resultOf(competingIncrement)?.type).toBe('written')
   group.settle()
-  expect(group.valueOf(group.get('n2'))).toBe(String(20 * RMWS_PER_ROUND_MAX + 1))
+  expect(group.valueOf(group.get('n2'))).toBe(String(backlog.length + 1))
 })
 
 test('§8: without a lease, a read and a failed condition are answered once all peers confirm the epoch', () => {
@@ -101,13 +99,13 @@ test('§8: without a lease, a read and a failed condition are answered once all 
   expect(requests.map((request) => group.resultOf(request)?.type)).toEqual(['values', 'unmatched'])
 })
 
-test('§3.4: a slow link gets no INV twice, and nobody replays while the coordinator is at work', () => {
+test('§3.4: a slow link gets no INV twice, and nobody replays while the writing member is alive', () => {
   const group = new HermesGroup()
   const put = group.put('n1', 1)
-  const slow = group.take('n1', 'n3')
-  const holdBackIfToN3 = (parcel: (typeof slow)[number]) => {
+  const heldBack = group.take('n1', 'n3')
+  const holdBackIfToN3 = (parcel: HermesParcel) => {
     if (parcel.to !== 'n3') return false
-    slow.push(parcel)
+    heldBack.push(parcel)
     return true
   }
   for (let i = 0; i < 5; i++) {
@@ -115,7 +113,7 @@ test('§3.4: a slow link gets no INV twice, and nobody replays while the coordin
     for (const name of group.names) group.tick(name)
   }
 
-  group.wire.unshift(...slow)
+  group.wire.unshift(...heldBack)
   expect(invsOn(group)).toHaveLength(1)
   group.settle()
   expect(group.resultOf(put)?.type).toBe('written')

@@ -21,11 +21,12 @@ import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import { CrashableStore } from '../../../../workbench/sim/server/crashable-store.ts'
 
 const KEY = asKey('k')
-const WALL_MS = 1_800_000_000_000
+/** An incarnation as large as a wall-clock time in milliseconds. */
+const LARGE_INCARNATION = 1_800_000_000_000
 
-/** Builds a register with a value of one byte, or a tombstone. `isRmw` varies, so that both kinds are stored. */
+/** Builds a register with a value of one byte, or a tombstone. Odd counters are read-modify-writes. */
 const registerOf = (counter: number, value: number | null): TaggedRegister => ({
-  tag: { counter, incarnation: WALL_MS, member: 2 },
+  tag: { counter, incarnation: LARGE_INCARNATION, member: 2 },
   value: value === null ? null : Uint8Array.of(value),
   isRmw: counter % 2 === 1,
 })
@@ -33,7 +34,7 @@ const registerOf = (counter: number, value: number | null): TaggedRegister => ({
 test('different tags never tie, and a higher tag never has a lower version', () => {
   // A version has room for 32 members and 2048 incarnations. These tags lie at and beyond those limits.
   const tags: LogicalTimestampTag[] = [1, 2, 2 ** 36].flatMap((counter) =>
-    [1, 2047, 2048, WALL_MS].flatMap((incarnation) =>
+    [1, 2047, 2048, LARGE_INCARNATION].flatMap((incarnation) =>
       [0, 31].map((member) => ({ counter, incarnation, member })),
     ),
   )
@@ -60,7 +61,7 @@ test('a put is accepted only if its tag is higher than the stored one', () => {
 })
 
 // Log records are numbered from 1. The sync point of a key is the record that holds its newest write.
-test('the writes of an iteration share one record, and count as synced only when that is durable', () => {
+test('the writes of an iteration share one record, and count as synced only when that record is durable', () => {
   const registers = new RegisterStore(new MemoryStore())
   registers.put(KEY, registerOf(2, 1))
   registers.put(KEY, registerOf(3, 1))
@@ -84,8 +85,9 @@ interface Content {
 }
 
 function allPages(registers: RegisterStore): [Key, TaggedRegister][] {
+  const bytesMax = 5
   const found: [Key, TaggedRegister][] = []
-  for (let page = registers.page(null, 5); ; page = registers.page(page.next, 5)) {
+  for (let page = registers.page(null, bytesMax); ; page = registers.page(page.next, bytesMax)) {
     for (const { key, register } of page.items) found.push([key, register])
     if (page.next === null) return found
   }
@@ -137,7 +139,7 @@ test.each([1, 2, 3, 4, 5])(
         registers.put(key, register)
         expected = { ...expected, keys: new Map(expected.keys).set(key, register) }
       },
-      serve() {
+      nextEpoch() {
         expected = { ...expected, memberEpoch: expected.memberEpoch + 1 }
         registers.setMemberEpoch(asEpoch(expected.memberEpoch))
       },
@@ -145,7 +147,7 @@ test.each([1, 2, 3, 4, 5])(
         registers.clear()
         expected = { keys: new Map(), memberEpoch: 0 }
       },
-      write: () => log.push(...registers.takeRecords()),
+      writeLog: () => log.push(...registers.takeRecords()),
       sync: () =>
         registers.onDurable(rng.between(registers.durable, log.at(-1)?.number ?? registers.durable)),
       trim() {
@@ -155,18 +157,18 @@ test.each([1, 2, 3, 4, 5])(
       },
       powerCut() {
         // One record that was not yet synced may survive.
-        const kept = registers.durable + rng.below(2)
-        log = log.filter(({ number }) => number <= kept)
+        const lastKept = registers.durable + rng.below(2)
+        log = log.filter(({ number }) => number <= lastKept)
         store.forget(0)
         registers = new RegisterStore(store)
         registers.restore(log)
-        expect(registers.durable).toBeGreaterThanOrEqual(kept - 1)
+        expect(registers.durable).toBeGreaterThanOrEqual(lastKept - 1)
         expected = contentAfterRecord.get(registers.durable) ?? expected
       },
     }
-    const { put, write, sync } = steps
+    const { put, writeLog, sync } = steps
     // A step that is listed more often is drawn more often.
-    const weightedSteps = [put, put, put, put, put, write, write, sync, sync, ...Object.values(steps)]
+    const weightedSteps = [put, put, put, put, put, writeLog, writeLog, sync, sync, ...Object.values(steps)]
 
     for (let i = 0; i < 400; i++) {
       const step = rng.pick(weightedSteps)

@@ -28,7 +28,7 @@ describe.each([
   { reads: 'at the primary', localReads: false },
   { reads: 'at every member', localReads: true },
 ])('with reads $reads', ({ localReads }) => {
-  const protocol = primaryBackup(localReads)
+  const protocol = primaryBackup({ localReads })
 
   // `walk` throws if a property is violated. It has the same checker and manager as for a chain.
   test.runIf(REPLAY_SEED === 0)(

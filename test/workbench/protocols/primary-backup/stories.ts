@@ -1,4 +1,4 @@
-/** The cores of primary/backup for tests, and its scenarios as stories that the mutants must fail. */
+/** Creates primary/backup cores for tests, and turns the scenario files into stories for the mutants. */
 import assert from 'node:assert/strict'
 import type { ReplicaOptions } from '../../../../chain/extensions/create-replica.ts'
 import { createPrimaryBackupState } from '../../../../workbench/protocols/primary-backup/state.ts'
@@ -7,7 +7,7 @@ import type { ProtocolCore } from '../../../support/bare-replica.ts'
 import { replayScenario, scenarioFiles } from '../../../support/scenario-file.ts'
 import { ScenarioWorld } from '../../../support/scenario-world.ts'
 
-export const primaryBackup = (localReads: boolean) => ({
+export const primaryBackup = ({ localReads }: { localReads: boolean }) => ({
   siblings: true,
   core: (options: ReplicaOptions): ProtocolCore => {
     const state = createPrimaryBackupState({ ...options, localReads })
@@ -20,13 +20,15 @@ export const SCENARIOS = scenarioFiles('test/workbench/protocols/primary-backup/
 const answersIn = (text: string) => text.split('\n').filter((line) => /^\S+ answers /.test(line))
 
 /**
- * A story fails only if clients get other answers. Other messages alone would not show that a rule is needed.
+ * Each story replays one scenario, and fails only if the clients get different answers. Different messages
+ * between the replicas would not show that a rule is needed.
  */
 export const PRIMARY_BACKUP_STORIES = Object.fromEntries(
   SCENARIOS.map((file) => [
     file.title,
     async () => {
-      const answers = answersIn(replayScenario(file, new ScenarioWorld(primaryBackup(true)))).join('; ')
+      const world = new ScenarioWorld(primaryBackup({ localReads: true }))
+      const answers = answersIn(replayScenario(file, world)).join('; ')
       assert.ok(answers === answersIn(file.text).join('; '), `clients get other answers: ${answers}`)
     },
   ]),

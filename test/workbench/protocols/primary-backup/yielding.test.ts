@@ -13,7 +13,7 @@ import { createPrimaryBackupState } from '../../../../workbench/protocols/primar
 import { step } from '../../../../workbench/protocols/primary-backup/step.ts'
 import { C0, config } from '../../../coordinator/manager/sketch.ts'
 
-test('a primary whose handover has failed carries out its held writes before a newer one', () => {
+test('a primary that fails to yield its role carries out its held writes before a newer one', () => {
   const self = { self: asServerId('n1'), incarnation: asIncarnation(1) }
   const state = createPrimaryBackupState({ chain: C0, ...self, store: new MemoryStore() })
   const keysByRequest = new Map<RequestId, string>()
@@ -31,11 +31,11 @@ test('a primary whose handover has failed carries out its held writes before a n
     state.replica.writesAwaitingCommit.map(({ request }) => keysByRequest.get(request))
 
   handle({ type: 'config', config: config(1, 'n1 n2') })
-  // In epoch 2, the primary n1 is told to hand over its role, so it holds new writes back.
+  // In epoch 2, the primary n1 is told to yield its role, so it holds new writes back.
   handle({ type: 'config', config: { ...config(2, 'n1 n2'), yielding: true } })
   write('held')
   expect(startedWrites()).toEqual([])
-  // A second passes without a new primary, so the handover has failed.
+  // A second passes without a new primary, so n1 takes writes again.
   handle({ type: 'clock', nowMs: asMillis(1_000), wallMs: asMillis(1_000) })
   write('newer')
   handle({ type: 'tick' })

@@ -24,7 +24,7 @@ describe('PromiseKept', () => {
   test.each(Object.entries(QUORUM_STORIES))('%s', (_, story) => story())
 })
 
-describe('a Raft group detects a failure as quickly as a chain', () => {
+describe('the time in which a Raft group replaces a failed leader', () => {
   test.each([200, 500, 2_000])('a leader is replaced after a silence of %i ms', async (silenceMs) => {
     const { world, leader } = await groupWithKey()
     for (const { savedState } of world.servers) {
@@ -55,7 +55,7 @@ describe('a Raft group detects a failure as quickly as a chain', () => {
   })
 
   test.each([0, 20, 40, 60, 80])(
-    'followers do not split the vote, whenever the leader dies: after %i ms',
+    'followers do not split the vote if the leader dies %i ms after a write',
     async (ms) => {
       const { world, leader } = await groupWithKey()
       const term = leader.host.raft?.term ?? 0

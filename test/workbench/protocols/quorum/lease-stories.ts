@@ -1,16 +1,16 @@
-/** Short runs of a Raft group with leases. Each fails without one rule of the lease, and throws then. */
+/** Short runs of a Raft group with leases. Each story throws if one rule of the lease is left out. */
 import assert from 'node:assert/strict'
 import type { LeaseHolders } from '../../../../workbench/protocols/quorum/limits.ts'
 import { decodeQuorumMessage, encodeQuorumMessage } from '../../../../workbench/protocols/quorum/wire.ts'
 import { get, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
 
-/** Starts a group whose leader has a key. */
+/** Starts a group, and writes the value `one` to the key `k`. `first` and `second` are the followers. */
 export async function groupWithKey(leases: LeaseHolders = 'leader') {
   const world = new QuorumWorld({ leases })
   const leader = await world.elected()
   const [first, second] = othersOf(world, leader).sort((a, b) => a.name.localeCompare(b.name))
   assert(first !== undefined && second !== undefined)
-  await world.pass(1_000) // the promises of the start end
+  await world.pass(1_000) // outlasts the promise not to vote that a member makes at its start
   await put(world, leader, 'k', 'one')
   return { world, leader, first, second }
 }
@@ -18,8 +18,8 @@ export async function groupWithKey(leases: LeaseHolders = 'leader') {
 export const leaderAmong = (nodes: readonly Node[]): Node | undefined =>
   nodes.find(({ host }) => host.raft?.role.type === 'leader')
 
-/** Waits until one of these members leads, and checks that the old leader's lease has ended by then. */
-async function succession(world: QuorumWorld, old: Node): Promise<void> {
+/** Waits until another member leads, and checks that the old leader's lease has ended by then. */
+async function assertLeaseEndsBeforeElection(world: QuorumWorld, old: Node): Promise<void> {
   for (let ms = 0; leaderAmong(othersOf(world, old)) === undefined; ms += 5) {
     assert(ms < 3_000, 'nobody was elected')
     await world.pass(5)
@@ -30,7 +30,7 @@ async function succession(world: QuorumWorld, old: Node): Promise<void> {
 /** Gives a member wrong evidence that the process of its leader has ended. */
 function misinform(world: QuorumWorld, node: Node, leader: Node): void {
   const { process, server } = world.server(node.name)
-  process.run(() => server?.onDown(leader.name, true))
+  process.run(() => server?.onDown(leader.name, /* isRefused */ true))
 }
 
 export const QUORUM_STORIES: Readonly<Record<string, () => Promise<void>>> = {
@@ -39,7 +39,7 @@ export const QUORUM_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     await get(world, leader, 'k')
     world.cutOnly(leader)
     for (const node of [first, second]) misinform(world, node, leader)
-    await succession(world, leader)
+    await assertLeaseEndsBeforeElection(world, leader)
   },
 
   'a voter that restarts elects nobody before the leader’s lease has ended': async () => {
@@ -52,7 +52,7 @@ export const QUORUM_STORIES: Readonly<Record<string, () => Promise<void>>> = {
     world.cutOnly(leader)
     world.restart(second.name)
     misinform(world, first, leader)
-    await succession(world, leader)
+    await assertLeaseEndsBeforeElection(world, leader)
   },
 
   'a member that is asked to take over waits for the end of its promise': async () => {
@@ -64,7 +64,7 @@ export const QUORUM_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       promiseMs: 0,
       isIdle: false,
     })
-    const ask = async () => {
+    const askToTakeOver = async () => {
       const { process, server } = world.server(first.name)
       process.run(() => {
         server?.tellTime()
@@ -73,14 +73,14 @@ export const QUORUM_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       await world.pass(50)
     }
     await get(world, leader, 'k')
-    await ask()
+    await askToTakeOver()
     assert.equal(leaderAmong([leader, first]), leader)
     await world.pass(3_000) // the leader has no readers, and asks for no more promises
-    await ask()
+    await askToTakeOver()
     assert.equal(leaderAmong([leader, first]), first)
   },
 
-  'a follower reads without a round and without a heartbeat, as long as the leader has its lease':
+  'a follower reads without waiting for a confirmation round, as long as the leader has its lease':
     async () => {
       const { world, leader, first } = await groupWithKey()
       await get(world, first, 'k')
@@ -95,7 +95,7 @@ export const QUORUM_STORIES: Readonly<Record<string, () => Promise<void>>> = {
           receive(from, packed)
       }
       assert.equal(await get(world, first, 'k'), 'value 4')
-      await world.pass(230)
+      await world.pass(230) // with the 20 ms that a read takes, this is the length of the lease
       assert.equal(await get(world, first, 'k'), undefined, 'the leader has answered without its lease')
     },
 }

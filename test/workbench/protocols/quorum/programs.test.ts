@@ -85,7 +85,7 @@ describe('all members get the same result', () => {
   })
 })
 
-describe('a quorum', () => {
+describe('a Raft group', () => {
   test('finishes a large trim by commands of its garbage collector', () => {
     const items = Array.from({ length: 3000 }, (_, i) => `${i}`)
     const { store } = memberAfter([['RPUSH', 'k', ...items]], [['LTRIM', 'k', '-1', '-1']])
@@ -110,7 +110,7 @@ describe('a quorum', () => {
     ['EVAL', 'return 1'],
     ['EVAL_RO', 'return 1'],
     ['EVALSHA', 'unknown'],
-  ])('refuses a whole transaction that writes and has %s', (name, script) => {
+  ])('refuses a whole transaction that writes and contains %s', (name, script) => {
     const member = memberAfter([
       ['SET', 'k', 'v'],
       [name, script, '1', 'k'],
@@ -118,7 +118,7 @@ describe('a quorum', () => {
     expectRefused(member)
   })
 
-  test('runs a script that is sent as a read, because only one member does', () => {
+  test('runs a script that is sent as a read, because only one member runs it', () => {
     const { store } = memberAfter([['SET', 'k', 'v']])
     const call = programOf([['EVAL_RO', "return redis.call('GET', KEYS[1])", '1', 'k']])
     const { reply } = runReadOnlyProgram(call, { ...RULES, store, wallMs }, { at: asSeq(1) })

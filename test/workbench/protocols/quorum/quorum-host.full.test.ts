@@ -11,17 +11,17 @@ import { encodeProgram } from '../../../../protocol/programs.ts'
 import { QUORUM_TIMING } from '../../../../workbench/protocols/quorum/limits.ts'
 import { get, NAMES, type Node, othersOf, put, QuorumWorld } from './quorum-world.ts'
 
-const getEventual = (world: QuorumWorld, node: Node, key: string) => get(world, node, key, true)
+const getEventual = (world: QuorumWorld, node: Node, key: string) => get(world, node, key, /* weak */ true)
 
 const followerOf = (world: QuorumWorld, leader: Node) =>
   othersOf(world, leader)[0] ?? expect.fail('there is no follower')
 
-/** Lets the flushes of a member's store run. They wait until the test calls this. */
+/** Starts the flushes of a member's store, which are held back until the test calls this. */
 function completeFlushes(node: Node): void {
   for (const complete of node.flushes.splice(0)) complete()
 }
 
-describe('a member of a quorum', () => {
+describe('a member of a Raft group', () => {
   test('the leader accepts writes, and every member answers reads and names the leader', async () => {
     const world = new QuorumWorld()
     const leader = await world.elected()
@@ -60,7 +60,7 @@ describe('a member of a quorum', () => {
     ['SET', ['SET', 'h', 'plain']],
     ['the end of its time to live', ['PEXPIRE', 'h', '50']],
   ])(
-    'after %s has ended a large hash, every member deletes its fields in the background',
+    'after %s has removed a large hash, every member deletes its fields in the background',
     async (_, ending) => {
       const world = new QuorumWorld()
       const leader = await world.elected()
@@ -80,7 +80,7 @@ describe('a member of a quorum', () => {
       await call('HSET', 'h', ...fields)
       await call(...ending)
       // All 10,000 fields are still there, with one record that marks them for deletion. After PEXPIRE, the
-      // hash has not ended yet.
+      // hash has not expired yet.
       if (ending[0] !== 'PEXPIRE') expect(reservedKeyCount(leader)).toBe(10_001)
 
       // Once the old fields are collected, only the one field of a new hash remains.
@@ -150,7 +150,7 @@ describe('a member that lacks compacted entries', () => {
     expect(await get(world, absent, 'after')).toBe('y')
   })
 
-  test('costs the leader no snapshot while it does not answer', async () => {
+  test('makes the leader take a snapshot only once that member answers again', async () => {
     const world = new QuorumWorld()
     const leader = await world.elected()
     world.cutOnly(followerOf(world, leader))
@@ -164,7 +164,7 @@ describe('a member that lacks compacted entries', () => {
       return sessionsAfter(after, limit)
     }
 
-    // Fill the follower's pipeline, so that the log is cut off beyond what it was sent.
+    // Fill the follower's pipeline, so that the leader compacts entries that it has not sent yet.
     for (let i = 0; i < 12; i++) await put(world, leader, 'k', 'x'.repeat(1_000_000))
     await world.pass(1_000)
     await put(world, leader, 'k', 'last')
@@ -192,7 +192,7 @@ describe('a member that lacks compacted entries', () => {
     expect(restarted.host.raft?.log.last).toBe(0)
   })
 
-  test('promises nothing after a partial snapshot until its emptied store is on the disk', async () => {
+  test('keeps the state `receivingSnapshot` after a partial snapshot until its emptied store is on the disk', async () => {
     const { world, absent } = await leftBehind()
     world.cutOnly(absent)
     absent.host.store.setMeta({ receivingSnapshot: true })

@@ -1,4 +1,8 @@
-/** Short runs of a Raft group with quorum leases. Each fails without one of their rules, and throws then. */
+/**
+ * Short runs of a Raft group with quorum leases. Each story throws if one rule of these leases is left out.
+ * A *holder* is a follower with a read lease, and a *grantor* is the leader that has granted one. `get` and
+ * `put` return undefined if no answer arrives in time.
+ */
 import assert from 'node:assert/strict'
 import { packRedisArguments } from '../../../../client/arguments.ts'
 import { asLogIndex, asRaftMemberId, asTerm } from '../../../../coordinator/raft/ids.ts'
@@ -8,6 +12,7 @@ import { type ReadCommand, STRONG_READ_OPTIONS } from '../../../../protocol/comm
 import { asKey, asMillis } from '../../../../protocol/ids.ts'
 import { encodeProgram } from '../../../../protocol/programs.ts'
 import { encodeQuorumCommand } from '../../../../workbench/protocols/quorum/commands.ts'
+import { NO_VOTE_PROMISE_MS_MAX, QUORUM_TIMING } from '../../../../workbench/protocols/quorum/limits.ts'
 import { UnappliedWrites } from '../../../../workbench/protocols/quorum/unapplied-writes.ts'
 import {
   decodeQuorumMessage,
@@ -18,6 +23,9 @@ import { groupWithKey } from './lease-stories.ts'
 import { get, type Node, put, type QuorumWorld } from './quorum-world.ts'
 
 type Message = QuorumMessage['message']
+
+const LONGER_THAN_LEASE_MS = QUORUM_TIMING.leaseMs + 50
+const LONGER_THAN_HEARTBEAT_MS = QUORUM_TIMING.heartbeatMsMax + 50
 
 /** Lets members read for a time, so that they ask for leases. */
 async function keepReading(world: QuorumWorld, nodes: readonly Node[], ms: number): Promise<void> {
@@ -43,7 +51,7 @@ function runAt(world: QuorumWorld, node: Node, action: () => void): void {
 }
 
 function hasLease(world: QuorumWorld, node: Node): boolean {
-  runAt(world, node, () => {})
+  runAt(world, node, () => {}) // lets the member read its clock
   return node.host.status.isLeaseValid === true
 }
 
@@ -64,7 +72,7 @@ function intercept({ host }: Node, change: (message: Message) => Message | null)
   }
 }
 
-/** Keeps all messages of a type from a member. @returns the list to which they are added. */
+/** Withholds all messages of one type from a member. @returns the list that collects them. */
 function withhold(node: Node, type: Message['type']): Message[] {
   const withheld: Message[] = []
   intercept(node, (message) => {
@@ -75,7 +83,7 @@ function withhold(node: Node, type: Message['type']): Message[] {
   return withheld
 }
 
-/** Lets a follower confirm entries, but learn of no commit beyond the returned index, which may be raised. */
+/** Hides commits beyond the returned index from a follower. The caller may raise that index. */
 function limitCommit(node: Node): { index: number } {
   const limit = { index: node.host.raft?.commit ?? 0 }
   intercept(node, (message) =>
@@ -92,7 +100,7 @@ async function groupWithLateGrant() {
   const grants = withhold(group.first, 'read-lease-grant')
   await keepReading(group.world, [group.first], 500)
   const grant = grants.at(-1)
-  assert(grant?.type === 'read-lease-grant' && grant.leaseMs >= 250)
+  assert(grant?.type === 'read-lease-grant' && grant.leaseMs >= QUORUM_TIMING.leaseMs)
   return { grant, ...group }
 }
 
@@ -106,7 +114,7 @@ async function writeDuringSuspension(world: QuorumWorld, leader: Node, follower:
   process.wake()
 }
 
-/** Asks a member for its vote, as a candidate does to which the leader hands over. */
+/** Asks a member for its vote, as in a transfer of the leadership. Returns whether it gives the vote. */
 function givesVote(world: QuorumWorld, candidate: Node, voter: Node): boolean {
   const { raft } = voter.host
   assert(raft !== null)
@@ -122,7 +130,7 @@ const read = (world: QuorumWorld, node: Node, command: ReadCommand) =>
 const program = (keys: readonly string[], ...parts: string[]) =>
   encodeProgram([packRedisArguments(parts)], { keys: keys.map(asKey), protocol: 3, watched: new Map() })
 
-/** A script that reads a key, and names only another one of the same slot. */
+/** Builds a script that reads `key`, but declares only another key of the same slot. */
 const script = (key: string) => ({
   ...program([`{${key}}named`], 'EVAL_RO', `return redis.call('GET', '${key}')`, '1', `{${key}}named`),
   senderGrants: [{ role: 'read', prefix: asKey('') } as const],
@@ -133,7 +141,7 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     const { world, leader, first, grant } = await groupWithLateGrant()
     deliver(world, leader, first, grant)
     assert(hasLease(world, first))
-    await world.pass(300)
+    await world.pass(LONGER_THAN_LEASE_MS)
     deliver(world, leader, first, grant)
     assert(!hasLease(world, first))
   },
@@ -171,12 +179,12 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
 
   'a write waits for a holder that is cut off and has a slow clock': async () => {
     const { world, leader, first } = await groupWithHolder()
-    world.server(first.name).process.setClockRate(0.91)
+    world.server(first.name).process.setClockRate(0.91) // just within the drift bound
     await keepReading(world, [first], 300)
     world.cutOnly(first)
     assert.equal(await put(world, leader, 'k', 'two'), undefined)
     for (let ms = 0; leader.host.status.dirty !== 0; ms++) {
-      assert(ms < 300, 'the write waits for longer than the lease')
+      assert(ms < LONGER_THAN_LEASE_MS, 'the write waits for longer than the lease')
       runAt(world, leader, () => leader.host.step({ type: 'tick' }))
       await world.pass(1)
     }
@@ -198,7 +206,7 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     deliver(world, second, leader, { type: 'vote-reply', term, granted: false })
     assert.equal(leader.host.status.role, 'follower')
     assert(hasLease(world, first) && !givesVote(world, second, leader))
-    await world.pass(300)
+    await world.pass(LONGER_THAN_LEASE_MS)
     assert(givesVote(world, second, leader))
   },
 
@@ -206,7 +214,7 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     const { world, leader, second } = await groupWithHolder()
     world.cutOnly(leader)
     const restarted = world.restart(leader.name)
-    await world.pass(1_900)
+    await world.pass(NO_VOTE_PROMISE_MS_MAX.quorum - 100)
     assert(!givesVote(world, second, restarted))
     await world.pass(200)
     assert(givesVote(world, second, restarted))
@@ -228,8 +236,8 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     )
     world.server(first.name).disk.hang()
     assert.equal(await put(world, leader, 'k', 'two'), undefined)
-    // No lease is longer than 2 s. One passes until the lag counts, and another until the last grant has ended.
-    await keepReading(world, [first], 4_000)
+    // The leader stops granting after at most one maximal lease. Its last grant may last as long again.
+    await keepReading(world, [first], 2 * NO_VOTE_PROMISE_MS_MAX.quorum)
     assert.equal(await get(world, leader, 'k'), 'two')
   },
 
@@ -264,9 +272,10 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     for (const key of ['{k}named', 'k']) assert.equal((await put(world, leader, key, 'two'))?.type, 'written')
     const answerCount = first.answers.size
     await read(world, first, script('k'))
+    // The first commit, of the declared key, must not release the script. The second one does.
     for (const expected of [answerCount, answerCount + 1]) {
       limit.index++
-      await world.pass(150)
+      await world.pass(LONGER_THAN_HEARTBEAT_MS)
       assert.equal(first.answers.size, expected)
     }
   },
@@ -279,17 +288,17 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     assert.equal(await get(world, first, 'k'), 'one')
   },
 
-  'a read at a holder ends with its entry if the leader answers late': async () => {
+  'a read at a holder ends with its entry’s commit if the leader answers late': async () => {
     const { world, leader, first } = await groupWithHolder()
     const limit = limitCommit(first)
     const replies = withhold(first, 'read-index-reply')
     await put(world, leader, 'k', 'two')
     assert.equal(await get(world, first, 'k'), undefined)
-    const waited = first.host.status.counters.versionQueryReads ?? 0
+    const readCountBefore = first.host.status.counters.versionQueryReads ?? 0
     limit.index++
-    await world.pass(150)
+    await world.pass(LONGER_THAN_HEARTBEAT_MS)
     assert.equal([...first.answers.values()].at(-1)?.type, 'values')
-    assert.equal(first.host.status.counters.versionQueryReads, waited + 1)
+    assert.equal(first.host.status.counters.versionQueryReads, readCountBefore + 1)
     // The leader's reply causes no second answer.
     first.answers.clear()
     for (const reply of replies) deliver(world, leader, first, reply)
@@ -313,10 +322,10 @@ export const READ_LEASE_STORIES: Readonly<Record<string, () => Promise<void>>> =
     })
     const log = new RaftLog(EMPTY_SNAPSHOT_META, [entry(1, 'a')])
     const writes = new UnappliedWrites()
-    const newest = () => ['a', 'b'].map((key) => writes.newestWriteOf([asKey(key)], log, 0))
-    assert.deepEqual(newest(), [1, null])
+    const indexOfWrite = (key: string) => writes.newestWriteOf([asKey(key)], log, 0)
+    assert.deepEqual({ a: indexOfWrite('a'), b: indexOfWrite('b') }, { a: 1, b: null })
     log.truncateFrom(asLogIndex(1))
     log.append([entry(2, 'b')])
-    assert.deepEqual(newest(), [null, 1])
+    assert.deepEqual({ a: indexOfWrite('a'), b: indexOfWrite('b') }, { a: null, b: 1 })
   },
 }

@@ -22,7 +22,7 @@ const ROUND_TRIPS: readonly RoundTrips[] = [
   { toFirstMs: 215, toSecondMs: 329, betweenMs: 115 },
   { toFirstMs: 383, toSecondMs: 413, betweenMs: 128 },
 ]
-/** A server's timer fires this often. A follower then renews its lease, and a leader notices that one has ended. */
+/** The period of a server's timer, at which followers renew their leases and the leader expires them. */
 const TIMER_MS = QUORUM_TIMING.heartbeatMsMax + QUORUM_TIMING.timerSlackMs
 /** An allowance for disk syncs and the network's own latency. */
 const MARGIN_MS = 15
@@ -86,7 +86,7 @@ describe.each(ROUND_TRIPS)('with round trips of $toFirstMs, $toSecondMs and $bet
     const stallMs = (world.scheduler.nowUs - diedAtUs) / 1000
     // The holder may have died just before its next renewal.
     expect(stallMs).toBeGreaterThan(leaseMs - TIMER_MS)
-    // Its last request may be on its way, the leader allows for drift, and it notices the end at a tick.
+    // The holder's last request may be in flight. The leader allows for drift, and notices the end at a tick.
     const lastRequestMs = roundTrips.toSecondMs / 2
     const leaseWithDriftMs = leaseMs / (1 - CLOCK_DRIFT_BOUND)
     expect(stallMs).toBeLessThan(lastRequestMs + leaseWithDriftMs + TIMER_MS + MARGIN_MS)

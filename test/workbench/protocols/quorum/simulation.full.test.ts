@@ -73,7 +73,7 @@ describe('simulated clusters with Raft or plain chain replication under faults',
 })
 
 describe('the linearizability checker', () => {
-  test('finds no violation if a restarted voter waits as long as a lease may last', {
+  test('finds no violation with real leases, under the faults that expose a stale leader', {
     timeout: TIMEOUT_MS,
   }, async () => {
     expect(

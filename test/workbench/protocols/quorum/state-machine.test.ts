@@ -28,7 +28,7 @@ interface SessionRequest {
   readonly after?: number
 }
 
-/** The state machine of a replica alone: it receives commands in the order of the log. */
+/** One replica's state machine, without Raft. It receives commands in the order of the log. */
 class Machine {
   readonly store = new MemoryStore()
   #index = 0
@@ -75,7 +75,7 @@ const put = (text: string, { expiresAtWallMs = 0 } = {}): WriteCommand => ({
   condition: null,
 })
 
-describe('the state machine of a quorum', () => {
+describe('the state machine of a Raft group', () => {
   test('WriteOrder: a write takes effect only after the write that it names', () => {
     const machine = new Machine()
     machine.write({ type: 'open-session' })
@@ -89,7 +89,7 @@ describe('the state machine of a quorum', () => {
     expect(machine.store.get(KEY)?.value).toEqual(value('2'))
   })
 
-  test('versions are log indexes, and no-ops move the position', () => {
+  test('versions are log indexes, and no-ops advance the applied position', () => {
     const machine = new Machine()
     machine.apply(null)
     expect(machine.write(put('a'))).toEqual({ type: 'written', version: 2, number: null })

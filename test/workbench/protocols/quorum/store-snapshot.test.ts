@@ -71,7 +71,8 @@ describe('a snapshot of a store', () => {
     const store = storeWithKeys(100)
     const whole = encodeStoreSnapshot(store)
     const snapshots = new QuorumSnapshotStore(store, () => 0)
-    const deleteLastKey = { key: asKey('k99'), value: null, expiresAtWallMs: asMillis(0) } // the last in key order
+    // Keys are sorted as text, so k99 is the last one.
+    const deleteLastKey = { key: asKey('k99'), value: null, expiresAtWallMs: asMillis(0) }
     const parts: Uint8Array[] = []
     let part = snapshots.read({ meta: null, offset: 0, bytesMax: PART_BYTES })
     store.apply({ epoch: asEpoch(2), seq: asSeq(102), origin: null, writes: [deleteLastKey], sessions: null })
@@ -84,7 +85,7 @@ describe('a snapshot of a store', () => {
     expect(Buffer.concat(parts).equals(whole)).toBe(true)
   })
 
-  test('is taken again and sent from its start if the log no longer continues it', () => {
+  test('is taken again and sent from its start if the log has dropped the entries that follow it', () => {
     const store = storeWithKeys(100)
     let logBaseIndex = 0
     const snapshots = new QuorumSnapshotStore(store, () => logBaseIndex)

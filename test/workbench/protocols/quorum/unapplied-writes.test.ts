@@ -57,7 +57,7 @@ describe('the keys that an unapplied entry may write', () => {
     expect(writtenKeys({ appliedIndex: 1 })).toEqual([])
   })
 
-  test('a key stays written until its newest entry is applied', () => {
+  test('a key has an unapplied write until the newest entry that writes it is applied', () => {
     const log = logOf(...[a, b, a].map((key) => write({ type: 'increment', key, by: 1 })))
     const writes = new UnappliedWrites()
     // Entry 3 is the newest that writes one of the two keys.
@@ -65,7 +65,7 @@ describe('the keys that an unapplied entry may write', () => {
     expect(writes.newestWriteOf([a, b], log, 3)).toBeNull()
   })
 
-  test('WritesOnlyNamedKeys: a program that writes another key stops the member', () => {
+  test('WritesOnlyNamedKeys: applying a program that writes an undeclared key throws', () => {
     const programRunner = () => ({ writes: [{ type: 'delete', key: b } as const], reply: payload })
     const at = { epoch: asEpoch(1), seq: asSeq(1) }
     const call = write({ type: 'call', keys: [a], payload })

@@ -224,16 +224,16 @@ describe('the variants of Jepsen’s files', () => {
     const errorField = error === '' ? '' : `, :error ${error}`
     return `:index ${i}, :time ${i}000000000000, :type ${type}, :process ${process}, :f ${f}, :value ${value}${errorField}`
   })
-  const log = (prefix: string, blank = '\t') => {
-    const eventLines = events.map((event) => `${prefix}jepsen.util: ${event.join(blank)}`)
+  const log = (prefix: string, separator = '\t') => {
+    const eventLines = events.map((event) => `${prefix}jepsen.util: ${event.join(separator)}`)
     return [`${prefix}jepsen.core: Running test`, ...eventLines, 'Analysis invalid!', ''].join('\n')
   }
 
   test.each([
     ['history.txt', `${events.map((event) => event.join('\t')).join('\n')}\n`],
-    ['jepsen.log of today', log('2026-01-02 03:04:05,678{GMT}\tINFO\t[jepsen worker 0] ')],
+    ['jepsen.log of 2026', log('2026-01-02 03:04:05,678{GMT}\tINFO\t[jepsen worker 0] ')],
     ['jepsen.log of 2018', log('INFO [2018-06-07 13:14:12,057] jepsen worker 0 - ')],
-    ['blanks for tabs', log('INFO  ', '   ')],
+    ['a log with spaces instead of tabs', log('INFO  ', '   ')],
     ['history.edn', maps.map((map) => `{${map}}\n`).join('')],
     ['one vector', `[${maps.map((map) => `{${map}}`).join('\n ')}]\n`],
     ['records', maps.map((map) => `#jepsen.history.Op{${map}}\n`).join('')],
@@ -247,7 +247,7 @@ describe('the variants of Jepsen’s files', () => {
     ])
   })
 
-  test('a history of several registers is read as one of keys', () => {
+  test('a history of several registers is read as a key-value history', () => {
     const text =
       '0\t:invoke\t:cas\t[7 [4 1]]\n0\t:ok\t:cas\t[7 [4 1]]\n0\t:invoke\t:read\t[8 nil]\n0\t:ok\t:read\t[8 2]\n'
     const { model, operations } = parseHistoryInAnyFormat(text)
@@ -280,6 +280,14 @@ describe('EDN', () => {
       format: 'edn',
       initial: '',
       operations: [{ input: { f: 'put', key: 'a b', value: 'say "x, :y" \\' } }],
+    })
+  })
+
+  test('a key of nil is read like a missing key', () => {
+    expect(parseHistoryInAnyFormat(call.replace('"a"', 'nil'))).toMatchObject({
+      model: 'register',
+      initial: null,
+      operations: [{ input: { f: 'read' } }],
     })
   })
 

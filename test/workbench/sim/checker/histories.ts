@@ -2,15 +2,16 @@ import type { HistoryOperation } from '../../../../workbench/sim/checker/operati
 
 type Draft<Input, Output> = Omit<HistoryOperation<Input, Output>, 'id'>
 
-/** Builds an operation: `op('a', 1, 4, input, output)`. Without an output, the operation is unanswered. */
+/** Builds an operation of a client. Without an output, it is unanswered, and `returnTime` is ignored. */
 export function op<Input, Output>(
-  who: string,
-  call: number,
-  end: number,
+  client: string,
+  callTime: number,
+  returnTime: number,
   input: Input,
   output: Output | null = null,
 ): Draft<Input, Output> {
-  return { process: who, call, return: output === null ? Number.POSITIVE_INFINITY : end, input, output }
+  const end = output === null ? Number.POSITIVE_INFINITY : returnTime
+  return { process: client, call: callTime, return: end, input, output }
 }
 
 export function historyOf(drafts: readonly Draft<unknown, unknown>[]): readonly HistoryOperation[] {

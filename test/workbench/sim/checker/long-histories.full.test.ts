@@ -7,7 +7,7 @@ const CLIENTS = 10
 
 /**
  * Builds a long history of ten clients on one key. Some writes are never answered. From the operation with
- * the index `staleReadsFrom` on, reads return the first value. Without it, the history is correct.
+ * the index `staleReadsFrom` on, reads return the first value. By default, the history is correct.
  */
 function longHistory(count: number, { staleReadsFrom = Number.POSITIVE_INFINITY } = {}) {
   // A linear congruential generator (constants from Numerical Recipes) makes the history repeatable.

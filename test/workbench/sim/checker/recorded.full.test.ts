@@ -10,7 +10,7 @@ import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts
 import { parseHistoryInAnyFormat } from '../../../../workbench/sim/checker/formats/parse-history.ts'
 
 const FOLDER = process.env['CATENARY_TEST_HISTORIES'] ?? ''
-/** The numbers of the etcd histories that Porcupine's own tests call linearizable. */
+/** The etcd histories that Porcupine's own tests call linearizable. The folder must have none above 050. */
 const LINEARIZABLE_ETCD = ['002', '005', '007', '018', '025', '031', '038', '045', '048', '049']
 
 const filesIn = (folder: string) =>

@@ -12,15 +12,15 @@ beforeAll(async () => {
   history = eventsToOperations(run.history) as typeof history
 })
 
-const verdictOn = (operations: typeof history) =>
+const conclusionFor = (operations: typeof history) =>
   checkLinearizability(operations, { model: 'transactions' }).conclusion
 
 test('the history of a cluster with crashes is linearizable', () => {
   expect(history.length).toBeGreaterThan(100)
-  expect(verdictOn(history)).toBe('linearizable')
+  expect(conclusionFor(history)).toBe('linearizable')
 })
 
-test('it is not linearizable if two reads of a key, one after the other, exchange their versions', () => {
+test('the history is not linearizable if an earlier and a later read of a key exchange their answers', () => {
   const reads = history.flatMap((operation) => {
     const { input, output } = operation
     const version = output?.found?.version
@@ -37,6 +37,6 @@ test('it is not linearizable if two reads of a key, one after the other, exchang
     const exchanged = history
       .with(history.indexOf(earlier), { ...earlier, output: later.output })
       .with(history.indexOf(later), { ...later, output: earlier.output })
-    expect(verdictOn(exchanged)).toBe('not-linearizable')
+    expect(conclusionFor(exchanged)).toBe('not-linearizable')
   }
 })

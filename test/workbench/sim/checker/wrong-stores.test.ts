@@ -22,7 +22,9 @@ interface WrongStore {
 
 /** Builders of answers, with or without versions. */
 interface AnswerBuilders {
+  /** Builds the answer of a `get`. */
   readonly found: (value: string, version: number) => KvOutput
+  /** Builds one item in the answer of a `multi-get`. */
   readonly shown: (value: string, version: number) => KvVersionedValue
   readonly done: (version: number) => KvOutput
 }
@@ -86,7 +88,7 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'a value goes backwards while a write goes on',
+    mistake: 'a value goes backwards while a write is in progress',
     says: /although get k .* had found/,
     story: ({ found, done }) => [
       op('a', 0, 1, put('k', 'old'), done(1)),
@@ -127,7 +129,7 @@ const WRONG_STORES: readonly WrongStore[] = [
     ],
   },
   {
-    mistake: 'a transaction is seen in part',
+    mistake: 'a read sees only a part of a transaction',
     says: /no order of these operations explains them/,
     story: ({ shown, done }) => [
       op('a', 0, 1, setBoth('old'), { applied: true, reads: [], ...done(1) }),
@@ -158,7 +160,7 @@ const PLAIN: AnswerBuilders = {
   done: () => ({}),
 }
 
-/** Embeds the wrong history in a correct history of other clients and other keys. */
+/** Embeds the story in a correct history of other clients and keys, shifted by `at` and scaled in time. */
 function embedInNoise(
   story: readonly OperationWithoutId[],
   noise: readonly HistoryOperation[],
@@ -185,7 +187,7 @@ const position = fc.record({ at: fc.nat(20), stretch: fc.constantFrom(0.5, 1, 3)
 describe.each([
   { history: 'with versions', answers: VERSIONED, isVersioned: true },
   { history: 'without versions', answers: PLAIN, isVersioned: false },
-])('the checker catches faulty stores, $history', ({ answers, isVersioned }) => {
+])('the checker catches wrong stores, $history', ({ answers, isVersioned }) => {
   test.each(WRONG_STORES)('$mistake', ({ story, says }) => {
     const alone = checkLinearizability(historyOf(story(answers)), { model: 'transactions' })
     expect(alone.conclusion).toBe('not-linearizable')

@@ -1,5 +1,6 @@
 import fc from 'fast-check'
 import { describe, expect, test } from 'vitest'
+import { ANY_VERSION } from '../../../../protocol/zookeeper/ops.ts'
 import { checkLinearizability } from '../../../../workbench/sim/checker/check.ts'
 import type {
   HistoryOperation,
@@ -15,8 +16,6 @@ import {
 import { historyOf, op } from './histories.ts'
 
 type Draft = Omit<HistoryOperation<ZnodeInput, ZnodeOutput>, 'id'>
-
-const ANY_VERSION = -1
 
 const create = (path: string, data = ''): ZnodeInput => ({ f: 'create', path, data })
 const set = (path: string, data: string, version = ANY_VERSION): ZnodeInput => ({
@@ -78,11 +77,19 @@ describe('the znode checker accepts', () => {
       ],
     ],
     [
-      'an open remove that explains a missing node',
+      'an open remove that explains a missing znode',
       [CREATE_A, op('s2', 2, 3, remove('/a')), op('s3', 4, 5, set('/a', 'x'), failed(9, 'NO_NODE'))],
     ],
     [
-      'sequential names count all that were created',
+      'NOT_EMPTY for a znode whose only child is named zookeeper',
+      [
+        CREATE_A,
+        op('s1', 2, 3, create('/a/zookeeper'), done(6, { path: '/a/zookeeper' })),
+        op('s1', 4, 5, remove('/a'), failed(7, 'NOT_EMPTY')),
+      ],
+    ],
+    [
+      'a sequential name whose number also counts removed children',
       [
         CREATE_A,
         op(
@@ -115,12 +122,12 @@ describe('the znode checker accepts', () => {
 describe('the znode checker rejects', () => {
   test.each<[string, RegExp, readonly Draft[]]>([
     [
-      'a session goes back in time',
+      'a session that goes back in time',
       /its session had seen zxid 7/,
       [CREATE_A, SET_A, op('s1', 4, 5, read('/a'), found('one', { zxid: 5, version: 0 }))],
     ],
     [
-      'an own write is not seen',
+      'a session that does not see its own write',
       /its session had seen zxid 5/,
       [CREATE_A, op('s1', 2, 3, read('/a'), failed(4, 'NO_NODE'))],
     ],
@@ -135,7 +142,7 @@ describe('the znode checker rejects', () => {
       ],
     ],
     [
-      'a write that comes before one that had ended',
+      'a write with a lower zxid than a write that had ended before',
       /has zxid 6, although zxid 7/,
       [CREATE_A, SET_A, op('s2', 4, 5, create('/b'), done(6, { path: '/b' }))],
     ],
@@ -169,7 +176,7 @@ describe('the znode checker rejects', () => {
       ],
     ],
     [
-      'a node made twice',
+      'a znode that is created twice',
       /tree says NODE_EXISTS/,
       [CREATE_A, op('s2', 2, 3, create('/a'), done(7, { path: '/a' }))],
     ],
@@ -179,7 +186,7 @@ describe('the znode checker rejects', () => {
       [CREATE_A, op('s2', 2, 3, set('/a', 'x'), failed(6, 'NO_NODE'))],
     ],
     [
-      'two replicas differ at one zxid',
+      'two replicas that differ at one zxid',
       /tree says/,
       [
         CREATE_A,
@@ -199,7 +206,7 @@ describe('the znode checker rejects', () => {
       ],
     ],
     [
-      'an open write is undone',
+      'an open write that is seen and then undone',
       /tree says/,
       [
         CREATE_A,
@@ -227,7 +234,7 @@ describe('the znode checker rejects', () => {
   })
 })
 
-const input: fc.Arbitrary<ZnodeInput> = fc.oneof(
+const inputs: fc.Arbitrary<ZnodeInput> = fc.oneof(
   fc.constantFrom(create('/a', '1'), create('/a/b', '2'), create('/c', '3'), remove('/a'), remove('/a/b')),
   fc.constantFrom(set('/a', 'x'), set('/a', 'y', 1), set('/c', 'z'), { f: 'sync' as const }),
   fc.constantFrom<ZnodeInput>(read('/a'), read('/a/b'), children('/a'), children('/'), read('/c')),
@@ -236,10 +243,10 @@ const input: fc.Arbitrary<ZnodeInput> = fc.oneof(
 const calls = fc.array(
   fc.record({
     session: fc.constantFrom('s1', 's2', 's3'),
-    input,
+    input: inputs,
     lag: fc.nat(4),
-    isOpen: fc.boolean(),
-    happens: fc.boolean(),
+    mayLoseAnswer: fc.boolean(),
+    takesEffectIfLost: fc.boolean(),
   }),
   { maxLength: 40 },
 )
@@ -250,29 +257,29 @@ interface Call {
   /** The number of writes by which the replica that serves a read is behind. */
   readonly lag: number
   /** Whether the answer to a write may be lost. */
-  readonly isOpen: boolean
+  readonly mayLoseAnswer: boolean
   /** Whether a write takes effect if its answer is lost. */
-  readonly happens: boolean
+  readonly takesEffectIfLost: boolean
 }
 
 /** Runs the calls on the model, one after the other. */
 function recordCorrectHistory(drawnCalls: readonly Call[]): Draft[] {
   const treesByZxid: ModelZnodeTree[] = [INITIAL_MODEL_ZNODE_TREE]
   const seenZxids = new Map<string, number>()
-  return drawnCalls.map(({ session, input: request, lag, isOpen, happens }, i): Draft => {
+  return drawnCalls.map(({ session, input, lag, mayLoseAnswer, takesEffectIfLost }, i): Draft => {
     const callTime = 2 * i
-    const isWrite = request.f === 'create' || request.f === 'set' || request.f === 'remove'
+    const isWrite = input.f === 'create' || input.f === 'set' || input.f === 'remove'
     // Only every third call may lose its answer, so that few writes stay open.
-    const isLost = isWrite && isOpen && i % 3 === 0
-    const unanswered = (): Draft => op(`${session}-${i}`, callTime, 0, request)
-    if (isLost && !happens) return unanswered()
+    const isLost = isWrite && mayLoseAnswer && i % 3 === 0
+    const unanswered = (): Draft => op(`${session}-${i}`, callTime, 0, input)
+    if (isLost && !takesEffectIfLost) return unanswered()
 
     const newestZxid = treesByZxid.length - 1
     const laggingZxid = Math.max(seenZxids.get(session) ?? 0, newestZxid - lag)
-    const baseZxid = isWrite || request.f === 'sync' ? newestZxid : laggingZxid
+    const baseZxid = isWrite || input.f === 'sync' ? newestZxid : laggingZxid
     const { tree, errors, answer } = applyToZnodeModel(
       treesByZxid[baseZxid] ?? INITIAL_MODEL_ZNODE_TREE,
-      request,
+      input,
     )
     if (isWrite) treesByZxid.push(tree)
     if (isLost) return unanswered()
@@ -280,7 +287,7 @@ function recordCorrectHistory(drawnCalls: readonly Call[]): Draft[] {
     const zxid = isWrite ? newestZxid + 1 : baseZxid
     seenZxids.set(session, zxid)
     const output = errors[0] === undefined ? done(zxid, answer) : failed(zxid, errors[0])
-    return op(session, callTime, callTime + 1, request, output)
+    return op(session, callTime, callTime + 1, input, output)
   })
 }
 

@@ -71,11 +71,11 @@ test.each([
 test('a waiting manager takes over once an ACL that kept it from reading the candidates is lifted', async () => {
   const world = new ControlWorld()
   const first = world.startManager('manager-1')
-  const operator = startSession(world, 'operator')
+  const inSession = startSession(world, 'operator')
   await world.runForSeconds(2)
   const second = world.startManager('manager-2')
   const allow = (perms: number) =>
-    operator((client) =>
+    inSession((client) =>
       client.setAcl(CLUSTER_ZNODE_PATHS.manager, [{ perms, id: { scheme: 'world', id: 'anyone' } }]),
     )
   await world.runForSeconds(1)

@@ -12,7 +12,7 @@ class FaultyWorld extends ControlWorld {
   readonly managers: readonly ManagerProcess[]
   readonly servers: readonly PretendServer[]
   readonly #rng: Rng
-  /** The newest epoch so far. The coordinators that run may know only an older one. */
+  /** The newest epoch so far. The coordinators that are up may know only an older one. */
   #epoch = 0
   /** How often a member with a lease has been checked. */
   leaseCheckCount = 0
@@ -59,7 +59,7 @@ class FaultyWorld extends ControlWorld {
     }
   }
 
-  /** Checks that a server that takes itself for a member, and has a lease, has not been dropped. */
+  /** Checks that a server that has a lease, and believes that it is a member, has not been dropped. */
   #checkLease({ id, hasLease, isMember }: PretendServer): void {
     const config = parseChainConfigJson(this.text('/catenary/chains/c0') ?? '')
     if (!hasLease || !isMember || config === null || config.epoch < this.#epoch) return
@@ -77,7 +77,7 @@ class FaultyWorld extends ControlWorld {
     }
   }
 
-  /** Whether the chain has three members again, and one manager leads. */
+  /** Whether all servers have leases, one manager leads, and the chain has three members again. */
   get hasRecovered(): boolean {
     return (
       this.servers.every(({ hasLease }) => hasLease) &&

@@ -25,7 +25,7 @@ describe('a write of a registration that arrives late', () => {
 
       // Messages on this link now take 6,000 times as long.
       world.network.slow(follower, leader, 6_000)
-      // An idle server does not write its registration, so give it something new to say.
+      // An idle server does not write its registration, so change the log position that it reports.
       server.holds = { [asChainId('c0')]: { epoch: asEpoch(1), last: 2, commit: 2 } }
 
       // Each seed crashes the server at one of ten different times after that.

@@ -21,7 +21,7 @@ test.each([
   { seed: 1, coordinators: 3 },
   { seed: 3, coordinators: 5 },
 ])(
-  'the next leader and its manager follow within 0.3 s (seed $seed, $coordinators coordinators)',
+  'another leader and its manager take over within 0.3 s (seed $seed, $coordinators coordinators)',
   async ({ seed, coordinators }) => {
     const { cluster, leader, activeManagers, processOf } = await startCluster(seed, coordinators)
     for (let round = 0; round < 3; round++) {

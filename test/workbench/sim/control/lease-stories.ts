@@ -1,6 +1,8 @@
 /**
  * Short, deterministic runs of a server's lease and the manager's fence, with the real code of both and
- * servers without data. lease.test.ts runs them, and the mutants of workbench/sim/broken/lease-rules.ts must fail them.
+ * servers without data. lease.test.ts runs them, and the mutants of workbench/sim/broken/lease-rules.ts must
+ * fail them. A *statement* is a renewal that writes the length of the lease. Other renewals only read it
+ * (docs/internals/leases.md).
  */
 import assert from 'node:assert/strict'
 import { findMember, parseChainConfigJson } from '../../../../protocol/chain-config.ts'
@@ -17,7 +19,7 @@ import {
 import type { Session } from '../ensemble.ts'
 import { ControlWorld, type ManagerProcess, type PretendServer } from './control-world.ts'
 
-/** A chain of three, in which the rules of the lease of n1 are checked every millisecond. */
+/** A chain of three. `msUntil` and `pass` check the rules of n1's lease every millisecond. */
 class Story {
   readonly world: ControlWorld
   readonly manager: ManagerProcess
@@ -27,19 +29,20 @@ class Story {
   readonly leader: string
   readonly #followers: readonly string[]
   readonly #operator: Session
-  /** The time until which the caching clients of n1 may answer reads. They outlive its process. */
+  /** The time until which the caching clients of n1 may answer reads, even if n1 has died. */
   #cachedUntilMs = 0
+  /** The state that the previous check saw. */
   #before = { version: 0, statedAtMs: Number.POSITIVE_INFINITY, isFenced: false, incarnation: 0 }
 
   private constructor(world: ControlWorld, leader: string, sessionTimeoutMs?: number) {
     this.world = world
     this.leader = leader
     this.#followers = world.members.filter((name) => name !== leader)
-    const at = this.#followers.length > 0 ? this.#followers : world.members
+    const coordinators = this.#followers.length > 0 ? this.#followers : world.members
     this.manager = world.startManager('manager')
     this.n1 = world.startServer('n1', sessionTimeoutMs, [leader])
-    this.others = ['n2', 'n3'].map((name) => world.startServer(name, sessionTimeoutMs, at))
-    this.#operator = world.session('operator', { at, timeoutMs: 10_000 })
+    this.others = ['n2', 'n3'].map((name) => world.startServer(name, sessionTimeoutMs, coordinators))
+    this.#operator = world.session('operator', { at: coordinators, timeoutMs: 10_000 })
   }
 
   static async begin(): Promise<Story> {
@@ -170,7 +173,7 @@ class Story {
     const version = this.statementCount
     const [isFenced, incarnation] = [this.isFenced(), this.#memberIncarnation]
     const isStated = version !== before.version
-    // A read renews the statement for as long as a write would pass its checks.
+    // A renewal by reading counts as a new statement, as long as a write would pass its checks.
     const mayRenew = !before.isFenced && this.#tree?.nodes.has(this.#incarnationPath)
     const statedAtMs = isStated || mayRenew ? nowMs : before.statedAtMs
     this.#before = { version, statedAtMs, isFenced, incarnation }
@@ -204,11 +207,12 @@ export const LEASE_STORIES = {
     assert.ok((await story.msUntil(() => n1.hasLease)) < 150)
   },
 
-  async 'a lease is longer where the coordinators are far, so that it does not run out'() {
+  async 'a lease is longer where the coordinators are far, so that it does not expire'() {
     const story = await Story.begin()
     story.world.network.delay('coordinator-1', 'n1', 150_000)
     await story.pass(3_000)
-    await story.pass(1_500, () => story.n1.hasLease && story.statedMs === 550)
+    const farLeaseMs = 550 // what the server chooses for a round trip of 150 ms
+    await story.pass(1_500, () => story.n1.hasLease && story.statedMs === farLeaseMs)
     // A small change of the round trip is not worth a write.
     const { statementCount } = story
     for (const delayUs of [165_000, 140_000]) {
@@ -227,7 +231,8 @@ export const LEASE_STORIES = {
     story.manager.start()
     for (const readers of ['plain', 'caching'] as const) {
       for (const server of servers) server.readers = readers
-      await world.runForSeconds(readers === 'plain' ? 12 : 1) // at first, the old manager's session must expire
+      // In the first round, the old manager's session must expire.
+      await world.runForSeconds(readers === 'plain' ? 12 : 1)
       const before = lastIndex()
       await story.pass(2_000, () => servers.every(({ hasLease }) => hasLease))
       assert.equal(lastIndex() - before, 0)
@@ -241,18 +246,18 @@ export const LEASE_STORIES = {
     await story.pass(500, () => !story.n1.hasLease)
   },
 
-  async 'a weak sync, like that of Apache ZooKeeper, leaves every renewal a write'() {
+  async 'a weak sync, like that of Apache ZooKeeper, makes the server renew only by writing'() {
     const story = await Story.beginWithEnsemble()
     const { n1 } = story
     await story.nextRenewal()
     story.weakenSync()
-    const readCount = n1.renewalCount - story.statementCount
+    const renewalsByReading = n1.renewalCount - story.statementCount
     await story.pass(1_000, () => n1.hasLease)
     await story.nextRenewal()
     await story.deposeLeader()
     await story.setFence(true)
     await story.pass(500, () => !n1.hasLease)
-    assert.equal(n1.renewalCount - story.statementCount, readCount)
+    assert.equal(n1.renewalCount - story.statementCount, renewalsByReading)
   },
 
   async 'a read that has waited at a deposed leader finds a changed fence, incarnation or length'() {
@@ -265,8 +270,10 @@ export const LEASE_STORIES = {
       const { n1 } = story
       await story.deposeLeader()
       await change(story)
-      const [{ renewalCount }, { statementCount }] = [n1, story]
+      const { renewalCount } = n1
+      const { statementCount } = story
       story.reconnectLeader()
+      // The read must fail, so the next renewal can only be a write.
       await story.pass(2_000, () => n1.renewalCount === renewalCount || story.statementCount > statementCount)
     }
   },
@@ -293,7 +300,7 @@ export const LEASE_STORIES = {
     const story = await Story.beginWithEnsemble()
     const { world, n1, statementCount } = story
     await story.nextRenewal()
-    n1.process.run(() => n1.membership?.noteReader(true))
+    n1.process.run(() => n1.membership?.noteReader(/* isCaching */ true))
     await story.deposeLeader()
     await story.pass(2_000) // after this time, the server wants the old length again
     world.network.break('n1', story.leader)
@@ -329,14 +336,14 @@ export const LEASE_STORIES = {
     assert.equal(story.statedMs, 0)
   },
 
-  async 'a fence stops the renewals, and a new manager lifts it if nothing waits for it'() {
+  async 'a fence stops the renewals, and a new manager lifts it if no member is to be dropped'() {
     const story = await Story.begin()
     const { world, manager, n1 } = story
     manager.process.crash()
     // A renewal is on its way when the fence is raised. It is a write, because it states a longer lease.
     await story.nextRenewal()
     world.network.delay('n1', 'coordinator-1', 150_000)
-    n1.process.run(() => n1.membership?.noteReader(true))
+    n1.process.run(() => n1.membership?.noteReader(/* isCaching */ true))
     await story.pass(50)
     await story.setFence(true)
     await story.pass(2_000)
@@ -401,7 +408,7 @@ export const LEASE_STORIES = {
     await story.msUntil(story.isDropped)
   },
 
-  async 'a manager that loses its connection during the wait for a lease rests'() {
+  async 'a manager that loses its connection while it waits for a lease does not busy-loop'() {
     const story = await Story.begin()
     const { world } = story
     story.restart()

@@ -31,7 +31,7 @@ test('a server repeats its reports to coordinators that come back with an old co
   manager.start()
   await world.runForSeconds(20)
   // Another server may have seen too much of the lost history, and joined again. n3 must keep its session,
-  // because a new one reports anew in any case.
+  // because with a new session it would send the report anyway.
   expect(world.chain().split(' ').sort()).toEqual(['n1', 'n2', 'n3'])
   expect(n3.lostSessions).toBe(0)
 })

@@ -7,8 +7,7 @@ describe('a manager whose session survives an outage', () => {
     const { manager } = world.startManager('manager-1')
     await world.runForSeconds(1)
     const servers = ['n1', 'n2'].map((name) => world.startServer(name))
-    // The manager waits ten seconds for a third server, and then creates the chain with the servers that it
-    // has.
+    // The manager waits ten seconds for a third server before it creates a shorter chain.
     await world.runForSeconds(7.5)
     for (const { process } of servers) process.crash()
     await world.runForSeconds(1.2)

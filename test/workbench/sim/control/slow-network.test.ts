@@ -7,7 +7,7 @@ import { ControlWorld, SESSION_TIMEOUT_MS } from './control-world.ts'
  */
 const SLOWDOWN_FACTOR = 1_400
 
-test('a session is opened although each member takes longer than its share of the session timeout', async () => {
+test('a session is opened although connecting to any coordinator takes more than a second', async () => {
   const world = new ControlWorld(1, { size: 3 })
   await world.runForSeconds(5)
   for (const name of world.members) {

@@ -27,7 +27,7 @@ test('the head of a chain of two is cut off: the head leaves, because the spare 
   expect(bench.cluster.isWhole).toBe(true)
 })
 
-test('a head is cut off from servers that also have another chain: the configuration settles', async () => {
+test('a head is cut off from servers that also have another chain: the configuration stops changing', async () => {
   const bench = await Bench.begin({ shape: { chains: 2, clients: 2 } })
   const config = () => bench.cluster.config('c1') ?? expect.fail('c1 has no configuration')
   const epochBefore = config().epoch

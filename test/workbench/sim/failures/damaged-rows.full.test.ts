@@ -1,4 +1,4 @@
-/** A member meets a damaged row while clients work, in virtual time (docs/internals/damage.md). */
+/** A member finds a damaged row while clients work, in virtual time (docs/internals/damage.md). */
 
 import { describe, expect, test } from 'vitest'
 import { DamagedRowError } from '../../../../chain/store/clean-store.ts'
@@ -13,13 +13,13 @@ import { SCRUB_STORIES } from './scrub-stories.ts'
 
 const C0 = asChainId('c0')
 
-/** A rebuild takes a few milliseconds, so this looks more often than `cluster.until`. */
+/** Waits until `holds`. It checks more often than `cluster.until`, because a rebuild is very short. */
 async function waitUntilByMillisecond(bench: Bench, holds: () => boolean): Promise<void> {
   for (let ms = 0; ms < 10_000 && !holds(); ms++) await bench.runForSeconds(0.001)
   expect(holds()).toBe(true)
 }
 
-/** Makes all items of a member unreadable, and waits until it has noticed that. */
+/** Makes all rows of a member unreadable, and waits until it has noticed that. */
 async function damageMember(bench: Bench, position: Position): Promise<SimDataServer> {
   const { name } = bench.at(position)
   const victim = bench.cluster.servers.find((server) => server.name === name) ?? expect.fail(name)
@@ -41,7 +41,7 @@ describe.each([
   ...POSITIONS.map((position) => ['craq', position] as const),
   ['primary-backup', 'head'] as const,
 ])('%s: a damaged %s', (replication, position) => {
-  test('sets its store aside until it is rebuilt, and no client waits for a second', async () => {
+  test('sets its store aside until it is rebuilt, and clients wait less than a second', async () => {
     const bench = await Bench.begin({ shape: { servers: 3, replication } })
     const victim = await damageMember(bench, position)
     await waitUntilByMillisecond(bench, () =>
@@ -90,11 +90,11 @@ test('a damaged server deletes its data if a spare has taken its place', async (
   await bench.check()
 })
 
-/** Damages the value of one of the keys of a restore story, and lets the server meet it. */
-function corruptValue(server: SimDataServer, index: number): void {
+/** Damages the value of one of the keys of a restore story, and lets the server read it. */
+function damageValue(server: SimDataServer, index: number): void {
   const [store, key] = [server.stores.get(C0), asKey(`key 1 ${index}`)]
   store?.damageRow('item', key)
-  server.process.run(() => expect(() => store?.get(key)).toThrow('checksum'))
+  server.process.run(() => expect(() => store?.get(key)).toThrow(DamagedRowError))
 }
 
 test('three members that know of three different damaged values restore their chain, and heal', async () => {
@@ -106,7 +106,7 @@ test('three members that know of three different damaged values restore their ch
   cluster.cut(head.name, middle.name)
   cluster.cut(head.name, tail.name)
   cluster.cut(middle.name, tail.name)
-  servers.forEach(corruptValue)
+  servers.forEach(damageValue)
   await cluster.runForSeconds(0.2)
   await story.outage()
   for (const { stores } of servers) expect(stores.get(C0)?.meta.damagedRows).toHaveLength(1)
@@ -133,7 +133,7 @@ test('a restorer whose damaged value holds up a copy gets that row when a sound 
   middle.boot()
   // Retain no log entries, so that the wiped server needs a copy of the store.
   head.server?.hosted(C0)?.retain?.(0)
-  await story.waitUntil('the copy meets the row', () => head.hosted(C0)?.status.damagedRows === 1)
+  await story.waitUntil('the copy reaches the damaged row', () => head.hosted(C0)?.status.damagedRows === 1)
   tail.boot()
   await story.waitUntilServing(head, middle, tail)
   expect(head.stores.get(C0)?.damage).toBeNull()
@@ -153,9 +153,9 @@ test('a spare deletes its damaged log by itself', async () => {
   expect(await cluster.until(() => spare.damage.listAside().length === 0, 5)).toBe(true)
 })
 
-// A restarted member of Hermes gets a new copy, so it has no scrub to go on with.
+// A restarted member of Hermes gets a new copy, so it has no scrub to continue.
 test.each(['craq', 'raft', 'abd'] as const)(
-  'a scrub of %s goes on after all servers restart',
+  'a scrub of %s continues after all servers restart',
   async (replication) => {
     const shape = { replication, coordinators: 1, servers: 3, znodeClients: 0 }
     const cluster = new SimCluster({ rng: new Rng(1), shape: { ...shape, scrubsOften: true } })

@@ -29,7 +29,7 @@ interface Span {
   toMs: number
 }
 
-/** Has the first client repeat an operation, with a pause after each. `spans` grows as they run. */
+/** Makes the first client repeat an operation with pauses. `spans` records the times of each call. */
 function repeat(
   { cluster }: Bench,
   operation: ReturnType<typeof read> | typeof WRITE,
@@ -57,25 +57,28 @@ function repeat(
   return { spans, latencyQuantileMs }
 }
 
-test.each([80, 400])('a tail at %i ms: a write and a dirty read each take one round trip', async (ms) => {
-  const placement = [
-    { site: 'a', members: 2 },
-    { site: 'b', members: 1 },
-  ]
-  // `ms` is the round trip, and `distanceUs` is one way: half of it, in microseconds.
-  const sites = { homes: ['a', 'a', 'b'], placement, distanceUs: ms * 500 }
-  const bench = await Bench.begin({ shape: { coordinators: 1, servers: 3, clients: 1, sites } })
-  await bench.runForSeconds(5)
-  const writes = repeat(bench, WRITE, { pauseMs: 1 })
-  const reads = repeat(bench, read('head'), { pauseMs: 7 })
-  await bench.runForSeconds(5)
-  // The simulated network delays a few messages.
-  expect(writes.latencyQuantileMs(0.9)).toBeGreaterThan(ms)
-  expect(writes.latencyQuantileMs(0.9)).toBeLessThan(ms * 1.25)
-  expect(reads.latencyQuantileMs(0.9)).toBeGreaterThan(ms / 2)
-  expect(reads.latencyQuantileMs(0.9)).toBeLessThan(ms * 1.1)
-  expect(bench.dropped).toEqual([])
-})
+test.each([80, 400])(
+  'a tail with a round trip of %i ms: a write and a dirty read each take one round trip',
+  async (ms) => {
+    const placement = [
+      { site: 'a', members: 2 },
+      { site: 'b', members: 1 },
+    ]
+    // `ms` is the round trip, and `distanceUs` is one way: half of it, in microseconds.
+    const sites = { homes: ['a', 'a', 'b'], placement, distanceUs: ms * 500 }
+    const bench = await Bench.begin({ shape: { coordinators: 1, servers: 3, clients: 1, sites } })
+    await bench.runForSeconds(5)
+    const writes = repeat(bench, WRITE, { pauseMs: 1 })
+    const reads = repeat(bench, read('head'), { pauseMs: 7 })
+    await bench.runForSeconds(5)
+    // The simulated network delays a few messages, so the slowest tenth is ignored.
+    expect(writes.latencyQuantileMs(0.9)).toBeGreaterThan(ms)
+    expect(writes.latencyQuantileMs(0.9)).toBeLessThan(ms * 1.25)
+    expect(reads.latencyQuantileMs(0.9)).toBeGreaterThan(ms / 2)
+    expect(reads.latencyQuantileMs(0.9)).toBeLessThan(ms * 1.1)
+    expect(bench.dropped).toEqual([])
+  },
+)
 
 test.each(POSITIONS)('a frozen %s: no read of a clean key takes 100 ms', async (position) => {
   const bench = await Bench.begin({ shape: { clients: 1 } })
@@ -83,7 +86,7 @@ test.each(POSITIONS)('a frozen %s: no read of a clean key takes 100 ms', async (
   await bench.runForSeconds(1)
   bench.inject({ type: 'pause', target: bench.at(position), forMs: FOR_EVER })
   await bench.runForSeconds(4)
-  expect(reads.latencyQuantileMs(1)).toBeGreaterThan(20)
+  expect(reads.latencyQuantileMs(1), 'a read has met the frozen member').toBeGreaterThan(20)
   expect(reads.latencyQuantileMs(1)).toBeLessThan(100)
 })
 
@@ -100,6 +103,7 @@ test.each(['pause', 'crash'] as const)(
     )
     for (let i = 0; i < 1_000 && bench.dropped.length === 0; i++) await bench.runForSeconds(0.005)
     const droppedAtMs = cluster.scheduler.nowUs / 1000
+    // This write had waited for more than 100 ms when the head was dropped.
     const waiting = writes.spans.findLast(({ fromMs }) => fromMs < droppedAtMs - 100)
     await bench.runForSeconds(1)
     expect(bench.dropped).toEqual([target.name])

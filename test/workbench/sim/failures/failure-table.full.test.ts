@@ -1,6 +1,6 @@
 /**
  * The table of failures (docs/internals/health.md) in virtual time. Each fault lasts for ever, and the
- * chain must get over it by itself, and in time. Only the faulty member may leave.
+ * chain must recover by itself, and in time. Only the faulty member may leave.
  */
 import { describe, expect, test } from 'vitest'
 import type { Fault, FaultTargetSelector } from '../../../../workbench/sim/faults/plan.ts'
@@ -41,7 +41,7 @@ const SLOWDOWNS: readonly (readonly [string, (target: FaultTargetSelector) => Fa
   ['needs 100 ms more on its links', (target) => ({ type: 'distance', target, extraMs: 100, forMs })],
 ]
 
-/** Checks that the spare has replaced this server, that no other has left, and that clients saw no error. */
+/** Checks that the spare has replaced this server, that no other has left, and that the history is valid. */
 async function expectReplaced(bench: Bench, name: string): Promise<void> {
   const { cluster } = bench
   expect(await cluster.until(() => cluster.isWhole, 5)).toBe(true)

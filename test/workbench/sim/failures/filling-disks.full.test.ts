@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest'
 import { Bench, FOR_EVER, type Position } from './bench.ts'
 
-/** A sixteenth of the simulated reserve, as on a real disk. */
+/** A log segment is a sixteenth of the disk's reserve, as on a real disk. */
 const SEGMENT_BYTES = 4096
 
 /** Fills one member's disk, or all disks, until 90 % of the reserve is free. Returns that member's name. */
@@ -19,51 +19,51 @@ function fill(bench: Bench, position: Position, { isEverywhere = false } = {}): 
   return target.name
 }
 
-const refusals = ({ cluster }: Bench): number =>
+const refusalCount = ({ cluster }: Bench): number =>
   cluster.history.events.filter((event) => event.type === 'fail' && event.reason === 'refused').length
-const membersOf = ({ cluster }: Bench) =>
+const servingMembersOf = ({ cluster }: Bench) =>
   cluster.config('c0')?.members.flatMap(({ server, serving }) => (serving ? server : []))
 
 test.for([
   ['craq', 'head'],
   ['primary-backup', 'tail'],
 ] as const)(
-  '%s: a full %s leaves, no write is refused, and it returns with room',
-  async ([replication, at]) => {
+  '%s: a %s with a full disk leaves, no write is refused, and it returns once it has room',
+  async ([replication, position]) => {
     const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
-    const name = fill(bench, at)
+    const name = fill(bench, position)
     await bench.runForSeconds(4)
     const epoch = bench.cluster.config('c0')?.epoch
     await bench.runForSeconds(6)
     expect(bench.dropped).toEqual([name])
     expect(bench.cluster.config('c0')?.epoch).toBe(epoch)
-    expect(refusals(bench)).toBe(0)
+    expect(refusalCount(bench)).toBe(0)
 
     bench.heal()
     await bench.runForSeconds(5)
-    expect(membersOf(bench)).toHaveLength(3)
+    expect(servingMembersOf(bench)).toHaveLength(3)
     await bench.check()
   },
 )
 
 test.for(['craq', 'primary-backup'] as const)(
-  '%s: with all disks full, growing writes are refused, and a head that has crashed returns',
+  '%s: with all disks full, writes that add data are refused, and a head that has crashed returns',
   async (replication) => {
     const bench = await Bench.begin({ shape: { servers: 3, replication, segmentBytes: SEGMENT_BYTES } })
     fill(bench, 'head', { isEverywhere: true })
     await bench.runForSeconds(3)
     expect(bench.dropped).toEqual([])
-    expect(refusals(bench)).toBeGreaterThan(0)
+    expect(refusalCount(bench)).toBeGreaterThan(0)
 
     bench.inject({ type: 'crash', targets: [bench.at('head')], downMs: [1000] })
     await bench.runForSeconds(6)
-    expect(membersOf(bench)).toHaveLength(3)
-    expect(bench.writeRate(4000)).toBeGreaterThan(0) // deletes and failed conditions
+    expect(servingMembersOf(bench)).toHaveLength(3)
+    expect(bench.writeRate(4000)).toBeGreaterThan(0) // deletes and failed conditions are still answered
     bench.heal()
     await bench.runForSeconds(1)
-    const before = refusals(bench)
+    const before = refusalCount(bench)
     await bench.runForSeconds(2)
-    expect(refusals(bench)).toBe(before)
+    expect(refusalCount(bench)).toBe(before)
     await bench.check()
   },
 )

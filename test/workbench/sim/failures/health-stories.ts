@@ -22,6 +22,10 @@ import { createRedisExtensionFactory } from '../../../../workbench/sim/redis/red
 const DAY_MS = 86_400_000
 const YEAR_MS = 365 * DAY_MS
 const KEY = asKey('session')
+/** A fault of this length outlasts every story. */
+const FOR_EVER_MS = 3_600_000
+/** A disk counts as full if only this share of its reserve is free. */
+const FREE_RESERVE_SHARE = 0.9
 
 /** Starts the chain n1 -> n2 -> n3, with a key that has 30 days to live. */
 async function begin(shape: Partial<SimClusterShape> = {}, options: Pick<SimClusterOptions, 'extend'> = {}) {
@@ -56,9 +60,10 @@ async function begin(shape: Partial<SimClusterShape> = {}, options: Pick<SimClus
     /** The configurations since the start of the story. */
     configs,
     inject: (fault: Fault) => nemesis.do({ kind: 'crash', atMs: 0, fault }),
-    async waitForMembers(members: RegExp, withinS: number) {
-      const isSo = await cluster.until(() => members.test(serving()), withinS)
-      assert.ok(isSo, cluster.failure?.what ?? `the chain is ${serving()}, and not ${members}`)
+    /** Waits until the serving members, from head to tail and joined by spaces, match the pattern. */
+    async waitForMembers(members: RegExp, withinSeconds: number) {
+      const isMatch = await cluster.until(() => members.test(serving()), withinSeconds)
+      assert.ok(isMatch, cluster.failure?.what ?? `the chain is ${serving()}, and not ${members}`)
     },
   }
 }
@@ -92,7 +97,7 @@ async function putKey(cluster: SimCluster): Promise<void> {
 }
 
 /** Checks that the key and all acknowledged writes are still there. */
-async function end(cluster: SimCluster): Promise<void> {
+async function assertNoDataLost(cluster: SimCluster): Promise<void> {
   await stopClientsAndRunFinalChecks(cluster)
   checkKvClientHistory(cluster)
   assert.equal(cluster.failure?.what, undefined)
@@ -100,7 +105,7 @@ async function end(cluster: SimCluster): Promise<void> {
     assert.ok(server.hosted(asChainId('c0'))?.store.get(KEY), `the key has vanished from ${server.name}`)
 }
 
-const named = (name: string) => ({ role: 'process', name }) as const
+const processNamed = (name: string) => ({ role: 'process', name }) as const
 
 function assertNeverActsAsHead(configs: readonly ChainConfig[], server: string): void {
   const config = configs.find(({ members, yielding }) => members[0]?.server === server && !yielding)
@@ -110,11 +115,17 @@ function assertNeverActsAsHead(configs: readonly ChainConfig[], server: string):
 export const PROBATION_STORIES = {
   async 'servers that stall again and again return at once to a chain with one copy'() {
     const { cluster, inject, waitForMembers } = await begin()
-    inject({ type: 'stalls', targets: [named('n2'), named('n3')], pauseMs: 3_000, runMs: 500, times: 4 })
+    inject({
+      type: 'stalls',
+      targets: [processNamed('n2'), processNamed('n3')],
+      pauseMs: 3_000,
+      runMs: 500,
+      times: 4,
+    })
     await cluster.runForSeconds(15.5)
-    await waitForMembers(/ /, 2)
-    await waitForMembers(/ .* /, 13)
-    await end(cluster)
+    await waitForMembers(/n\d n\d/, 2)
+    await waitForMembers(/n\d n\d n\d/, 13)
+    await assertNoDataLost(cluster)
   },
 }
 
@@ -122,30 +133,30 @@ export const HEALTH_STORIES = {
   async 'two slow members do not prevent each other from being replaced by an idle spare'() {
     const { cluster, inject, waitForMembers } = await begin({ servers: 4 })
     const slow = [
-      { target: named('n2'), extraMs: 150 },
-      { target: named('n3'), extraMs: 400 },
+      { target: processNamed('n2'), extraMs: 150 },
+      { target: processNamed('n3'), extraMs: 400 },
     ]
-    inject({ type: 'slow-pair', slow, forMs: 3_600_000 })
+    inject({ type: 'slow-pair', slow, forMs: FOR_EVER_MS })
     await waitForMembers(/^n1 n4$/, 30)
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
   async 'a member gets slow, and then a disk fills: the slow one returns, so that the chain takes writes'() {
     const { cluster, inject, waitForMembers } = await begin({ segmentBytes: 4096 })
-    inject({ type: 'slow-sync', target: named('n2'), extraMs: 300, forMs: 3_600_000 })
+    inject({ type: 'slow-sync', target: processNamed('n2'), extraMs: 300, forMs: FOR_EVER_MS })
     await waitForMembers(/^n1 n3$/, 10)
-    cluster.server('n3').disk.fill(0.9)
+    cluster.server('n3').disk.fill(FREE_RESERVE_SHARE)
     await waitForMembers(/^n1 n2$/, 20)
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
-  async 'a full member of a chain of two is replaced, as the check of lasting faults demands'() {
+  async 'a full member of a chain of two is replaced, and the liveness check passes'() {
     const { cluster, waitForMembers } = await begin({ replicationFactor: 2, segmentBytes: 4096 })
-    cluster.server('n2').disk.fill(0.9)
+    cluster.server('n2').disk.fill(FREE_RESERVE_SHARE)
     await checkLiveness(cluster)
     assert.equal(cluster.failure?.what, undefined)
     await waitForMembers(/^n1 n3$/, 1)
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
   async 'the clock of the head jumps by a year: it yields once, and no key expires'() {
@@ -158,31 +169,31 @@ export const HEALTH_STORIES = {
         servers,
         replicationFactor: servers,
       })
-      inject({ type: 'wall-jump', target: named('n1'), ms })
+      inject({ type: 'wall-jump', target: processNamed('n1'), ms })
       await waitForMembers(/^n2 .*n1$/, 2)
       await cluster.runForSeconds(3)
-      inject({ type: 'wall-jump', target: named('n1'), ms: -ms })
+      inject({ type: 'wall-jump', target: processNamed('n1'), ms: -ms })
       await cluster.runForSeconds(3)
-      assert.equal(configs.length, 2)
-      await end(cluster)
+      assert.equal(configs.length, 2, 'one epoch makes the head yield, and the next one rotates the chain')
+      await assertNoDataLost(cluster)
     }
   },
 
   async 'a failover passes over a member whose clock is wrong, and keeps its copy'() {
     const { cluster, configs, inject, waitForMembers } = await begin()
-    inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
+    inject({ type: 'wall-jump', target: processNamed('n2'), ms: YEAR_MS })
     await cluster.runForSeconds(2)
     cluster.server('n1').crash()
     await waitForMembers(/^n3 n2$/, 3)
     await cluster.runForSeconds(5)
     assertNeverActsAsHead(configs, 'n2')
     assert.ok(configs.every(({ members }) => members.length >= 2))
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
-  async 'a move of the head passes over a member whose clock is wrong, and never ends there'() {
+  async 'a move of the head passes over a member whose clock is wrong, and is not made to that member'() {
     const { cluster, configs, inject, waitForMembers } = await begin()
-    inject({ type: 'wall-jump', target: named('n2'), ms: YEAR_MS })
+    inject({ type: 'wall-jump', target: processNamed('n2'), ms: YEAR_MS })
     await cluster.runForSeconds(2)
     cluster.operator.moveHead('c0', 'n2')
     await cluster.runForSeconds(2)
@@ -190,13 +201,13 @@ export const HEALTH_STORIES = {
     cluster.operator.moveHead('c0', 'n3')
     await waitForMembers(/^n3 n1 n2$/, 3)
     assertNeverActsAsHead(configs, 'n2')
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
   async 'one of two servers restarts with a wrong clock, and expires no key when it is left alone'() {
     const { cluster, inject, waitForMembers } = await begin({ servers: 2, replicationFactor: 2 })
     cluster.server('n1').crash()
-    inject({ type: 'wall-jump', target: named('n1'), ms: YEAR_MS })
+    inject({ type: 'wall-jump', target: processNamed('n1'), ms: YEAR_MS })
     await waitForMembers(/^n2$/, 5)
     cluster.start('n1')
     await waitForMembers(/^n2 n1$/, 10)
@@ -204,7 +215,7 @@ export const HEALTH_STORIES = {
     cluster.server('n2').crash()
     await waitForMembers(/^n1$/, 10)
     await cluster.runForSeconds(5)
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
   async 'a machine is suspended while the renewal of its lease is on the way back, and gets no lease from it'() {
@@ -225,11 +236,11 @@ export const HEALTH_STORIES = {
     process.wake()
     await cluster.runForSeconds(0.000_1) // This is too short for another renewal.
     assert.equal(server?.replicas.statuses[0]?.isLeaseValid, false, 'the old renewal has given a lease')
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
   async 'a server loses its session and has no room for a new incarnation: it reports a failed disk'() {
-    // A spare has nothing else to write, which would meet the full disk first.
+    // The story uses a spare, because a member's other writes would find the full disk first.
     const { cluster } = await begin({ servers: 4 })
     const spare = cluster.server('n4')
     spare.process.pause()
@@ -237,7 +248,7 @@ export const HEALTH_STORIES = {
     spare.disk.full = true
     spare.process.resume()
     await cluster.runForSeconds(5)
-    await end(cluster)
+    await assertNoDataLost(cluster)
     assert.ok(spare.server?.storageError, 'the server does not report its disk')
   },
 
@@ -253,15 +264,16 @@ export const HEALTH_STORIES = {
     })
     await cluster.runForSeconds(6)
     assert.equal(configs.length, 0, 'the chain has changed')
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 
   async 'all clocks jump together, and the head stays'() {
     const { cluster, configs, inject } = await begin()
-    for (const { name } of cluster.servers) inject({ type: 'wall-jump', target: named(name), ms: DAY_MS })
+    for (const { name } of cluster.servers)
+      inject({ type: 'wall-jump', target: processNamed(name), ms: DAY_MS })
     await cluster.runForSeconds(3)
     assert.equal(configs.length, 0)
     assert.ok(cluster.servers.every(({ server }) => server?.health.wallClock.offsetMs === 0))
-    await end(cluster)
+    await assertNoDataLost(cluster)
   },
 }

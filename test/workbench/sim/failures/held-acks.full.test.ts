@@ -24,7 +24,7 @@ const medianWriteMs = (bench: Bench): number => {
 
 test('AnswerAfterCommit: a write does not wait for the acks, and the history stays linearizable', async () => {
   const [listening, waiting] = [await benchWithHeldAcks('if-sooner'), await benchWithHeldAcks('never')]
-  // Some of these writes end before their ack, because a dirty read tells the head the commit point.
+  // Even without listening, some writes end early, because a dirty read tells the head the commit point.
   expect(medianWriteMs(waiting)).toBeGreaterThan(HELD_MS / 2)
   expect(medianWriteMs(listening)).toBeLessThan(HELD_MS / 4)
   await listening.check()

@@ -11,6 +11,8 @@ import type { SimDataServer } from '../../../../workbench/sim/server/sim-data-se
 
 const C0 = asChainId('c0')
 const ROWS = 400
+/** The one-way delay of a link on which a copy takes long. */
+const SLOW_LINK_US = 40_000
 
 /** Fills a chain of three, crashes its tail, and lets a new server copy a part of the rows, one at a time. */
 async function beginLongCopy() {
@@ -45,8 +47,8 @@ async function beginLongCopy() {
   assert.ok(middle && tail)
   const joiner = cluster.addServer()
   for (const { name } of cluster.members()) {
-    cluster.network.delay(name, joiner.name, 40_000)
-    cluster.network.delay(joiner.name, name, 40_000)
+    cluster.network.delay(name, joiner.name, SLOW_LINK_US)
+    cluster.network.delay(joiner.name, name, SLOW_LINK_US)
   }
   joiner.boot()
   await cluster.runForSeconds(2)
@@ -84,19 +86,21 @@ export const JOINER_STORIES = {
 
   async 'a server that crashes whenever it joins does not starve the joiner'() {
     const { cluster, tail, joiner, serves } = await beginLongCopy()
-    let [crashes, crashedAs] = [0, 0]
-    const joinsAs = () => {
+    let crashes = 0
+    let crashedIncarnation = 0
+    /** Returns the incarnation in which the old tail is joining, or 0 if it is not the joiner. */
+    const joiningIncarnation = () => {
       const joining = cluster.config(C0)?.joining
       return joining?.server === tail.name ? joining.incarnation : 0
     }
-    // Its links are slow enough that it never catches up before its crash.
-    for (const { name } of cluster.members()) cluster.network.delay(name, tail.name, 40_000)
+    // The old tail's links are so slow that it never catches up before its crash.
+    for (const { name } of cluster.members()) cluster.network.delay(name, tail.name, SLOW_LINK_US)
     for (; crashes < 10; crashes++) {
       tail.boot()
-      for (let ms = 0; ms < 90_000 && joinsAs() <= crashedAs && !serves(joiner); ms += 10)
+      for (let ms = 0; ms < 90_000 && joiningIncarnation() <= crashedIncarnation && !serves(joiner); ms += 10)
         await cluster.runForSeconds(0.01)
-      if (joinsAs() <= crashedAs) break
-      crashedAs = joinsAs()
+      if (joiningIncarnation() <= crashedIncarnation) break
+      crashedIncarnation = joiningIncarnation()
       tail.crash()
     }
     assert.ok(crashes > 2 && serves(joiner), `the server has joined ${crashes} times`)

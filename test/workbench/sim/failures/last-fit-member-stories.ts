@@ -1,6 +1,6 @@
 /**
- * Short, deterministic runs in which only one member is fit. last-fit-member.full.test.ts runs them, and some
- * mutants of workbench/sim/broken/health-rules.ts must fail them.
+ * Short, deterministic runs in which only one member is fit to serve. last-fit-member.full.test.ts runs them,
+ * and some mutants of workbench/sim/broken/health-rules.ts must fail them.
  */
 import assert from 'node:assert/strict'
 import { toServerIds } from '../../../../protocol/chain-config.ts'
@@ -23,7 +23,7 @@ async function begin(servers: number) {
 }
 
 /** Checks that `server` soon forms the chain alone, commits writes, and has lost none. */
-async function mustCarry(cluster: SimCluster, server: string): Promise<void> {
+async function assertServesAlone(cluster: SimCluster, server: string): Promise<void> {
   const isAlone = () => toServerIds(cluster.config('c0')?.members ?? []).join() === server
   assert.ok(await cluster.until(isAlone, 5), cluster.failure?.what ?? `${server} is not the only member`)
   const log = cluster.observer.chains.committed('c0')
@@ -40,15 +40,15 @@ export const LAST_FIT_MEMBER_STORIES = {
     head.disk.hang()
     await cluster.runForSeconds(4)
     head.disk.release()
-    await mustCarry(cluster, head.name)
+    await assertServesAlone(cluster, head.name)
   },
 
-  async 'a member whose disk hangs leaves soon, also a chain of two'() {
+  async 'a member whose disk hangs leaves soon, even if the chain has only two members'() {
     const { cluster, head, tail } = await begin(2)
     tail.disk.hang()
     await cluster.runForSeconds(4)
     assert.deepEqual(toServerIds(cluster.config('c0')?.members ?? []), [head.name])
-    await mustCarry(cluster, head.name)
+    await assertServesAlone(cluster, head.name)
   },
 
   async 'a frozen head leaves, and not the member that accuses it'() {
@@ -57,14 +57,14 @@ export const LAST_FIT_MEMBER_STORIES = {
     assert.ok(await cluster.until(() => cluster.config('c0')?.epoch !== 1, 2))
     await cluster.runForSeconds(1)
     assert.equal(cluster.config('c0')?.epoch, 3, 'one epoch marks the head, and the next one drops it')
-    await mustCarry(cluster, tail.name)
+    await assertServesAlone(cluster, tail.name)
   },
 
   async 'a drained member stays if the disk of the other one hangs'() {
     const { cluster, head, tail } = await begin(2)
     tail.disk.hang()
     cluster.operator.drain(head.name)
-    await mustCarry(cluster, head.name)
+    await assertServesAlone(cluster, head.name)
   },
 
   async 'a restarted member takes over if the disk of the other one hangs'() {
@@ -73,7 +73,7 @@ export const LAST_FIT_MEMBER_STORIES = {
     cluster.process(head.name)?.crash()
     await cluster.runForSeconds(8)
     cluster.start(head.name)
-    await mustCarry(cluster, head.name)
+    await assertServesAlone(cluster, head.name)
   },
 
   async 'a dropped member does not return through an old copy of the coordinators'() {
@@ -82,8 +82,8 @@ export const LAST_FIT_MEMBER_STORIES = {
     const spare = cluster.addServer()
     spare.boot()
     await cluster.runForSeconds(1)
-    const putBack = coordinators.map((one) => one.copy())
-    const kept = observer.raft.committed.length
+    const copyRestorers = coordinators.map((one) => one.copy())
+    const keptEntryCount = observer.raft.committed.length
     operator.drain(spare.name)
     await cluster.runForSeconds(0.2)
     operator.drain(tail.name)
@@ -93,10 +93,11 @@ export const LAST_FIT_MEMBER_STORIES = {
 
     for (const one of coordinators) cluster.process(one.name)?.crash()
     for (const one of coordinators) one.wipe()
-    for (const one of putBack) one()
-    observer.coordinatorsSetBack(kept, () => newest)
+    for (const restoreCopy of copyRestorers) restoreCopy()
+    observer.coordinatorsSetBack(keptEntryCount, () => newest)
     await cluster.runForSeconds(5)
-    // The servers are slow to reconnect. Meanwhile the manager has reasons for as many epochs as it has lost.
+    // The servers are slow to reconnect. Meanwhile the operator orders two changes. If the manager made them,
+    // it would reuse the numbers of the epochs that the coordinators have lost.
     for (const { name } of cluster.servers) cluster.process(name)?.pause()
     for (const one of coordinators) cluster.start(one.name)
     const isChanged = () => (cluster.config('c0')?.epoch ?? 0) > 1

@@ -1,13 +1,13 @@
-/** The check of progress fails exactly if a chain could go on, and does not. */
+/** The liveness check must fail if a chain is stalled although it could go on, and pass otherwise. */
 import { expect, test } from 'vitest'
 import type { Fault } from '../../../../workbench/sim/faults/plan.ts'
 import { checkLiveness } from '../../../../workbench/sim/liveness.ts'
 import { Bench, FOR_EVER } from './bench.ts'
 
 const forMs = FOR_EVER
-const named = (name: string) => ({ role: 'process', name }) as const
+const processNamed = (name: string) => ({ role: 'process', name }) as const
 
-/** Lets the tail's disk hang beside other faults, and returns the failure that the check finds. */
+/** Makes the tail's disk hang, injects the other faults, and returns the failure that the check finds. */
 async function failureOf(
   { hasManager }: { hasManager: boolean },
   otherFaults: (bench: Bench) => Fault[],
@@ -23,15 +23,15 @@ test('a chain that goes on without the faulty member passes', async () => {
   expect(await failureOf({ hasManager: true }, () => [])).toBeUndefined()
 })
 
-test('a chain that waits for the faulty member fails, also beside a faulty coordinator', async () => {
-  const paused = (): Fault[] => [{ type: 'pause', target: { role: 'follower' }, forMs }]
-  expect(await failureOf({ hasManager: false }, paused)).toMatch(/could carry c0/)
+test('a chain that waits for the faulty member fails, even if one coordinator is paused', async () => {
+  const pauseFollower = (): Fault[] => [{ type: 'pause', target: { role: 'follower' }, forMs }]
+  expect(await failureOf({ hasManager: false }, pauseFollower)).toMatch(/could carry c0/)
 })
 
 test.each<[string, (bench: Bench) => Fault[]]>([
   [
     'a majority of the coordinators',
-    () => [1, 2].map((number) => ({ type: 'pause', target: named(`coordinator-${number}`), forMs })),
+    () => [1, 2].map((number) => ({ type: 'pause', target: processNamed(`coordinator-${number}`), forMs })),
   ],
   [
     'a healthy member that reaches the coordinators',

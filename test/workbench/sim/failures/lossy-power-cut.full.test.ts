@@ -7,7 +7,7 @@ const SEED_COUNT_MAX = 20
 test.each([
   ['craq', 'interval'],
   ['chain', 'memory'],
-] as const)('%s with durability %s is whole again after power cuts', async (replication, durability) => {
+] as const)('%s with durability %s recovers from power cuts', async (replication, durability) => {
   let runsWithPowerCut = 0
   // Not every seed draws a power cut. A run fails by itself if the chain does not recover.
   for (let seed = 1; seed <= SEED_COUNT_MAX && runsWithPowerCut < RUNS_WITH_POWER_CUT; seed++) {

@@ -1,13 +1,13 @@
 import { describe, expect, test } from 'vitest'
-import { NARROW_NETWORKS, narrowCluster } from './narrow-link-stories.ts'
+import { NARROW_NETWORKS, startNarrowCluster } from './narrow-link-stories.ts'
 
 const VALUE = new Uint8Array(50_000)
 
 describe.each(['craq', 'raft', 'primary-backup', 'abd', 'hermes'])('%s', (protocol) => {
   test.each(Object.entries(NARROW_NETWORKS))(
-    'under a load of ten times the capacity of %s, throughput stays above 0.9 of that capacity',
+    'with a limit on %s, a tenfold overload leaves more than 90 percent of the throughput',
     async (_, network) => {
-      const { testbed, outcomes, write } = await narrowCluster(protocol, network)
+      const { testbed, outcomes, write } = await startNarrowCluster(protocol, network)
       const measureWriteRate = async (seconds: number) => {
         const before = outcomes.written
         await testbed.pass(seconds * 1000)
@@ -26,11 +26,11 @@ describe.each(['craq', 'raft', 'primary-backup', 'abd', 'hermes'])('%s', (protoc
 
       // Then send ten times as many writes, without waiting for answers.
       isMeasuringCapacity = false
-      const offer = () => {
+      const keepOverloading = () => {
         write(VALUE)
-        testbed.cluster.scheduler.after(1e6 / (10 * capacity), offer)
+        testbed.cluster.scheduler.after(1e6 / (10 * capacity), keepOverloading)
       }
-      offer()
+      keepOverloading()
       // The first timeouts come after ten seconds.
       await measureWriteRate(8)
       expect(await measureWriteRate(10)).toBeGreaterThan(0.9 * capacity)

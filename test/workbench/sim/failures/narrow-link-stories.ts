@@ -17,8 +17,12 @@ export const NARROW_NETWORKS = {
   'all links of each server': { bandwidth: '8Mbit' },
 }
 
+/** The pause between a failed write and its writer's next step. */
+const PAUSE_AFTER_FAILURE_US = 100_000
+const KEY_COUNT = 500
+
 /** Starts three replicas and a client. */
-export async function narrowCluster(protocol: string, network: object) {
+export async function startNarrowCluster(protocol: string, network: object) {
   const { contenders, points } = buildExperiment(
     parseExperimentDescription({ protocols: [protocol], simulate: true, ...network }),
   )
@@ -30,10 +34,10 @@ export async function narrowCluster(protocol: string, network: object) {
   testbed.applyConditions()
   const { cluster, replicas, clients } = testbed
   const outcomes = { written: 0, errors: [] as StoreError[] }
-  let keys = 0
+  let writeCount = 0
 
-  function write(value: Uint8Array, then = () => {}, timeoutMs = LOAD_OPERATION_TIMEOUT_MS): void {
-    const key = asKey(`key-${keys++ % 500}`)
+  function write(value: Uint8Array, onEnd = () => {}, timeoutMs = LOAD_OPERATION_TIMEOUT_MS): void {
+    const key = asKey(`key-${writeCount++ % KEY_COUNT}`)
     const expiry = { type: 'set', atWallMs: asMillis(0) } as const
     const command = { type: 'put', key, value, expiry, condition: null } as const
     const destination = { type: 'slot', slot: slotOfKey(key) } as const
@@ -42,17 +46,17 @@ export async function narrowCluster(protocol: string, network: object) {
       {
         done: () => {
           outcomes.written++
-          then()
+          onEnd()
         },
         failed: (error) => {
           outcomes.errors.push(error)
-          cluster.scheduler.after(100_000, then)
+          cluster.scheduler.after(PAUSE_AFTER_FAILURE_US, onEnd)
         },
       },
     )
   }
 
-  /** Returns the bytes that the first replica has given to its link to the second. */
+  /** Returns the bytes that the first replica has sent to the second, or has queued for it. */
   function replicatedBytes(): number {
     const [from = '', to = ''] = replicas.map(({ process }) => process.name)
     const { transit } = cluster.network
@@ -65,7 +69,7 @@ const BETWEEN_SERVERS = NARROW_NETWORKS['the links between servers']
 const VALUE_BYTES = 4e6
 
 export async function sendsLargeValueOnce(protocol: string): Promise<void> {
-  const { testbed, outcomes, write, replicatedBytes } = await narrowCluster(protocol, BETWEEN_SERVERS)
+  const { testbed, outcomes, write, replicatedBytes } = await startNarrowCluster(protocol, BETWEEN_SERVERS)
   const members = testbed.members()
   await testbed.pass(1000)
   write(new Uint8Array(VALUE_BYTES), undefined, 20_000)
@@ -76,10 +80,11 @@ export async function sendsLargeValueOnce(protocol: string): Promise<void> {
 }
 
 export async function replicatesRepeatsOnce(protocol: string): Promise<void> {
-  const { testbed, outcomes, write, replicatedBytes } = await narrowCluster(protocol, BETWEEN_SERVERS)
+  const { testbed, outcomes, write, replicatedBytes } = await startNarrowCluster(protocol, BETWEEN_SERVERS)
   const [head, client] = [testbed.replicas[0]?.process.name, testbed.clients[0]?.processes[0]?.name]
   assert(head !== undefined && client !== undefined)
   write(new Uint8Array(VALUE_BYTES / 2))
+  // The client repeats its write each time that its connection breaks.
   for (let breaks = 0; breaks < 3; breaks++) {
     await testbed.pass(500)
     testbed.cluster.network.break(client, head)
@@ -92,6 +97,5 @@ export async function replicatesRepeatsOnce(protocol: string): Promise<void> {
 
 export const NARROW_LINK_STORIES = {
   'a value that takes seconds on each link of a chain is sent once': () => sendsLargeValueOnce('craq'),
-  'a leader replicates a write once, however often its client repeats it': () =>
-    replicatesRepeatsOnce('raft'),
+  'a leader replicates a write once, although its client repeats it': () => replicatesRepeatsOnce('raft'),
 }

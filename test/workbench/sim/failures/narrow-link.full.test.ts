@@ -1,14 +1,14 @@
 import { test } from 'vitest'
 import { replicatesRepeatsOnce, sendsLargeValueOnce } from './narrow-link-stories.ts'
 
-const WITH_LEADER = ['craq', 'raft', 'primary-backup']
+const PROTOCOLS_WITH_LEADER = ['craq', 'raft', 'primary-backup']
 
-test.each([...WITH_LEADER, 'abd', 'hermes'])(
-  '%s sends a value once that takes seconds on a link',
+test.each([...PROTOCOLS_WITH_LEADER, 'abd', 'hermes'])(
+  '%s sends a large value only once, although it takes seconds to cross a link',
   sendsLargeValueOnce,
 )
 
-test.each(WITH_LEADER)(
-  '%s replicates a write once, however often its client repeats it',
+test.each(PROTOCOLS_WITH_LEADER)(
+  '%s replicates a write once, although its client repeats it',
   replicatesRepeatsOnce,
 )

@@ -1,6 +1,6 @@
 /**
- * Short, deterministic runs on a network that goes silent. networks.full.test.ts runs them, and some mutants of
- * workbench/sim/broken/health-rules.ts must fail them.
+ * Short, deterministic runs on a network that goes silent. networks.full.test.ts runs them, and some mutants
+ * of workbench/sim/broken/health-rules.ts must fail them.
  */
 
 import assert from 'node:assert/strict'
@@ -16,8 +16,8 @@ import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 type Server = SimCluster['servers'][number]
 type Named = Pick<Server, 'name'>
 
-/** Starts a chain of three beside a spare, and lets it become idle or busy. */
-async function begin(clients: number) {
+/** Starts a chain of three and a spare, and runs them for a while. Without clients, the chain is idle. */
+async function begin({ clients }: { clients: number }) {
   const shape = { coordinators: 3, servers: 4, clients, thinkMs: [50, 200] } as const
   const cluster = new SimCluster({ rng: new Rng(1), shape })
   assert.ok(await cluster.begin())
@@ -38,11 +38,11 @@ function cutBetween(cluster: SimCluster, some: readonly Named[], others: readonl
 
 const whyNotReady = ({ server }: Server) => (server === null ? 'down' : whyServerNotReady(server.status()))
 
-/** Reads or writes at a server as its Redis listener does. The returned object gets the answer. */
-function ask({ server, disk }: Server, type: 'get' | 'put') {
-  const asked = { answer: 'none' }
+/** Reads or writes at a server as its Redis listener does. The result's `answer` is set later. */
+function sendRequest({ server, disk }: Server, type: 'get' | 'put') {
+  const request = { answer: 'none' }
   const done = (result: ReadResult | WriteResult | Failure) => {
-    asked.answer = result.type === 'failure' ? result.code : 'ok'
+    request.answer = result.type === 'failure' ? result.code : 'ok'
   }
   const [chain, key, expiry] = [asChainId('c0'), asKey('k'), { type: 'set', atWallMs: asMillis(0) }] as const
   disk.process.run(() => {
@@ -50,7 +50,7 @@ function ask({ server, disk }: Server, type: 'get' | 'put') {
     if (type === 'get') server?.local.read(chain, { type, keys: [key] }, done)
     else server?.local.write(chain, { type, key, value: Uint8Array.of(1), expiry, condition: null }, done)
   })
-  return asked
+  return request
 }
 
 /** Lets time pass, and checks all the while that these servers are ready. */
@@ -65,35 +65,40 @@ async function mustStayReady(
 }
 
 async function mustRecover(cluster: SimCluster): Promise<void> {
-  const isWell = () => cluster.isWhole && cluster.servers.every((server) => whyNotReady(server) === null)
-  assert.ok(await cluster.until(isWell, 20), cluster.failure?.what ?? cluster.servers.map(whyNotReady).join())
+  const hasRecovered = () =>
+    cluster.isWhole && cluster.servers.every((server) => whyNotReady(server) === null)
+  assert.ok(
+    await cluster.until(hasRecovered, 20),
+    cluster.failure?.what ?? cluster.servers.map(whyNotReady).join(),
+  )
   await stopClientsAndRunFinalChecks(cluster)
   checkKvClientHistory(cluster)
   assert.equal(cluster.failure?.what, undefined)
 }
 
 export const NETWORK_STORIES = {
-  async 'a server that is cut off says so within 3 s, and fails what waits'() {
+  async 'a server that is cut off says so within 3 s, and fails its pending requests'() {
     for (const clients of [0, 2])
       for (const role of ['head', 'tail', 'spare'] as const) {
-        const { cluster, [role]: alone } = await begin(clients)
-        cutBetween(cluster, [alone], [...cluster.servers, ...cluster.coordinators])
+        const { cluster, [role]: isolated } = await begin({ clients })
+        cutBetween(cluster, [isolated], [...cluster.servers, ...cluster.coordinators])
         await cluster.runForSeconds(0.5)
-        const asked = clients === 0 || role !== 'head' ? [] : [ask(alone, 'get'), ask(alone, 'put')]
-        const others = cluster.servers.filter((server) => server !== alone)
+        const isBusyHead = role === 'head' && clients > 0
+        const requests = isBusyHead ? [sendRequest(isolated, 'get'), sendRequest(isolated, 'put')] : []
+        const others = cluster.servers.filter((server) => server !== isolated)
         await mustStayReady(cluster, others, 2.5)
-        assert.match(whyNotReady(alone) ?? `the ${role} is ready`, /is cut off: it reaches neither/)
-        assert.equal(alone.server?.status().pendingRequests, 0)
-        if (asked.length > 0)
-          assert.deepEqual(asked, [{ answer: 'OVERLOADED' }, { answer: 'CONNECTION_LOST' }])
+        assert.match(whyNotReady(isolated) ?? `the ${role} is ready`, /is cut off: it reaches neither/)
+        assert.equal(isolated.server?.status().pendingRequests, 0)
+        // The read fails with a definite error. The write may have happened, so its error is indefinite.
+        if (isBusyHead) assert.deepEqual(requests, [{ answer: 'OVERLOADED' }, { answer: 'CONNECTION_LOST' }])
         await mustStayReady(cluster, others, 3)
         cluster.heal()
         await mustRecover(cluster)
       }
   },
 
-  async 'a server that has lost only its link to the head leaves the chain, and is then cut off'() {
-    const { cluster, head, middle, tail, spare } = await begin(2)
+  async 'a tail that has lost only its link to the head reports that it is cut off from the head'() {
+    const { cluster, head, middle, tail, spare } = await begin({ clients: 2 })
     cutBetween(cluster, [tail], [head])
     await mustStayReady(cluster, [head, middle, spare], 4)
     assert.equal(whyNotReady(tail), `${tail.name} is cut off: it does not reach ${head.name}`)
@@ -102,16 +107,16 @@ export const NETWORK_STORIES = {
   },
 
   async 'servers that have lost only the coordinators stay ready'() {
-    const { cluster, head, tail } = await begin(2)
+    const { cluster, head, tail } = await begin({ clients: 2 })
     cutBetween(cluster, cluster.servers, cluster.coordinators)
     await mustStayReady(cluster, cluster.servers, 15)
-    const asked = [ask(tail, 'get'), ask(head, 'put')]
+    const requests = [sendRequest(tail, 'get'), sendRequest(head, 'put')]
     await cluster.runForSeconds(1)
-    assert.deepEqual(asked, [{ answer: 'ok' }, { answer: 'ok' }])
+    assert.deepEqual(requests, [{ answer: 'ok' }, { answer: 'ok' }])
   },
 
-  async 'the others stay ready when the head vanishes together with the leader of the coordinators'() {
-    const { cluster, head, middle, tail, spare } = await begin(2)
+  async 'the others stay ready when the head is cut off together with the leader of the coordinators'() {
+    const { cluster, head, middle, tail, spare } = await begin({ clients: 2 })
     const leader = findRaftLeader(createClusterFaults(cluster).view)
     assert.ok(leader !== null)
     cutBetween(cluster, [head, { name: leader }], [...cluster.servers, ...cluster.coordinators])
@@ -119,17 +124,17 @@ export const NETWORK_STORIES = {
   },
 
   async 'a request that gets no answer fails after 10 s'() {
-    const { cluster, head } = await begin(0)
+    const { cluster, head } = await begin({ clients: 0 })
     for (const { disk } of cluster.servers) disk.hang()
-    const asked = ask(head, 'put')
+    const request = sendRequest(head, 'put')
     await cluster.runForSeconds(9)
-    assert.equal(asked.answer, 'none')
+    assert.equal(request.answer, 'none')
     await cluster.runForSeconds(2)
-    assert.equal(asked.answer, 'CONNECTION_LOST')
+    assert.equal(request.answer, 'CONNECTION_LOST')
   },
 
-  async 'forgotten connections are dialled again'() {
-    const { cluster } = await begin(2)
+  async 'forgotten connections, which the network has dropped silently, are dialled again'() {
+    const { cluster } = await begin({ clients: 2 })
     cluster.network.forgetConnections(() => true)
     await cluster.runForSeconds(1)
     const log = cluster.observer.chains.committed('c0')

@@ -1,8 +1,8 @@
 /**
  * Short, deterministic runs in which a chain was down as a whole, and one member has lost files. Each shows
  * one rule of docs/internals/failover.md. restore.full.test.ts runs them, and the mutants of
- * workbench/sim/broken/restore-rules.ts must fail them. The observer fails a run in which a member serves without an
- * acknowledged write.
+ * workbench/sim/broken/restore-rules.ts must fail them. The observer fails a run in which a serving member
+ * lacks an acknowledged write.
  */
 import assert from 'node:assert/strict'
 import { CLIENT_TICK_MS } from '../../../../client/core/limits.ts'
@@ -16,8 +16,13 @@ import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../../workbench/sim/server/sim-data-server.ts'
 
 const C0 = asChainId('c0')
+/** Each story begins with this many acknowledged puts. Every put writes a new key. */
+const FIRST_PUTS = 20
 
-/** A chain of three without a spare, in which by default no member goes on alone by itself. */
+/**
+ * A chain of three without a spare. After an outage, the first member that returns waits `aloneAfterMs` for
+ * the others.
+ */
 class Story {
   readonly cluster: SimCluster
   #clientCount = 0
@@ -78,18 +83,18 @@ class Story {
     await this.cluster.runForSeconds(5)
   }
 
-  /** Waits until these servers, and no others, serve the chain and have every acknowledged write. */
+  /** Waits until these servers serve the chain, and checks that each has a key per acknowledged write. */
   async waitUntilServing(...servers: SimDataServer[]): Promise<void> {
-    const serve = () => servers.every((server) => server.hosted(C0)?.status.serving)
+    const allServe = () => servers.every((server) => server.hosted(C0)?.status.serving)
     const isSettled = () => this.cluster.config(C0)?.members.every(({ serving }) => serving) === true
-    await this.waitUntil(`${servers.map(({ name }) => name)} serve`, () => serve() && isSettled())
+    await this.waitUntil(`${servers.map(({ name }) => name)} serve`, () => allServe() && isSettled())
     await this.cluster.runForSeconds(0.5)
     assert.equal(this.cluster.failure?.what, undefined)
     for (const server of servers) assert.ok((server.hosted(C0)?.keyCount ?? 0) >= this.acknowledged)
   }
 
-  /** Restarts two servers that cannot reach each other. @returns the chosen one first. */
-  async returnApart(a: SimDataServer, b: SimDataServer): Promise<[SimDataServer, SimDataServer]> {
+  /** Restarts two servers that cannot reach each other. Returns first the one that restores the chain. */
+  async restartSeparated(a: SimDataServer, b: SimDataServer): Promise<[SimDataServer, SimDataServer]> {
     this.cluster.cut(a.name, b.name)
     a.boot()
     b.boot()
@@ -113,8 +118,8 @@ export async function begin(replication: ReplicationProtocolName, aloneAfterMs: 
   const story = new Story(replication, aloneAfterMs)
   assert.ok(await story.cluster.begin())
   await story.cluster.runForSeconds(1) // the first handshakes may have to be repeated
-  await story.put(20)
-  assert.equal(story.acknowledged, 20)
+  await story.put(FIRST_PUTS)
+  assert.equal(story.acknowledged, FIRST_PUTS)
   const [head, middle, tail] = story.cluster.members()
   assert.ok(head !== undefined && middle !== undefined && tail !== undefined)
   return { story, cluster: story.cluster, head, middle, tail }
@@ -134,7 +139,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.waitUntilServing(head, middle, tail)
   },
 
-  async 'an empty member counts as one of the two, once the third has not returned in time'() {
+  async 'an empty member counts as the second member, if the third does not return in time'() {
     const { story, cluster, head, middle } = await begin(replication, 6_000)
     await story.outage()
     const epoch = cluster.config(C0)?.epoch
@@ -146,29 +151,29 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.waitUntilServing(head, middle)
   },
 
-  async 'an old copy with a longer log loses against a last entry of a higher epoch'() {
+  async 'an old copy with a longer log loses to a member whose last entry has a higher epoch'() {
     const { story, head, middle, tail } = await begin(replication, 6_000)
     await story.strandEntries(head, 10)
-    const copy = head.copyFiles()
+    const putBack = head.copyFiles()
     await story.put(2)
-    assert.equal(story.acknowledged, 22)
+    assert.equal(story.acknowledged, FIRST_PUTS + 2)
     head.boot()
     await story.waitUntilServing(head, middle, tail)
     await story.outage()
-    copy.machine()
+    putBack.machine()
     head.boot()
     tail.boot()
     await story.waitUntilServing(head, tail)
-    assert.equal(head.hosted(C0)?.keyCount, 22)
+    assert.equal(head.hosted(C0)?.keyCount, FIRST_PUTS + 2)
   },
 
-  async 'a server that was dropped before the outage is not one of the two'() {
+  async 'a server that was dropped before the outage does not count as the second member'() {
     const { story, cluster, head, middle, tail } = await begin(replication)
     await story.strandEntries(head, 0)
-    const copy = tail.copyFiles()
+    const putBack = tail.copyFiles()
     await story.put(2)
     await story.outage()
-    copy.machine()
+    putBack.machine()
     head.boot()
     tail.boot()
     await cluster.runForSeconds(10)
@@ -182,10 +187,10 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.strandEntries(head, 0)
     head.boot()
     await story.waitUntilServing(head, middle, tail)
-    const copy = head.copyFiles()
+    const putBack = head.copyFiles()
     await story.put(2)
     await story.outage()
-    copy.machine()
+    putBack.machine()
     head.boot()
     middle.boot()
     await story.waitUntilServing(head, middle)
@@ -193,18 +198,19 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
 
   async 'a joiner with writes that the chain lacks keeps them aside, and stays out while it has no room'() {
     const { story, cluster, head, middle, tail } = await begin(replication, 2_000)
-    const copy = middle.copyFiles()
+    const putBack = middle.copyFiles()
     await story.put(5)
     await story.outage()
-    copy.machine()
-    // The other two replay their logs before the observers forget the lost writes, but register only later.
+    putBack.machine()
+    // The middle has now lost five writes, and will restore the chain without them. The other two must replay
+    // their logs while the observers still know those writes. The pause keeps them from registering yet.
     for (const server of [head, tail]) {
       server.boot()
       server.process.pause()
     }
-    cluster.observer.overridden(C0)
-    cluster.groupObserver?.committed(C0).forgetAbove(20)
-    story.acknowledged = 20
+    cluster.observer.onResetOrdered(C0)
+    cluster.groupObserver?.committed(C0).forgetAbove(FIRST_PUTS)
+    story.acknowledged = FIRST_PUTS
     middle.boot()
     await story.waitUntilServing(middle)
     await story.put(10) // the chain's log is now longer than the joiners'
@@ -212,25 +218,25 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     Object.assign(tailFiles, { setAside: () => null }) // as if its disk had no room
     for (const { process } of [head, tail]) process.resume()
     await story.waitUntilServing(middle, head)
-    const notes = () => JSON.stringify([...cluster.managers.values()].map((one) => one.status().waiting))
+    const reasons = () => JSON.stringify([...cluster.managers.values()].map((one) => one.status().waiting))
     await story.waitUntil('the manager says why the tail stays out', () =>
-      notes().includes('no room on its disk'),
+      reasons().includes('no room on its disk'),
     )
-    assert.equal(tail.hosted(C0)?.held?.last, 25)
+    assert.equal(tail.hosted(C0)?.held?.last, FIRST_PUTS + 5)
     Reflect.deleteProperty(tailFiles, 'setAside')
     await story.waitUntilServing(head, middle, tail)
     const causes = [head, middle, tail].map(({ damage }) => damage.listAside().map(({ cause }) => cause))
     assert.deepEqual(causes, [['diverged'], [], ['diverged']])
   },
 
-  async 'the chosen member commits nothing, and the last members stay, until a second one serves'() {
+  async 'the chosen member commits nothing until a second one serves, and the others can still restore'() {
     const { story, cluster, head, middle, tail } = await begin(replication)
     await story.outage()
-    const [chosen, other] = await story.returnApart(head, middle)
+    const [chosen, other] = await story.restartSeparated(head, middle)
     const before = chosen.hosted(C0)?.held
     assert.ok((before?.lastEpoch ?? 0) > 1, 'its last entry is not of its new epoch')
     await story.put(1)
-    assert.equal(story.acknowledged, 20)
+    assert.equal(story.acknowledged, FIRST_PUTS)
     assert.deepEqual(chosen.hosted(C0)?.held, before)
     assert.ok((before?.commit ?? 0) < (before?.last ?? 0))
     await story.outage()
@@ -240,10 +246,10 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await story.waitUntilServing(other, tail)
   },
 
-  async 'a chosen member that finds damage gives way'() {
+  async 'a chosen member that finds damage is replaced by the other one'() {
     const { story, cluster, head, middle } = await begin(replication, 6_000)
     await story.outage()
-    const [chosen, other] = await story.returnApart(head, middle)
+    const [chosen, other] = await story.restartSeparated(head, middle)
     chosen.process.run(() => chosen.server?.damage.report(C0, 'a bad row'))
     await story.waitUntil('the other one is chosen', () => cluster.members()[0] === other)
     const config = cluster.config(C0)
@@ -252,6 +258,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
 
   async 'a joiner keeps the acknowledged entries that it does not know to be committed'() {
     const { story, cluster, head, middle, tail } = await begin(replication)
+    // The next writes commit at the tail, but their acks do not reach the head.
     for (const { name } of [middle, tail]) cluster.network.cut(name, head.name)
     await story.put(3)
     const shared = tail.hosted(C0)?.held?.last ?? 0
@@ -260,10 +267,10 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     head.boot()
     const { commit = 0, last = 0 } = head.hosted(C0)?.held ?? {}
     assert.ok(commit < shared && shared < last, `commit ${commit}, shared ${shared}, last ${last}`)
-    const cuts = () =>
+    const truncatedTo = () =>
       head.logRecords.flatMap(({ record }) => (record.type === 'truncate' ? record.to.seq : []))
-    await story.waitUntil('it drops entries', () => cuts().length > 0)
-    assert.deepEqual(cuts(), [shared])
+    await story.waitUntil('the old head drops entries', () => truncatedTo().length > 0)
+    assert.deepEqual(truncatedTo(), [shared])
     await story.waitUntilServing(head, middle, tail)
   },
 
@@ -287,7 +294,8 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     for (const server of cluster.servers)
       for (const coordinator of cluster.coordinators) cluster.cut(server.name, coordinator.name)
     await cluster.runForSeconds(8)
-    for (const server of cluster.servers) assert.ok(!server.hosted(C0), `${server.name} has heard of it`)
+    for (const server of cluster.servers)
+      assert.ok(!server.hosted(C0), `${server.name} has heard of the chain`)
     cluster.heal()
     await story.waitUntilServing(...cluster.servers)
   },
@@ -304,7 +312,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     assert.equal(cluster.config(C0)?.epoch, epoch)
   },
 
-  async 'a member whose session has only expired goes on at once'() {
+  async 'a member that was only paused goes on alone, without waiting for a second one'() {
     const { story, cluster, head, middle, tail } = await begin(replication)
     head.process.pause()
     middle.crash()
@@ -312,7 +320,7 @@ export const restoreStories = (replication: ReplicationProtocolName) => ({
     await cluster.runForSeconds(8)
     head.process.resume()
     await story.waitUntil(
-      'it is alone',
+      'the head is the only member',
       () => toServerIds(cluster.config(C0)?.members ?? []).join() === head.name,
     )
     await story.waitUntilServing(head)

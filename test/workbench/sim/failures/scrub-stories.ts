@@ -50,10 +50,10 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
   },
 
   async 'an operator decides a tie by marking one member as damaged, which is then rebuilt'() {
-    for (const [servers, wrongIndex] of [
-      [2, 0],
-      [3, 1],
-    ] as const) {
+    for (const { servers, wrongIndex } of [
+      { servers: 2, wrongIndex: 0 },
+      { servers: 3, wrongIndex: 1 },
+    ]) {
       const shape = { coordinators: 1, servers, replicationFactor: 2, clients: 1, znodeClients: 0 }
       const cluster = new SimCluster({ rng: new Rng(1), shape })
       assert.ok(await cluster.begin())
@@ -65,32 +65,35 @@ export const SCRUB_STORIES: Readonly<Record<string, () => Promise<void>>> = {
       const row = rows?.findLast(({ expiresAtWallMs }) => expiresAtWallMs === 0) ?? assert.fail('no row')
       store.wasTamperedWith = true
       store.putSnapshotItem({ ...row, value: Uint8Array.of(255) })
-      await scrubAllChains(cluster)
-      const refusals = () => cluster.members().map((member) => member.hosted(C0)?.status.refusedKeys ?? 0)
-      assert.deepEqual(refusals(), [1, 1])
-      // Damage that the server finds by itself decides nothing, also after a restart.
+      await scrubAllChains(cluster) // neither value has a majority, so both members refuse the key
+      const refusedKeys = () => cluster.members().map((member) => member.hosted(C0)?.status.refusedKeys ?? 0)
+      assert.deepEqual(refusedKeys(), [1, 1])
+      // Damage that the server finds by itself does not decide the tie, not even after a restart.
       wrong.server?.damage.report(C0, 'a key fails its checksum')
       wrong.crash()
       await cluster.runForSeconds(1)
       wrong.boot()
       await cluster.runForSeconds(10)
+      // A spare replaces the damaged server, which sets its store aside. Without a spare, it keeps the store.
       const hasSpare = servers === 3
-      assert.deepEqual(refusals(), hasSpare ? [1, 1] : [1])
+      assert.deepEqual(refusedKeys(), hasSpare ? [1, 1] : [1])
       const causes = wrong.damage.listAside().map(({ cause }) => cause)
       assert.deepEqual(causes, hasSpare ? ['diverged'] : [])
       assert.ok(hasSpare || wrong.hosted(C0)?.store.get(row.key))
+
+      // The operator's mark does decide the tie.
       wrong.server?.environment.damage?.mark(C0, 'the operator knows it')
       wrong.crash()
       await cluster.runForSeconds(1)
       wrong.boot()
-      const isRepaired = () => cluster.isWhole && refusals().join() === '0,0'
+      const isRepaired = () => cluster.isWhole && refusedKeys().join() === '0,0'
       assert.ok(await cluster.until(isRepaired, 30), cluster.failure?.what ?? 'the key is still refused')
       for (const member of cluster.members())
         assert.deepEqual([...(member.hosted(C0)?.store.get(row.key)?.value ?? [])], [...row.value])
     }
   },
 
-  async 'a server whose place a spare has taken checks its own rows in a scrub'() {
+  async 'a server that a spare has replaced checks its own rows in a scrub'() {
     const { cluster, tail, waitUntil, restart } = await crashTailWithBadRow(4, 'missing')
     await waitUntil('the spare serves', () => cluster.isWhole)
     restart()

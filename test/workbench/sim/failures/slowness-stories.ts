@@ -15,24 +15,28 @@ const VALUE_BYTES = 50_000
 const WRITERS = 4
 /** The pause between writes at which the writers together write about 1 MB a second. */
 const PAUSE_MS = 200
+/** A join may cost the writers at most a quarter of their rate. */
+const RATE_SHARE_MIN = 0.75
+/** The usual time between the start of a disk's hang and the removal of its member. */
+const HUNG_LEAVES_AFTER_S = 2.5
 
 async function begin(shape: Shape) {
   const cluster = new SimCluster({ rng: new Rng(1), shape: { coordinators: 1, chains: 1, ...shape } })
   assert.ok(await cluster.begin())
   const serving = (): string[] =>
     (cluster.config('c0')?.members ?? []).flatMap((one) => (one.serving && !one.leaving ? one.server : []))
-  const notes = () =>
+  const reasons = () =>
     [...cluster.managers.values()]
       .flatMap((one) => one.status().waiting.map(({ reason }) => reason))
       .join('\n')
   /** Returns the seconds until the condition holds. */
-  async function secondsUntil(isSo: () => boolean, withinS: number): Promise<number> {
+  async function secondsUntil(holds: () => boolean, withinS: number): Promise<number> {
     const beganUs = cluster.scheduler.nowUs
-    const hasHappened = await cluster.until(isSo, withinS)
-    assert.ok(hasHappened, cluster.failure?.what ?? `after ${withinS} s, ${serving()} serve: ${notes()}`)
+    const hasHappened = await cluster.until(holds, withinS)
+    assert.ok(hasHappened, cluster.failure?.what ?? `after ${withinS} s, ${serving()} serve: ${reasons()}`)
     return (cluster.scheduler.nowUs - beganUs) / 1e6
   }
-  return { cluster, serving, notes, secondsUntil }
+  return { cluster, serving, reasons, secondsUntil }
 }
 
 /**
@@ -64,7 +68,7 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
     await cluster.runForSeconds(seconds)
     return (writes.count - before) / seconds
   }
-  const freeRate = await rateOver(5)
+  const rateBeforeJoin = await rateOver(5)
   cluster.server(joiner).boot()
   // The steps are short, so that a story can add a fault before the join ends.
   for (let ms = 0; cluster.config('c0')?.joining?.server !== joiner; ms++) {
@@ -75,8 +79,8 @@ async function rejoinUnderLoad(shape: Shape, bytesPerSecond: Record<string, numb
     for (let passed = 0; passed < seconds; passed += 5) {
       const rate = await rateOver(5)
       assert.ok(
-        rate >= 0.75 * freeRate,
-        cluster.failure?.what ?? `${rate} of ${freeRate} writes a second remain`,
+        rate >= RATE_SHARE_MIN * rateBeforeJoin,
+        cluster.failure?.what ?? `${rate} of ${rateBeforeJoin} writes a second remain`,
       )
     }
   }
@@ -114,11 +118,11 @@ function startWriters(cluster: SimCluster, pauseMs: number, bytes: number): { re
   return writes
 }
 
-async function triesSpare(shape: Shape): Promise<void> {
+async function replacesNarrowJoiner(shape: Shape): Promise<void> {
   const story = await rejoinUnderLoad({ servers: 4, ...shape }, { n3: 400_000 })
-  const { cluster, serving, notes, secondsUntil } = story
+  const { cluster, serving, reasons, secondsUntil } = story
   await story.assertWritersKeepTheirRate(25)
-  assert.match(notes(), /n3 cannot catch up with c0/)
+  assert.match(reasons(), /n3 cannot catch up with c0/)
   cluster.server('n4').boot()
   await secondsUntil(() => serving().includes('n4'), 10)
 }
@@ -138,7 +142,7 @@ const hangsFor =
     disk.release()
   }
 
-const isSlowForAWhile: Fault = async ({ disk }, cluster) => {
+const slowsDownForAWhile: Fault = async ({ disk }, cluster) => {
   disk.extraUs = 300_000
   await cluster.runForSeconds(8)
   disk.extraUs = 0
@@ -163,7 +167,10 @@ const OTHER_FAILURES: Record<string, Fault> = {
   },
 }
 
-/** Gets one head replaced by each of the earlier faults, and returns how long the next one stays after its failure. */
+/**
+ * Injects each earlier fault into the current head, which is then replaced. Then injects `failure` into the
+ * new head, and returns the seconds until that head leaves.
+ */
 async function secondsToLeave(failure: Fault, earlier: readonly Fault[] = []): Promise<number> {
   const { cluster, serving, secondsUntil } = await begin({ ...ONE_SPARE, clients: 0 })
   startWriters(cluster, PAUSE_MS, 10)
@@ -179,7 +186,7 @@ async function secondsToLeave(failure: Fault, earlier: readonly Fault[] = []): P
   return secondsUntil(() => !serving().includes(failed.name), 10)
 }
 
-/** The times may differ a little, because a failure is noticed only with the next write, probe or report. */
+/** Allows half a second of error, because a failure is noticed only with the next write, probe or report. */
 function assertAbout(seconds: number, expected: number, what: string): void {
   assert.ok(
     Math.abs(seconds - expected) <= 0.5,
@@ -188,9 +195,10 @@ function assertAbout(seconds: number, expected: number, what: string): void {
 }
 
 export const SLOWNESS_STORIES = {
-  'a joiner with a thin link leaves the writers their rate, and gives way to a spare': () => triesSpare({}),
-  'a primary treats a joiner with a thin link as a tail does': () =>
-    triesSpare({ replication: 'primary-backup' }),
+  'a joiner with a narrow link hardly slows the writers, and a spare replaces it': () =>
+    replacesNarrowJoiner({}),
+  'a primary treats a joiner with a narrow link as a tail does': () =>
+    replacesNarrowJoiner({ replication: 'primary-backup' }),
 
   async 'a joiner whose snapshot ends while it is far behind does not become a member'() {
     const story = await rejoinUnderLoad(
@@ -198,50 +206,50 @@ export const SLOWNESS_STORIES = {
       { n3: 300_000 },
       100,
     )
-    await story.secondsUntil(() => /n3 cannot catch up with c0/.test(story.notes()), 10)
+    await story.secondsUntil(() => /n3 cannot catch up with c0/.test(story.reasons()), 10)
     await story.assertWritersKeepTheirRate(15)
     assert.equal(story.cluster.observer.chains.dropCount('c0'), 1)
   },
 
-  async 'a thin joiner does not become a member, although its snapshot ends before much has queued'() {
+  async 'a slow joiner does not become a member, although its snapshot ends before many writes have queued'() {
     const story = await rejoinUnderLoad(SMALL_SNAPSHOT, { n3: 150_000 }, 100)
     await story.assertWritersKeepTheirRate(5)
     assert.equal(story.cluster.config('c0')?.members.length, 2)
   },
 
-  async 'a joiner with a slow disk leaves the writers their rate, and gives way to a spare'() {
+  async 'a joiner with a slow disk hardly slows the writers, and a spare replaces it'() {
     const story = await rejoinUnderLoad({ servers: 4, ...SMALL_VALUES }, {})
     story.cluster.server('n3').disk.extraUs = 500_000
     await story.assertWritersKeepTheirRate(10)
-    // The joiner gets closer in the first trial, because it takes the writes that it has missed.
-    await story.secondsUntil(() => /n3 cannot catch up with c0/.test(story.notes()), 35)
+    // The verdict takes long, because at first the joiner gets closer while it copies the missed writes.
+    await story.secondsUntil(() => /n3 cannot catch up with c0/.test(story.reasons()), 35)
     assert.equal(story.cluster.observer.chains.dropCount('c0'), 1)
     story.cluster.server('n4').boot()
     await story.secondsUntil(() => story.serving().includes('n4'), 10)
   },
 
-  async 'a very distant joiner gets in, although it always lacks the newest writes'() {
+  async 'a very distant joiner becomes a member, although it always lacks the newest writes'() {
     const { cluster, serving, secondsUntil } = await rejoinUnderLoad(SMALL_VALUES, {})
     cluster.network.delay('n2', 'n3', 400_000)
     cluster.network.delay('n3', 'n2', 400_000)
     await secondsUntil(() => serving().length === 3, 10)
   },
 
-  async 'a joiner that is a little too slow costs at most a quarter, and gets in when its link heals'() {
+  async 'a slightly slow joiner costs at most a quarter of the write rate, and serves once its link heals'() {
     const story = await rejoinUnderLoad({}, { n3: 650_000 })
     await story.assertWritersKeepTheirRate(25)
     story.links.widenAll()
-    await story.secondsUntil(() => story.serving().length === 3 && story.notes() === '', 10)
+    await story.secondsUntil(() => story.serving().length === 3 && story.reasons() === '', 10)
   },
 
-  async 'a joiner that is as quick as the members gets in, although the writers saturate the chain'() {
+  async 'a joiner that is as quick as the members is admitted, although the writers saturate the chain'() {
     const story = await rejoinUnderLoad({}, { n2: 1e6, n3: 1e6 }, 20)
     await story.assertWritersKeepTheirRate(25)
-    assert.doesNotMatch(story.notes(), /cannot catch up/)
+    assert.doesNotMatch(story.reasons(), /cannot catch up/)
     await story.secondsUntil(() => story.serving().length === 3, 60)
   },
 
-  async 'a chain with one copy slows its writers as much as its joiner needs'() {
+  async 'a chain with one member admits a joiner whose link is too narrow for the usual write rate'() {
     const { serving, secondsUntil } = await rejoinUnderLoad(
       { servers: 2, replicationFactor: 2 },
       { n2: 600_000 },
@@ -249,8 +257,8 @@ export const SLOWNESS_STORIES = {
     await secondsUntil(() => serving().length === 2, 90)
   },
 
-  async 'if every head is slow, the chain waits ever longer, also under a new manager'() {
-    const { cluster, serving, notes, secondsUntil } = await begin({ coordinators: 3, ...ONE_SPARE })
+  async 'if every head is slow, the chain waits longer and longer to replace it, also under a new manager'() {
+    const { cluster, serving, reasons, secondsUntil } = await begin({ coordinators: 3, ...ONE_SPARE })
     async function secondsToReplaceSlowHead(meanwhile = async () => {}): Promise<number> {
       const { name, disk } = cluster.server(serving()[0] ?? '')
       disk.extraUs = 300_000
@@ -264,7 +272,7 @@ export const SLOWNESS_STORIES = {
     assert.ok((await secondsToReplaceSlowHead()) < 10)
     assert.ok((await secondsToReplaceSlowHead()) > 30, 'the third replacement has not waited')
     const fourth = await secondsToReplaceSlowHead(async () => {
-      await secondsUntil(() => /gained c0 nothing.* 60 s/.test(notes()), 10)
+      await secondsUntil(() => /gained c0 nothing.* 60 s/.test(reasons()), 10)
       cluster.coordinators
         .find(({ name }) => cluster.managers.get(name)?.status().leads)
         ?.disk.process.crash()
@@ -272,20 +280,21 @@ export const SLOWNESS_STORIES = {
     assert.ok(fourth > 60, 'the new manager has forgotten the wait')
   },
 
-  async 'futile replacements of members that were only slow do not delay that of a hung one'() {
-    assertAbout(await secondsToLeave(hangsForGood, [isSlowForAWhile, isSlowForAWhile]), 2.5, 'hung')
+  async 'futile replacements of slow members do not delay the replacement of a hung one'() {
+    const seconds = await secondsToLeave(hangsForGood, [slowsDownForAWhile, slowsDownForAWhile])
+    assertAbout(seconds, HUNG_LEAVES_AFTER_S, 'hung')
   },
 
-  async 'a hung member leaves as soon as it has outlasted the hangs that have passed'() {
+  async 'a hung member leaves as soon as its hang is longer than the earlier hangs that ended'() {
     assertAbout(await secondsToLeave(hangsForGood, [hangsFor(3), hangsFor(3)]), 3.5, 'hung')
     assertAbout(await secondsToLeave(hangsForGood, [hangsFor(7), hangsFor(3)]), 7.5, 'hung')
   },
 
-  async 'a disk that has failed for a while does not lengthen the wait for the next one'() {
+  async 'a hang that is long enough to count as a failure does not lengthen the wait at the next hang'() {
     assertAbout(await secondsToLeave(hangsForGood, [hangsFor(3), hangsFor(3), hangsFor(8)]), 3.5, 'hung')
   },
 
-  async 'futile replacements do not delay that of a member that has failed in another way'() {
+  async 'futile replacements of hung members do not delay the removal of one that fails in another way'() {
     for (const [what, failure] of Object.entries(OTHER_FAILURES))
       assertAbout(
         await secondsToLeave(failure, [hangsFor(6), hangsFor(6)]),
@@ -294,7 +303,7 @@ export const SLOWNESS_STORIES = {
       )
   },
 
-  async 'if all disks hang now and then, only the first two members are replaced, and one that has failed'() {
+  async 'if all disks hang now and then, only two members are replaced, but a real failure still counts'() {
     const { cluster, serving, secondsUntil } = await begin(ONE_SPARE)
     const head = () => cluster.server(serving()[0] ?? '')
     for (let hangs = 0; hangs < 4; hangs++) {

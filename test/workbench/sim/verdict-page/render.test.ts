@@ -64,7 +64,7 @@ test('a search that was stopped marks no operation as wrong', () => {
   expect(page).not.toContain('class="bad')
 })
 
-test('bars overlap exactly if their operations do, and the labels of a client do not', () => {
+test('bars overlap exactly if their operations do, and the labels of one client never overlap', () => {
   const steps = stepsOf(mixed())
   const bars = layOutOperations(steps).operations
   const operationOf = (id: number) =>
@@ -104,7 +104,7 @@ test('markup in a history is shown as text', () => {
   expect(page).not.toMatch(/[\0\x07\x1b\u202e]/)
 })
 
-test('an empty history makes a page', () => {
+test('an empty history is shown as linearizable, without invalid numbers', () => {
   const page = pageOf(verdictOf('key-value', [partOf({ operations: [], longestPrefix: [] })]))
   expect(page).toContain('Linearizable')
   expect(page).not.toMatch(/NaN|Infinity|undefined/)

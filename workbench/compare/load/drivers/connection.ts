@@ -17,8 +17,8 @@ export const INCOMPLETE = -1
 const RECONNECT_MS = 100
 const TICK_MS = 1000
 /**
- * Timeouts for an operation or a handshake. The long one applies if any error would abort the measurement.
- * The short one applies in experiments that measure failures.
+ * Timeouts for an operation or a handshake. The short one applies if the caller goes on after an error, as it
+ * does when it measures failures. Otherwise the long one applies.
  */
 const TIMEOUT_TICKS = { withoutRetries: 15, withRetries: 2 } as const
 
@@ -26,7 +26,7 @@ const TIMEOUT_TICKS = { withoutRetries: 15, withRetries: 2 } as const
 export interface StoreProtocolDriver {
   /** Writes the handshake. Operations follow after the driver has called `DriverConnection.ready`. */
   begin(): void
-  /** Writes a request. `call` numbers the operations of a connection consecutively. */
+  /** Writes a request. `call` is the operation's number, which counts up from 0. */
   request(call: number, operation: SingleRequestLoadOperation): void
   /**
    * Parses the message that begins at offset `at`.
@@ -34,7 +34,7 @@ export interface StoreProtocolDriver {
    * @returns the offset of the next message, or `INCOMPLETE` if this one is incomplete.
    * @throws {StoreProtocolError} the connection is then closed.
    */
-  take(bytes: Buffer, at: number): number
+  parse(bytes: Buffer, at: number): number
   /**
    * Cancels one request that has timed out. A driver omits this method if its protocol answers in request
    * order. Later requests would then be stuck behind the timed-out request, so the connection is closed
@@ -47,15 +47,14 @@ export interface StoreProtocolDriver {
   onTick?(): void
 }
 
-/**
- * The interface through which a driver, which encodes and parses one store's protocol, uses its connection.
- */
+/** The interface through which a driver uses its connection. */
 export interface DriverConnection {
   readonly out: ByteQueue
+  /** Reports that the handshake is complete. */
   ready(): void
-  /** Completes a call. The call may have timed out already. */
+  /** Completes the operation with this number. It does nothing if the operation has timed out already. */
   answer(call: number, error: string | null): void
-  /** Completes the oldest call, for protocols that answer in order. */
+  /** Completes the oldest operation, for protocols that answer in order. */
   answerOldest(error: string | null): void
   operationOf(call: number): SingleRequestLoadOperation | undefined
   /** Sends the contents of `out` at the end of this event-loop iteration. */
@@ -67,13 +66,14 @@ export class StoreProtocolError extends Error {
   override readonly name = 'StoreProtocolError'
 }
 
-interface PendingRequest {
+interface PendingOperation {
   readonly operation: SingleRequestLoadOperation
   readonly done: LoadOperationCallback
   readonly beganTick: number
 }
 
 interface ConnectionOptions {
+  /** Whether the caller goes on after an error. It chooses one of `TIMEOUT_TICKS`. */
   readonly retries: boolean
   /** The path prefix of this client's sockets at the relay. Default: none. */
   readonly via?: string | undefined
@@ -91,7 +91,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   readonly #ca: string | undefined
   readonly #timeoutTicks: number
   readonly #ticker = setInterval(() => this.#onTick(), TICK_MS).unref()
-  readonly #pending = new Map<number, PendingRequest>()
+  readonly #pending = new Map<number, PendingOperation>()
   #socket: Socket | null = null
   #driver: StoreProtocolDriver | null = null
   /** The beginning of a message whose end has not arrived yet. */
@@ -101,8 +101,8 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   #nextCall = 0
   #oldestCall = 0
   #tick = 0
-  #connectedTick = 0
-  #flushIsDue = false
+  #dialledTick = 0
+  #isFlushScheduled = false
 
   /** @param endpoint - the server's address, as `host:port`. */
   constructor(
@@ -150,10 +150,10 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   }
 
   answer(call: number, error: string | null): void {
-    const request = this.#pending.get(call)
-    if (request === undefined) return
+    const pending = this.#pending.get(call)
+    if (pending === undefined) return
     this.#pending.delete(call)
-    request.done(error)
+    pending.done(error)
   }
 
   answerOldest(error: string | null): void {
@@ -170,10 +170,10 @@ export class ThirdPartyStoreConnection implements DriverConnection {
    * have been handled, so the new requests that follow those replies are sent in a single write.
    */
   flushSoon(): void {
-    if (this.#flushIsDue) return
-    this.#flushIsDue = true
+    if (this.#isFlushScheduled) return
+    this.#isFlushScheduled = true
     setImmediate(() => {
-      this.#flushIsDue = false
+      this.#isFlushScheduled = false
       this.#driver?.onFlush?.()
       if (this.out.length > 0) this.#socket?.write(this.out.take())
     })
@@ -194,7 +194,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.#socket = socket
     this.#driver = driver
     this.#partialMessage.drop()
-    this.#connectedTick = this.#tick
+    this.#dialledTick = this.#tick
     driver.begin() // the socket buffers the handshake until it is connected
     this.flushSoon()
     socket.on('data', (chunk: Buffer) => this.#onData(socket, driver, chunk))
@@ -209,7 +209,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     let at = 0
     try {
       for (;;) {
-        const next = driver.take(bytes, at)
+        const next = driver.parse(bytes, at)
         if (next === INCOMPLETE) break
         at = next
       }
@@ -224,7 +224,7 @@ export class ThirdPartyStoreConnection implements DriverConnection {
   #onTick(): void {
     this.#tick++
     const overdueTick = this.#tick - this.#timeoutTicks
-    if (!this.#isReady && this.#connectedTick < overdueTick)
+    if (!this.#isReady && this.#dialledTick < overdueTick)
       this.#dropConnection(this.#socket, 'no greeting in time')
     for (const [call, { beganTick }] of this.#pending) {
       if (beganTick > overdueTick) break
@@ -246,8 +246,8 @@ export class ThirdPartyStoreConnection implements DriverConnection {
     this.out.drop()
     socket.destroy()
     if (!this.#isClosed) setTimeout(() => this.#connect(), RECONNECT_MS).unref()
-    const requests = [...this.#pending.values()]
+    const failed = [...this.#pending.values()]
     this.#pending.clear()
-    for (const { done } of requests) done(`${this.endpoint}: ${reason}`)
+    for (const { done } of failed) done(`${this.endpoint}: ${reason}`)
   }
 }

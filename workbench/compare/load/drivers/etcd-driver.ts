@@ -27,14 +27,15 @@ import {
 
 /** The connection's flow-control window is replenished after this many bytes of replies. */
 const REPLENISH_BYTES = 0x2000_0000
-/** An error code of RFC 9113 §7. */
-const CANCEL = 8
+/** The code with which a client resets a stream that it no longer needs (RFC 9113 §7). */
+const CANCEL_ERROR_CODE = 8
+/** A gRPC message begins with a compression flag (1 byte) and its length (4). */
 const GRPC_PREFIX_BYTES = 5
 /** One entry of a SETTINGS frame has an id (2 bytes) and a value (4). */
 const SETTING_BYTES = 6
 
-/** Fields of `RangeRequest` and `PutRequest`, as tags of protobuf: (number << 3) | wire type. */
-const FIELD = { key: 0x0a, valueOrRangeEnd: 0x12, limit: 0x18, serializable: 0x38 } as const
+/** The protobuf tags of the fields of `RangeRequest` and `PutRequest`: (number << 3) | wire type. */
+const TAG = { key: 0x0a, valueOrRangeEnd: 0x12, limit: 0x18, serializable: 0x38 } as const
 
 /** A request, or the rest of one, that flow control holds back. */
 interface UnsentRequest {
@@ -54,8 +55,8 @@ export class EtcdDriver implements StoreProtocolDriver {
   readonly #rangeHeaders: Uint8Array
   readonly #putHeaders: Uint8Array
   readonly #message = new ByteQueue()
-  /** The ids of the HTTP/2 streams on which a response has begun to arrive. */
-  readonly #answered = new Set<number>()
+  /** The ids of the HTTP/2 streams on which a DATA frame has arrived. */
+  readonly #streamsWithData = new Set<number>()
   #unsent: UnsentRequest[] = []
   #connectionWindow = HTTP2_WINDOW_BYTES_DEFAULT
   #initialStreamWindow = HTTP2_WINDOW_BYTES_DEFAULT
@@ -97,12 +98,12 @@ export class EtcdDriver implements StoreProtocolDriver {
       HTTP2_FRAME_TYPES.resetStream,
       0,
       streamOf(call),
-      encodeUint32BigEndian(CANCEL),
+      encodeUint32BigEndian(CANCEL_ERROR_CODE),
     )
     this.#unsent = this.#unsent.filter(({ streamId }) => streamId !== streamOf(call))
   }
 
-  take(bytes: Buffer, at: number): number {
+  parse(bytes: Buffer, at: number): number {
     if (bytes.length - at < HTTP2_FRAME_HEADER_BYTES) return INCOMPLETE
     // A frame's header has the length (3 bytes), the type (1), the flags (1) and the stream id (4).
     const from = at + HTTP2_FRAME_HEADER_BYTES
@@ -115,33 +116,32 @@ export class EtcdDriver implements StoreProtocolDriver {
     return end
   }
 
-  /**
-   * Encodes a request. It starts with the gRPC prefix, which holds the compression flag (off) and the length.
-   */
+  /** Encodes an operation as a gRPC message. */
   #encode(operation: SingleRequestLoadOperation): Uint8Array {
     const out = this.#message
     out.byte(0) // not compressed
     out.int32(0) // the length, which is filled in below
-    out.byte(FIELD.key)
+    out.byte(TAG.key)
     this.#putVarint(operation.key.length)
     out.text(operation.key)
     if ('value' in operation) {
-      out.byte(FIELD.valueOrRangeEnd)
+      out.byte(TAG.valueOrRangeEnd)
       this.#putVarint(operation.value.length)
       out.put(operation.value)
     } else {
       // A range end of one zero byte means "to the last key".
       if (operation.type === 'scan') {
-        for (const byte of [FIELD.valueOrRangeEnd, 1, 0, FIELD.limit]) out.byte(byte)
+        for (const byte of [TAG.valueOrRangeEnd, 1, 0, TAG.limit]) out.byte(byte)
         this.#putVarint(operation.limit)
       }
-      if (this.#serializable) for (const byte of [FIELD.serializable, 1]) out.byte(byte)
+      if (this.#serializable) for (const byte of [TAG.serializable, 1]) out.byte(byte)
     }
     const message = out.take()
     message.writeUInt32BE(message.length - GRPC_PREFIX_BYTES, 1)
     return message
   }
 
+  /** Appends a protobuf varint: seven bits per byte, with the high bit set in all bytes but the last. */
   #putVarint(value: number): void {
     let rest = value
     for (; rest >= 128; rest >>>= 7) this.#message.byte((rest & 127) | 128)
@@ -159,31 +159,31 @@ export class EtcdDriver implements StoreProtocolDriver {
 
   #sendDataFrames(request: UnsentRequest): void {
     while (request.bytes.length > 0) {
-      const bytes = Math.min(
+      const frameBytes = Math.min(
         request.bytes.length,
         this.#connectionWindow,
         request.window,
         this.#frameBytesMax,
       )
-      if (bytes <= 0) return
-      const flags = bytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
+      if (frameBytes <= 0) return
+      const flags = frameBytes === request.bytes.length ? HTTP2_FRAME_FLAGS.endStream : 0
       writeHttp2Frame(
         this.#connection.out,
         HTTP2_FRAME_TYPES.data,
         flags,
         request.streamId,
-        request.bytes.subarray(0, bytes),
+        request.bytes.subarray(0, frameBytes),
       )
-      request.bytes = request.bytes.subarray(bytes)
-      request.window -= bytes
-      this.#connectionWindow -= bytes
+      request.bytes = request.bytes.subarray(frameBytes)
+      request.window -= frameBytes
+      this.#connectionWindow -= frameBytes
     }
   }
 
   #onFrame(type: number, flags: number, streamId: number, payload: Buffer): void {
     switch (type) {
       case HTTP2_FRAME_TYPES.data:
-        this.#answered.add(streamId)
+        this.#streamsWithData.add(streamId)
         this.#onReceived(payload.length)
         if ((flags & HTTP2_FRAME_FLAGS.endStream) !== 0) this.#onStreamEnd(streamId)
         return
@@ -220,8 +220,8 @@ export class EtcdDriver implements StoreProtocolDriver {
   }
 
   #onStreamEnd(streamId: number): void {
-    const isAnswered = this.#answered.delete(streamId)
-    this.#connection.answer(callOf(streamId), isAnswered ? null : `${this.#authority} refused: see its log`)
+    const hasData = this.#streamsWithData.delete(streamId)
+    this.#connection.answer(callOf(streamId), hasData ? null : `${this.#authority} refused: see its log`)
   }
 
   #onSettings(settings: Buffer): void {

@@ -22,7 +22,7 @@ export const HTTP2_FRAME_HEADER_BYTES = 9
 export const HTTP2_MAX_FRAME_BYTES_DEFAULT = 16_384
 export const HTTP2_WINDOW_BYTES_DEFAULT = 65_535
 /** The largest flow-control window that HTTP/2 allows. */
-const WINDOW_MAX = 0x7fff_ffff
+const WINDOW_BYTES_MAX = 0x7fff_ffff
 
 /**
  * Writes the opening of an HTTP/2 connection: the preface, SETTINGS and a window update. It makes the
@@ -32,10 +32,10 @@ export function writeConnectionPreface(out: ByteQueue): void {
   out.text('PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n')
   const settings = Buffer.concat([
     encodeSetting(HTTP2_SETTING_IDS.enablePush, 0),
-    encodeSetting(HTTP2_SETTING_IDS.initialWindow, WINDOW_MAX),
+    encodeSetting(HTTP2_SETTING_IDS.initialWindow, WINDOW_BYTES_MAX),
   ])
   writeHttp2Frame(out, HTTP2_FRAME_TYPES.settings, 0, 0, settings)
-  writeWindowUpdate(out, WINDOW_MAX - HTTP2_WINDOW_BYTES_DEFAULT)
+  writeWindowUpdate(out, WINDOW_BYTES_MAX - HTTP2_WINDOW_BYTES_DEFAULT)
 }
 
 const encodeSetting = (id: number, value: number): Uint8Array =>
@@ -66,10 +66,8 @@ export const encodeUint32BigEndian = (value: number): Uint8Array =>
  * §6.2.2), which leave the header compression table unchanged. So every request can reuse the same bytes.
  */
 export function encodeGrpcHeaders(path: string, authority: string): Uint8Array {
-  const POST = 0x83
-  const SCHEME_HTTP = 0x86
   return Buffer.concat([
-    Buffer.from([POST, SCHEME_HTTP]),
+    Buffer.from([0x83, 0x86]), // :method POST and :scheme http, from the static table
     Buffer.from([0x04]), // :path
     literal(path),
     Buffer.from([0x01]), // :authority

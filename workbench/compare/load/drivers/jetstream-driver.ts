@@ -24,7 +24,8 @@ const HEADER_VERSION = 'NATS/1.0'
  * this long before they retry. Without this pause, the load generator would only count refusals.
  */
 const NO_RESPONDERS_PAUSE_MS = 250
-const PUB_ACK = '{"stream"'
+/** The acknowledgement of a successful publish begins with this text. Any other reply is an error. */
+const PUB_ACK_PREFIX = '{"stream"'
 
 export class JetStreamDriver implements StoreProtocolDriver {
   readonly #connection: DriverConnection
@@ -32,7 +33,7 @@ export class JetStreamDriver implements StoreProtocolDriver {
   readonly #putPrefix: string
   readonly #inbox: string
 
-  /** @param inbox - a unique subject for the replies. */
+  /** @param options.inbox - a unique subject for the replies. */
   constructor(connection: DriverConnection, options: { readonly bucket: string; readonly inbox: string }) {
     this.#connection = connection
     this.#putPrefix = `$KV.${options.bucket}.`
@@ -55,16 +56,16 @@ export class JetStreamDriver implements StoreProtocolDriver {
     out.text('\r\n')
   }
 
-  /** A reply can be lost although the connection is healthy, so each operation times out separately. */
+  /** Sends nothing. A reply can be lost on a healthy connection, so a timeout must not close it. */
   cancel(): void {}
 
-  take(bytes: Buffer, at: number): number {
+  parse(bytes: Buffer, at: number): number {
     const lineEnd = bytes.indexOf(LF, at) - 1
     if (lineEnd < 0) return INCOMPLETE
     if (bytes[lineEnd] !== CR) throw new StoreProtocolError('a line of NATS must end in CR LF')
     const next = lineEnd + CRLF_BYTES
     const line = bytes.toString('latin1', at, lineEnd)
-    if (line.startsWith('MSG ') || line.startsWith('HMSG ')) return this.#takeMessage(bytes, next, line)
+    if (line.startsWith('MSG ') || line.startsWith('HMSG ')) return this.#parseMessage(bytes, next, line)
     if (line === 'PING') {
       this.#connection.out.text('PONG\r\n')
       this.#connection.flushSoon()
@@ -74,14 +75,14 @@ export class JetStreamDriver implements StoreProtocolDriver {
   }
 
   /** Parses `MSG subject sid [reply] bytes` or `HMSG subject sid [reply] header-bytes bytes`. */
-  #takeMessage(bytes: Buffer, from: number, line: string): number {
+  #parseMessage(bytes: Buffer, from: number, line: string): number {
     const [kind, subject = '', ...words] = line.split(' ')
     const end = from + Number(words.at(-1))
     if (bytes.length < end + CRLF_BYTES) return INCOMPLETE
     const call = Number(subject.slice(this.#inbox.length))
     if (kind === 'HMSG') this.#onHeaders(call, bytes, from)
     else {
-      const isAcknowledged = bytes.toString('latin1', from, from + PUB_ACK.length) === PUB_ACK
+      const isAcknowledged = bytes.toString('latin1', from, from + PUB_ACK_PREFIX.length) === PUB_ACK_PREFIX
       this.#connection.answer(call, isAcknowledged ? null : bytes.toString('utf8', from, end))
     }
     return end + CRLF_BYTES
@@ -102,13 +103,13 @@ export class JetStreamDriver implements StoreProtocolDriver {
   }
 }
 
-const PLAIN = /^[\w/-]+$/
+const NEEDS_NO_ESCAPE = /^[\w/-]+$/
 
 /**
  * Encodes a key as one token of a NATS subject. Forbidden characters and `=` are escaped as `=` and two
  * hexadecimal digits.
  */
 export function keyToNatsSubjectToken(key: string): string {
-  if (PLAIN.test(key)) return key
+  if (NEEDS_NO_ESCAPE.test(key)) return key
   return key.replace(/[^\w/-]/g, (char) => `=${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
 }

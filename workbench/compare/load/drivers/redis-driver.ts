@@ -13,6 +13,7 @@ const CR = 13
 const LF = 10
 const CRLF_BYTES = 2
 const NULL_BULK_LENGTH = '-1'
+/** An error message quotes at most this much of an unexpected reply. */
 const QUOTED_BYTES_MAX = 100
 /** Timeout of WAIT and WAITAOF. After it, Redis reports how many replicas have confirmed so far. */
 const WAIT_TIMEOUT_MS = 5000
@@ -21,10 +22,10 @@ export class RedisDriver implements StoreProtocolDriver {
   readonly #connection: DriverConnection
   readonly #greeting: string
   readonly #requiredReplicas: number
-  /** How many writes each WAITAOF that is under way confirms, the oldest first. */
+  /** The number of writes that each unanswered WAITAOF covers, the oldest WAITAOF first. */
   readonly #writesPerWaitAof: number[] = []
-  /** The writes that no WAITAOF follows yet. */
-  #unconfirmed = 0
+  /** The number of writes that were sent after the last WAITAOF. */
+  #writesSinceWaitAof = 0
   #isGreeted = false
 
   /**
@@ -49,23 +50,23 @@ export class RedisDriver implements StoreProtocolDriver {
     out.text(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${operation.value.length}\r\n`)
     out.put(operation.value)
     out.text('\r\n')
-    if (this.#requiredReplicas > 0) this.#unconfirmed++
+    if (this.#requiredReplicas > 0) this.#writesSinceWaitAof++
   }
 
   /**
-   * One WAITAOF confirms all earlier writes of its connection. Directly behind them it takes up to a second,
-   * until the replicas' next report (findings/redis-waitaof-second.sh). So WAIT comes first: when it has
-   * returned, the replicas have synced, and WAITAOF asks them again.
+   * Appends one WAITAOF, which confirms all earlier writes of this connection. If it directly followed the
+   * writes, it would wait up to a second for the replicas' next report (findings/redis-waitaof-second.sh). So
+   * WAIT comes first. When WAIT has returned, the replicas have synced, and WAITAOF asks them again.
    */
   onFlush(): void {
-    if (this.#unconfirmed === 0) return
+    if (this.#writesSinceWaitAof === 0) return
     const limits = [String(this.#requiredReplicas), String(WAIT_TIMEOUT_MS)]
     this.#connection.out.text(encodeCommand('WAIT', ...limits) + encodeCommand('WAITAOF', '1', ...limits))
-    this.#writesPerWaitAof.push(this.#unconfirmed)
-    this.#unconfirmed = 0
+    this.#writesPerWaitAof.push(this.#writesSinceWaitAof)
+    this.#writesSinceWaitAof = 0
   }
 
-  take(bytes: Buffer, at: number): number {
+  parse(bytes: Buffer, at: number): number {
     const lineEnd = bytes.indexOf(LF, at) - 1
     if (lineEnd < 0) return INCOMPLETE
     if (bytes[lineEnd] !== CR) throw new StoreProtocolError('a line of RESP must end in CR LF')
@@ -76,15 +77,15 @@ export class RedisDriver implements StoreProtocolDriver {
         this.#onSimpleString()
         return next
       case '-':
-        // Reconnect if the greeting failed, or if this connection sends WAITAOF after its SETs. In that case,
-        // later replies could no longer be matched to their commands.
+        // Reconnect if the greeting failed. Also reconnect if this connection uses WAITAOF, because after an
+        // error its later replies could not be matched to their commands.
         if (!this.#isGreeted || this.#requiredReplicas > 0) throw new StoreProtocolError(line)
         this.#connection.answerOldest(line)
         return next
       case ':': // the reply to WAIT decides nothing
         return next
       case '*':
-        return this.#takeWaitAofReply(bytes, next)
+        return this.#parseWaitAofReply(bytes, next)
       case '$': {
         const end = line === NULL_BULK_LENGTH ? next : next + Number(line) + CRLF_BYTES
         if (end > bytes.length) return INCOMPLETE
@@ -98,10 +99,8 @@ export class RedisDriver implements StoreProtocolDriver {
     }
   }
 
-  /**
-   * Parses the two numbers with which WAITAOF answers: whether the master has synced, and how many replicas.
-   */
-  #takeWaitAofReply(bytes: Buffer, at: number): number {
+  /** Parses WAITAOF's two numbers: 1 if the master has synced, and the number of replicas that have. */
+  #parseWaitAofReply(bytes: Buffer, at: number): number {
     const firstNewline = bytes.indexOf(LF, at)
     if (firstNewline < 0) return INCOMPLETE
     const secondLineAt = firstNewline + 1
@@ -120,10 +119,7 @@ export class RedisDriver implements StoreProtocolDriver {
     return end
   }
 
-  /**
-   * Handles the reply to the greeting or to SET. If WAITAOF follows the SET, its reply decides the
-   * result.
-   */
+  /** Handles the reply to the greeting or to SET. If a WAITAOF follows, the SET is not yet complete. */
   #onSimpleString(): void {
     if (!this.#isGreeted) {
       this.#isGreeted = true

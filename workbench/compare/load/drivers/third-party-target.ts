@@ -13,10 +13,10 @@ import { ZooKeeperDriver } from './zookeeper-driver.ts'
  * While no server of the store is up, each operation fails after this delay. If it failed immediately, the
  * load generator would run in a busy loop, because it sends a new operation whenever one ends.
  */
-const REFUSAL_MS = 10
+const REFUSAL_DELAY_MS = 10
 const POLL_MS = 5
 /** Number of connections for writes with Redis's WAITAOF, which blocks its connection. */
-const WRITERS_WITH_WAIT = 64
+const WAITAOF_WRITER_COUNT = 64
 
 /** Returns the connection for the next operation, or undefined if none is available. */
 type Chooser = () => ThirdPartyStoreConnection | undefined
@@ -63,7 +63,7 @@ export async function openThirdPartyLoadTarget(
   }
 }
 
-const refuse = (done: LoadOperationCallback, error: string) => void setTimeout(done, REFUSAL_MS, error)
+const refuse = (done: LoadOperationCallback, error: string) => void setTimeout(done, REFUSAL_DELAY_MS, error)
 
 function connectionsTo(
   spec: ThirdPartyLoadTargetSpec,
@@ -100,7 +100,7 @@ function connectionsTo(
       return { all, chooseReader: roundRobin(readers), chooseWriter: roundRobin(writers) }
     }
     // Without WAITAOF, all writes are pipelined on one connection. WAITAOF blocks its connection until the
-    // replicas have synced, so then the writes of each event-loop iteration take an idle connection.
+    // replicas have synced, so with it the writes of each event-loop iteration go to an idle connection.
     case 'redis': {
       const { endpoint, replicas = [], wait } = spec
       const master = dial(endpoint, (connection) => new RedisDriver(connection, 0))
@@ -111,7 +111,7 @@ function connectionsTo(
       if (wait === 0)
         return { all: readers, chooseReader: roundRobin(readers), chooseWriter: roundRobin([master]) }
       const createDriver = (connection: DriverConnection) => new RedisDriver(connection, wait)
-      const writers = Array.from({ length: WRITERS_WITH_WAIT }, () => dial(endpoint, createDriver))
+      const writers = Array.from({ length: WAITAOF_WRITER_COUNT }, () => dial(endpoint, createDriver))
       const chooseWriter = currentOrIdle(writers)
       return { all: [...readers, ...writers], chooseReader: roundRobin(readers), chooseWriter }
     }

@@ -1,6 +1,7 @@
 /** One ZooKeeper session. Requests are buffered for one event-loop iteration; replies come in order. */
+
 import { OPEN_ACL } from '../../../../coordinator/znodes/acl.ts'
-import { RESERVED_XIDS, type ZkRequest } from '../../../../protocol/zookeeper/ops.ts'
+import { ANY_VERSION, RESERVED_XIDS, type ZkRequest } from '../../../../protocol/zookeeper/ops.ts'
 import { encodeConnectRequest, encodeRequest } from '../../../../protocol/zookeeper/packets.ts'
 import type { SingleRequestLoadOperation } from '../target.ts'
 import {
@@ -17,15 +18,15 @@ const PARENT = '/bench'
  * of the parent znode, and each `sync`.
  */
 const HELPER_XID = 0
-const ANY_VERSION = -1
 const ERR = { ok: 0, noNode: -101, nodeExists: -110 } as const
 
 const SESSION_TIMEOUT_MS = 30_000
+const PASSWORD_BYTES = 16
 /** Every packet begins with its length. The offsets below count from the start of that field. */
 const LENGTH_BYTES = 4
 /** The header of a reply has the xid (4 bytes), the zxid (8) and the error code (4). */
 const HEADER_BYTES = 16
-const ERROR_OFFSET = 16
+const ERROR_OFFSET = LENGTH_BYTES + 4 + 8
 /** The reply to a connect request has the granted session timeout here. */
 const TIMEOUT_FIELD = { offset: 8, end: 12 }
 
@@ -34,10 +35,10 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
   readonly #syncsBeforeRead: boolean
   #state: 'connecting' | 'creating the parent znode' | 'ready' = 'connecting'
 
-  /** @param syncs - if true, a read sends `sync` and then `getData`, and completes when both are answered. */
-  constructor(connection: DriverConnection, syncs: boolean) {
+  /** @param syncsBeforeRead - if true, a read sends `sync` before its `getData`. */
+  constructor(connection: DriverConnection, syncsBeforeRead: boolean) {
     this.#connection = connection
-    this.#syncsBeforeRead = syncs
+    this.#syncsBeforeRead = syncsBeforeRead
   }
 
   begin(): void {
@@ -56,7 +57,7 @@ export class ZooKeeperDriver implements StoreProtocolDriver {
     else this.#send(xid, { type: 'create', path, data: operation.value, acl: OPEN_ACL, flags: 0 })
   }
 
-  take(bytes: Buffer, at: number): number {
+  parse(bytes: Buffer, at: number): number {
     if (bytes.length - at < LENGTH_BYTES) return INCOMPLETE
     const end = at + LENGTH_BYTES + bytes.readUInt32BE(at)
     if (end > bytes.length) return INCOMPLETE
@@ -114,17 +115,17 @@ const encodeNewSessionRequest = (timeoutMs: number): Uint8Array =>
     timeoutMs,
     readOnly: false,
     sessionId: 0n,
-    password: new Uint8Array(16),
+    password: new Uint8Array(PASSWORD_BYTES),
   })
 
-const PLAIN = /^[\w:=@+-]+$/
+const NEEDS_NO_ESCAPE = /^[\w:=@+-]+$/
 
 /**
  * Encodes a key as the last component of a path. Forbidden characters and `%` are escaped as `%` and two
  * hexadecimal digits.
  */
 export function keyToZnodePath(key: string): string {
-  if (PLAIN.test(key)) return `${PARENT}/${key}`
+  if (NEEDS_NO_ESCAPE.test(key)) return `${PARENT}/${key}`
   const escaped = key.replace(/[^\w:=@+-]/g, (char) => `%${char.charCodeAt(0).toString(16).padStart(2, '0')}`)
   return `${PARENT}/${escaped}`
 }

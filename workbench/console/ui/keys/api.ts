@@ -1,4 +1,4 @@
-/** The calls of docs/using/HTTP.md, which the page's web server answers with its own login. */
+/** Calls the HTTP API (docs/using/HTTP.md) of the page's web server, which logs in to the store itself. */
 import { getJson, requestOrThrow } from '../request.ts'
 import { SEPARATORS } from '../route.ts'
 import { counted } from '../words.ts'
@@ -56,7 +56,7 @@ export async function listKeys(prefix: string, after: string | null) {
   return { entries, hasMore: next !== null }
 }
 
-/** Reads a key with all that is known about it, in one step. Returns null if it is absent. */
+/** Reads a key, or returns null if it is absent. It uses a listing, which also gives the type and size. */
 export async function readKey(name: string): Promise<KeyContent | null> {
   const [item]: Json[] = (await getJson(`/kv?limit=1&prefix=${percentEncodeBytes(name)}`)).items
   if (item === undefined || fromJsonField(item, 'key') !== name) return null
@@ -92,8 +92,8 @@ export async function writeKey(name: string, value: string | null, etag: string 
 }
 
 /**
- * Yields the changes of a prefix in batches, until the stream ends. The first batch comes when no later
- * change can be missed. An `EventSource` could not send the secret.
+ * Yields the changes of a prefix in batches, until the stream ends. The first batch shows that the stream
+ * is open, so no later change is missed. It uses `fetch`, because an `EventSource` cannot send the secret.
  */
 export async function* followChanges(prefix: string, signal: AbortSignal): AsyncGenerator<KeyChange[]> {
   const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${percentEncodeBytes(prefix)}`, { signal })

@@ -14,7 +14,8 @@ export const fromText = (text: string): string =>
 export const SHOWN_BYTES_MAX = 120_000
 
 /**
- * Reads a field that the server has sent as text, or as base64. It may stop after `SHOWN_BYTES_MAX` bytes.
+ * Reads a field that the server has sent as text or as base64. A field that is longer than `SHOWN_BYTES_MAX`
+ * bytes may be cut.
  */
 export function fromJsonField(json: Readonly<Record<string, unknown>>, name: string): string | null {
   const text = json[name]
@@ -38,7 +39,7 @@ const hexOf = (char: string): string => char.charCodeAt(0).toString(16).padStart
 const byteOf = (hex: string): string => String.fromCharCode(Number.parseInt(hex, 16))
 const escaped = (bytes: string): string => Array.from(bytes, (char) => `\\x${hexOf(char)}`).join('')
 
-/** Formats bytes as one line. Control characters and invisible formatting characters are escaped as `\xNN`. */
+/** Formats bytes as one line. Control and invisible formatting characters are escaped as `\xNN`. */
 export const toLine = (bytes: string): string =>
   toText(bytes)?.replace(/[\p{Cc}\p{Cf}]/gu, (char) => escaped(fromText(char))) ??
   bytes.replace(/[^ -~]/g, escaped)

@@ -8,11 +8,11 @@ const EDITOR_ROWS = { min: 8, max: 20 }
 export function useWrite() {
   const [problem, setProblem] = useState<string | null>(null)
   const [isBusy, setIsBusy] = useState(false)
-  const write = async (attempt: () => Promise<boolean>, conflict: string): Promise<boolean> => {
+  const write = async (attempt: () => Promise<boolean>, conflictMessage: string): Promise<boolean> => {
     setIsBusy(true)
     try {
       const isApplied = await attempt()
-      setProblem(isApplied ? null : conflict)
+      setProblem(isApplied ? null : conflictMessage)
       return isApplied
     } catch (error) {
       setProblem((error as Error).message)
@@ -30,7 +30,7 @@ export function Card(props: {
   readonly children: ComponentChildren
 }) {
   const card = useRef<HTMLElement>(null)
-  // On a phone, the card is above the list.
+  // On a phone, the card is above the list, and could open outside the screen.
   useEffect(() => void card.current?.scrollIntoView({ block: 'nearest' }), [])
   return (
     <section class="keys-card" aria-label={props.label} ref={card}>
@@ -59,9 +59,9 @@ export const Editor = ({ text, onInput }: { readonly text: string; onInput(text:
 interface SaveButtonsProps {
   readonly label: string
   readonly isDisabled: boolean
-  /** The text in the editor. When it changes, an open question is withdrawn. */
+  /** The text in the editor. When it changes, the question about invalid JSON disappears. */
   readonly text: string
-  /** Returns why the text is not the JSON that it should be, or null if it can be saved without a question. */
+  /** Returns why the text is not valid JSON. Returns null if it is valid, or does not have to be JSON. */
   findJsonProblem(): string | null
   onSave(): void
   onCancel(): void

@@ -17,14 +17,14 @@ const CHANGES_SHOWN = 8
 
 export function KeysView({ route, navigate }: KeysViewProps) {
   const { prefix, panel } = route
-  const name = panel?.type === 'key' ? panel.name : null
+  const openKey = panel?.type === 'key' ? panel.name : null
   const paging = usePaging(prefix)
-  const { page, content, changes, isLive, refresh } = useLiveKeys({ prefix, after: paging.after, name })
+  const { page, content, changes, isLive, refresh } = useLiveKeys({ prefix, after: paging.after, openKey })
   const chooseKey = (key: string) => navigate(routeToKey(key, prefix))
   const routeToPrefix = (next: string) => ({
     ...route,
     prefix: next,
-    panel: name?.startsWith(next) ? panel : null,
+    panel: openKey?.startsWith(next) ? panel : null,
   })
   const browse = (next: string) => navigate(routeToPrefix(next))
   const onCreated = (key: string) => {
@@ -57,14 +57,14 @@ export function KeysView({ route, navigate }: KeysViewProps) {
         prefix={prefix}
         page={page}
         paging={paging}
-        openKey={name}
+        openKey={openKey}
         onChoose={(entry) => (isGroup(entry) ? browse(entry.name) : chooseKey(entry.name))}
       />
       <div class="keys-side">
-        {name !== null ? (
+        {openKey !== null ? (
           <KeyDetail
-            key={name}
-            name={name}
+            key={openKey}
+            name={openKey}
             content={content.value}
             error={content.error}
             onWritten={refresh}
@@ -107,7 +107,7 @@ function KeyList({ prefix, page, paging, openKey, onChoose }: KeyListProps) {
       <ul>
         {entries.map((entry) => (
           <li key={entry.name}>
-            <EntryButton entry={entry} isChosen={entry.name === openKey} onPress={() => onChoose(entry)} />
+            <EntryButton entry={entry} isOpen={entry.name === openKey} onPress={() => onChoose(entry)} />
           </li>
         ))}
       </ul>
@@ -140,14 +140,14 @@ interface ShownKeys {
   readonly prefix: string
   /** The key after which the page begins, or null for the first page. */
   readonly after: string | null
-  /** The key that is open. */
-  readonly name: string | null
+  /** The name of the key that is open. */
+  readonly openKey: string | null
 }
 
 /** Reads a page of keys and the open key, and reads them again when a change affects them. */
-function useLiveKeys({ prefix, after, name }: ShownKeys) {
+function useLiveKeys({ prefix, after, openKey }: ShownKeys) {
   const [page, relist] = useFresh(JSON.stringify([prefix, after]), () => listKeys(prefix, after))
-  const [content, reread] = useFresh(name ?? '', async () => (name === null ? null : readKey(name)))
+  const [content, reread] = useFresh(openKey ?? '', async () => (openKey === null ? null : readKey(openKey)))
   const recent = useMemo(() => ({ changes: [] as readonly KeyChange[] }), [prefix])
   // Here `useFresh` only limits how often the list of changes is redrawn.
   const [{ value: changes = [] }, showChanges] = useFresh(prefix, async () => recent.changes)
@@ -160,7 +160,7 @@ function useLiveKeys({ prefix, after, name }: ShownKeys) {
   const isLive = useChanges(prefix, (arrived) => {
     // Null means that changes may have been missed.
     if (arrived === null || arrived.some(affectsPage)) relist()
-    if (arrived === null || arrived.some(({ key }) => key === name)) reread()
+    if (arrived === null || arrived.some(({ key }) => key === openKey)) reread()
     recent.changes = [...recent.changes, ...(arrived ?? [])].slice(-CHANGES_SHOWN)
     showChanges()
   })
@@ -192,15 +192,15 @@ function UnsavedNotice({ route, navigate }: KeysViewProps) {
   )
 }
 
-function EntryButton(props: { readonly entry: ListEntry; readonly isChosen: boolean; onPress(): void }) {
-  const { entry, isChosen, onPress } = props
+function EntryButton(props: { readonly entry: ListEntry; readonly isOpen: boolean; onPress(): void }) {
+  const { entry, isOpen, onPress } = props
   return (
-    <button type="button" aria-current={isChosen} onClick={onPress}>
+    <button type="button" aria-current={isOpen} onClick={onPress}>
       <code class={isGroup(entry) ? 'group' : ''}>{toLine(entry.name)}</code>
       {isGroup(entry) ? (
         <span class="hint">›</span>
       ) : (
-        // A new version is a new element, which flashes.
+        // With the version as its `key`, the element is created again at each write, and so flashes.
         <span key={entry.version} class="hint arrives">
           {entry.type !== 'string' && `${entry.type}, `}
           {describeSize(entry)}

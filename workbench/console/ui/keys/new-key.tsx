@@ -7,7 +7,7 @@ import { type NewKeyForm, unsaved } from './unsaved.ts'
 import { whyNotJson } from './value-text.ts'
 
 interface NewKeyProps {
-  /** The text with which the name of the key begins at first. */
+  /** The initial text of the field for the key's name. */
   readonly prefix: string
   onCreated(key: string): void
   onCancel(): void

@@ -3,9 +3,10 @@ import { useEffect, useRef, useState } from 'preact/hooks'
 import { useIsVisible } from '../use-polled.ts'
 import { followChanges, type KeyChange } from './api.ts'
 
-/** The least time between two reads of the same thing, and between two attempts to follow the changes. */
+/** The shortest pause between two reads of the same thing. */
 const REREAD_MS = 300
-const RECONNECT_MS = 1000
+/** The pause after a read has failed, or after the stream of changes has ended. */
+const RETRY_MS = 1000
 
 const sleep = (ms: number) => new Promise((resolve) => setTimeout(resolve, ms))
 
@@ -41,7 +42,7 @@ export function useFresh<Value>(id: string, read: () => Promise<Value>): [ReadSt
         // An error keeps the old value, so that an edit in progress stays.
         setState((old) => ({ ...(old.id === id && 'value' in old && { value: old.value }), ...result, id }))
         needsRead ||= 'error' in result
-        await sleep('error' in result ? RECONNECT_MS : REREAD_MS)
+        await sleep('error' in result ? RETRY_MS : REREAD_MS)
       }
       isReading = false
     }
@@ -57,7 +58,7 @@ export function useFresh<Value>(id: string, read: () => Promise<Value>): [ReadSt
  * Follows the changes of a prefix while the page is visible.
  *
  * @param onChanges - gets null when changes may have been missed, so that everything must be read again.
- * @returns whether the changes arrive now.
+ * @returns whether the stream of changes is connected.
  */
 export function useChanges(
   prefix: string,
@@ -65,26 +66,26 @@ export function useChanges(
 ): boolean {
   const [isLive, setIsLive] = useState(false)
   const isVisible = useIsVisible()
-  const listener = useRef(onChanges)
-  listener.current = onChanges
+  const latestOnChanges = useRef(onChanges)
+  latestOnChanges.current = onChanges
   useEffect(() => {
     const controller = new AbortController()
     const follow = async () => {
       let isFirst = true
       for await (const changes of followChanges(prefix, controller.signal)) {
-        if (isFirst) listener.current(null)
+        if (isFirst) latestOnChanges.current(null)
         isFirst = false
         setIsLive(true)
-        if (changes.length > 0) listener.current(changes)
+        if (changes.length > 0) latestOnChanges.current(changes)
       }
     }
     const keepFollowing = async () => {
       while (!controller.signal.aborted) {
-        await follow().catch(() => {}) // the listing shows the reason
+        await follow().catch(() => {}) // the list of keys is read again below, and shows the error
         if (controller.signal.aborted) return
         setIsLive(false)
-        listener.current(null)
-        await sleep(RECONNECT_MS)
+        latestOnChanges.current(null)
+        await sleep(RETRY_MS)
       }
     }
     if (isVisible) void keepFollowing()

@@ -67,7 +67,7 @@ function toEditableText(stored: string) {
  * @param isJson - whether the whole value is JSON. `bytes` may be only its beginning.
  */
 export function toShownText(bytes: string, isJson: boolean): string | null {
-  if (isJson) return indentJson(withoutMark(toText(bytes) ?? ''))
+  if (isJson) return indentJson(withoutByteOrderMark(toText(bytes) ?? ''))
   const text = toPlainText(bytes)
   return text && withLineFeeds(text)
 }
@@ -89,7 +89,7 @@ export function whyNotJson(text: string): string | null {
 }
 
 /** Whether a stored text is JSON. Unlike an edited text, it may begin with a byte order mark. */
-export const isJsonText = (text: string): boolean => whyNotJson(withoutMark(text)) === null
+export const isJsonText = (text: string): boolean => whyNotJson(withoutByteOrderMark(text)) === null
 
 /** Lays out valid JSON, or its beginning, with one member in each line. It changes only white space. */
 function indentJson(json: string): string {
@@ -113,7 +113,8 @@ function indentJson(json: string): string {
 
 const tokensOf = (json: string): string[] => json.match(JSON_TOKEN) ?? []
 
-const withoutMark = (text: string): string => (text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text)
+const withoutByteOrderMark = (text: string): string =>
+  text.startsWith(BYTE_ORDER_MARK) ? text.slice(1) : text
 
 function parseHex(text: string): string {
   const bytes = fromHex(text)

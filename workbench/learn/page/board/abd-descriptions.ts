@@ -1,8 +1,9 @@
+import { unreachable } from '../../../../protocol/invariants.ts'
 import type { AbdMessage } from '../../../protocols/abd/core/messages.ts'
 import type { MessageLook } from '../drawing/picture.ts'
 import { bytesToDisplayText } from './value-text.ts'
 
-/** Returns the label and the look of a message of ABD. A probe, which only measures a link, is routine. */
+/** Returns the label and the look of a message of ABD. Round 0 is a routine probe of a link. */
 export function describeAbdMessage(
   message: AbdMessage,
 ): MessageLook & { readonly kind: string; readonly label: string; readonly routine: boolean } {
@@ -18,5 +19,7 @@ export function describeAbdMessage(
     }
     case 'ack':
       return { ...common, label: 'stored', tone: 'ack', sign: '✓' }
+    default:
+      return unreachable(message)
   }
 }

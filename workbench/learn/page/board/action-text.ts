@@ -1,4 +1,5 @@
 /** Describes the visitor's actions in words, for the timeline and for buttons. */
+import { unreachable } from '../../../../protocol/invariants.ts'
 import {
   type ClientOperation,
   DEFAULT_MESSAGE_DELAY_MS,
@@ -24,6 +25,8 @@ export function describeClientOperation(operation: ClientOperation): string {
       if (consistency === 'strong') return read
       return bound === undefined ? `${read} ${consistency}` : `${read} ${consistency} ${bound}`
     }
+    default:
+      return unreachable(operation)
   }
 }
 

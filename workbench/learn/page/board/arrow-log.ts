@@ -3,6 +3,7 @@ import type { MessageDescription } from './message-descriptions.ts'
 import type { SpaceTimeArrowView } from './view.ts'
 
 const ARROWS_MAX = 40_000
+const ARROWS_DROPPED_AT_ONCE = ARROWS_MAX / 4
 /** The longest time that a message is in flight, unless the page's visitor holds it back. */
 const FLIGHT_MS_MAX = 30_000
 
@@ -40,14 +41,14 @@ export class SpaceTimeArrowLog {
   }
 
   received(id: number, receivedMs: number): void {
-    this.#change(id, { receivedMs })
+    this.#endArrow(id, { receivedMs })
   }
 
-  lost(id: number, receivedMs: number): void {
-    this.#change(id, { receivedMs, lost: true })
+  lost(id: number, lostMs: number): void {
+    this.#endArrow(id, { receivedMs: lostMs, lost: true })
   }
 
-  #change(id: number, change: Partial<SpaceTimeArrowView>): void {
+  #endArrow(id: number, change: Partial<SpaceTimeArrowView>): void {
     const index = this.#indexById.get(id)
     if (index === undefined) return
     this.#indexById.delete(id)
@@ -56,9 +57,8 @@ export class SpaceTimeArrowLog {
   }
 
   #dropOldest(): void {
-    const count = ARROWS_MAX / 4
-    this.#arrows = this.#arrows.slice(count)
-    this.#droppedCount += count
+    this.#arrows = this.#arrows.slice(ARROWS_DROPPED_AT_ONCE)
+    this.#droppedCount += ARROWS_DROPPED_AT_ONCE
   }
 
   /** Returns the arrows that overlap this time span, oldest first. */

@@ -58,8 +58,8 @@ export class Board {
   #queue: Promise<unknown> = Promise.resolve()
   readonly #yieldToBrowser: YieldToBrowser | null
   /**
-   * True if the time slider still needs a frame after the visitor's last action. The frame
-   * is recorded only when time advances, because several actions may happen at the same moment.
+   * True if the time slider still needs a frame after the visitor's last action. The frame is recorded only
+   * when time advances, because several actions may happen at the same moment.
    */
   #isFrameDue = false
   #isGuided = false
@@ -73,14 +73,14 @@ export class Board {
 
   /**
    * Boots a cluster and runs it until every chain is formed, which takes some virtual seconds. The page
-   * displays that moment as time 0. Then replays the actions up to `untilMs`, or all of them.
+   * displays that moment as time 0. Then it replays all actions, and runs on until `untilMs`.
    *
    * @param yieldToBrowser - called regularly during long runs, so that the page can draw. It may return a
    * promise of the next animation frame.
    * @param isGuided - true for a guided run. The run then starts with `skipsCoordinatorEvents` set, and the
    * linearizability result is stored for each recorded moment.
-   * @throws {RangeError} the options or actions are invalid. `parseBoardOptions` and
-   * `fromLink` report this without throwing.
+   * @throws {RangeError} the options or actions are invalid. `parseBoardOptions` and `fromLink` report this
+   * without throwing.
    */
   static async open(
     givenOptions: Partial<BoardOptions>,
@@ -97,12 +97,12 @@ export class Board {
   ): Promise<Board> {
     const options = parseBoardOptions(givenOptions)
     if (isValidationFailure(options)) throw new RangeError(options.error)
-    const checked = parseTimedVisitorActions(actions)
-    if (isValidationFailure(checked)) throw new RangeError(checked.error)
+    const validActions = parseTimedVisitorActions(actions)
+    if (isValidationFailure(validActions)) throw new RangeError(validActions.error)
     const board = new Board(options, yieldToBrowser)
     board.#isGuided = isGuided
     board.skipsCoordinatorEvents = isGuided
-    await board.#replay(checked, untilMs)
+    await board.#replay(validActions, untilMs)
     return board
   }
 
@@ -144,7 +144,7 @@ export class Board {
     return this.#shownFrame?.verdict ?? this.#run.verdict
   }
 
-  /** A hash of the run. Two runs have the same hash if and only if they are identical. */
+  /** A hash of the run. It shows whether a replay is identical to the original run. */
   get hash(): string {
     return this.#run.hash
   }
@@ -166,7 +166,7 @@ export class Board {
 
   /**
    * Runs until the next significant event, or until the next scheduled actions in `script` are due, and
-   * records the view of that moment. It performs the due actions and removes them from `script`.
+   * records a frame of that moment. It performs the due actions and removes them from `script`.
    *
    * @returns false if nothing happened within `atMostMs`.
    */
@@ -175,8 +175,8 @@ export class Board {
     const dueUs = () => Math.round(1000 * ((script[0]?.atMs ?? Infinity) - run.atMs))
     let happened = await run.step(false, Math.min(1000 * atMostMs, dueUs()))
     for (;;) {
-      // Run all remaining events of this microsecond before recording the view. `seek` selects views by time,
-      // so it could not tell two views of the same microsecond apart.
+      // Run all remaining events of this microsecond before recording the frame. `seek` selects frames by
+      // time, so it could not tell two frames of the same microsecond apart.
       await run.advance(run.cluster.scheduler.nowUs)
       const due = dueUs() <= 0 ? script.shift() : undefined
       if (due === undefined) break
@@ -211,7 +211,8 @@ export class Board {
   }
 
   /**
-   * Runs until just after the next event of the given kind. @returns false if none came within `atMostMs`.
+   * Runs until just after the next event of the given kind.
+   * @returns false if none came within `atMostMs`.
    */
   async runUntil(eventKind: JumpTargetEventKind, atMostMs: number): Promise<boolean> {
     let found = false
@@ -229,8 +230,8 @@ export class Board {
   }
 
   /**
-   * Performs an action now and records it. @returns null on success, or else an error message for the
-   * visitor. After an error nothing has changed.
+   * Performs an action now and records it.
+   * @returns null on success, or else an error message for the visitor. After an error nothing has changed.
    */
   act(action: VisitorAction): string | null {
     if (!this.isLive) return 'This moment is in the past. Continue from here first.'
@@ -245,7 +246,7 @@ export class Board {
   }
 
   /**
-   * Displays the newest recorded view at or before `atMs`. At or after the end of the run, it displays the
+   * Displays the newest recorded frame at or before `atMs`. At or after the end of the run, it displays the
    * present.
    */
   seek(atMs: number): void {
@@ -265,15 +266,14 @@ export class Board {
         const { atMs, events } = shown.view
         const actions = this.#actions.slice(0, shown.actions)
         const frames = this.#frames
-        // Do not record views for the time slider during the replay, because the original run has recorded
-        // them.
+        // Do not record frames during the replay, because the original run has recorded them.
         this.#frames = new TimeSliderFrameStore({ isRecording: false })
         this.#run = new SimulationRun(this.options, this.#yieldToBrowser)
         this.skipsCoordinatorEvents = this.#isGuided
         this.#viewBuilder = new SimulatedClusterViewBuilder(this.#run)
         this.#actions = []
         await this.#replay(actions, 0)
-        await this.#reach(atMs, events)
+        await this.#runToMoment(atMs, events)
         frames.cutAfter(shown)
         this.#frames = frames
         this.#shownFrame = null
@@ -307,7 +307,7 @@ export class Board {
     await this.#run.boot()
     this.#recordFrame()
     for (const timed of actions) {
-      await this.#reach(timed.atMs, timed.after ?? null)
+      await this.#runToMoment(timed.atMs, timed.after ?? null)
       // Skip an action that is impossible now. A link that was saved by another version of the code may name
       // a message that does not exist in this run.
       if (this.#run.act(timed.action) !== null) continue
@@ -319,8 +319,8 @@ export class Board {
     this.#recordFrame()
   }
 
-  /** Runs until the event count is exactly `events`, and then advances the time to `atMs`. */
-  async #reach(atMs: number, events: number | null): Promise<void> {
+  /** Runs until the event count is `events`, and sets the clock to `atMs`. With null, runs until `atMs`. */
+  async #runToMoment(atMs: number, events: number | null): Promise<void> {
     const run = this.#run
     const atUs = run.startUs + Math.round(atMs * 1000)
     // Stop at `atMs` even if fewer than `events` events have run. That can happen if the run was recorded by
@@ -328,7 +328,7 @@ export class Board {
     if (events !== null && run.events < events) await this.#advance(atUs, () => run.events >= events)
     const { scheduler } = run.cluster
     if (events === null) await this.#advance(atUs, () => false)
-    else await run.pass(Math.max(atUs, scheduler.nowUs))
+    else await run.advanceClock(Math.max(atUs, scheduler.nowUs))
   }
 
   #advance(untilUs: number, stop: () => boolean): Promise<boolean> {

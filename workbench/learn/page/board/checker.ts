@@ -98,8 +98,8 @@ function culpritsOf({ reason, smallest }: HistoryPartitionVerdict): readonly num
 const inPageTime = (reason: string, startUs: number): string =>
   reason.replace(
     OPERATION_MENTION,
-    (_, who: string, open: string | undefined, from: string, to: string | undefined) => {
+    (_, who: string, fromWord: string | undefined, from: string, to: string | undefined) => {
       const ms = (us: string) => Math.round((Number(us) - startUs) / 1000)
-      return `(${who}, ${open ?? ''}${ms(from)}${to === undefined ? '' : ` to ${ms(to)}`} ms)`
+      return `(${who}, ${fromWord ?? ''}${ms(from)}${to === undefined ? '' : ` to ${ms(to)}`} ms)`
     },
   )

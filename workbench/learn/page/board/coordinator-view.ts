@@ -1,7 +1,6 @@
 /** Builds the view of the coordinators and their znode tree. */
 import { asLogIndex } from '../../../../coordinator/raft/ids.ts'
-import type { RaftNodeState } from '../../../../coordinator/raft/state.ts'
-import { raftStatus } from '../../../../coordinator/raft/state.ts'
+import { type RaftNodeState, raftStatus } from '../../../../coordinator/raft/state.ts'
 import type { ZnodeTree } from '../../../../coordinator/znodes/tree.ts'
 import { CLUSTER_ZNODE_PATHS } from '../../../../runtime/cluster-znodes.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'

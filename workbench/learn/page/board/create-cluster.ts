@@ -79,19 +79,19 @@ function shapeOf(options: BoardOptions): Partial<SimClusterShape> {
     steadyLeaseMs: SLOW_MOTION_LEASE_MS,
     // A server that noticed being cut off would stop answering by itself, and hide why leases are needed.
     noticesCutOff: false,
-    // The page shows each step of the cores, and can leave a rule out there. The fast path bypasses them.
+    // The page shows each step of the cores, and can switch their rules off. The fast path bypasses them.
     hasFastPath: false,
     rests: false,
     snapshotEntries,
     serversMax: servers + SPARES_MAX,
     thinkMs: [200, 1500],
     plainClients: options.exactlyOnce ? 0 : 1,
-    // A real client would begin to listen at the tail after three writes that are as slow as these.
+    // Clients listen at the tail from the start. A real client would begin after three writes this slow.
     listens: 'always',
     ...(options.mirror && {
       cachingClients: 1 / clients,
       mirroringClients: 1,
-      // In slow motion, every mirror would count as late.
+      // Without this, every mirror would count as late, because the page runs in slow motion.
       trustedCaches: true,
       mirroredPrefix: asKey('x'),
       mirrorUnreadMs: Infinity,

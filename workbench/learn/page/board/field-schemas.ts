@@ -4,6 +4,9 @@
  */
 import * as v from 'valibot'
 
+/** The name of an unknown field comes from the input, so a message repeats only its beginning. */
+const FIELD_NAME_LENGTH_MAX = 40
+
 export const numberInRangeSchema = (from: number, to: number) =>
   v.message(v.pipe(v.number(), v.minValue(from), v.maxValue(to)), `must be a number from ${from} to ${to}`)
 
@@ -20,7 +23,7 @@ export const stringMatchingSchema = (pattern: RegExp, message: string) =>
 export function describeFirstSchemaError(schema: v.GenericSchema, input: unknown): string | null {
   const [issue] = v.safeParse(schema, input, { abortEarly: true, message: defaultMessage }).issues ?? []
   if (issue === undefined) return null
-  const names = issue.path?.map(({ key }) => String(key).slice(0, 40)) ?? []
+  const names = issue.path?.map(({ key }) => String(key).slice(0, FIELD_NAME_LENGTH_MAX)) ?? []
   return [...names, issue.message].join(' ')
 }
 

@@ -6,9 +6,7 @@ import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 export interface TimeSliderFrame {
   readonly view: SimulatedClusterView
   readonly actions: number
-  /**
-   * The linearizability checker's result at that moment. It is recorded only for guided runs.
-   */
+  /** The linearizability checker's result at that moment. It is recorded only for guided runs. */
   readonly verdict?: SimulationCheckerVerdict | null
 }
 
@@ -16,8 +14,8 @@ const EVERY_MS = 100
 const FRAMES_MAX = 8_000
 
 /**
- * Recorded views for the time slider: one for every tenth of a second, and one for each action. Whenever
- * there are too many, every second frame is dropped.
+ * The frames of the time slider: one for every tenth of a second, and one for each action. Whenever
+ * there are too many, half of the frames are dropped, and the interval doubles.
  */
 export class TimeSliderFrameStore {
   /** False if the frames will not be needed, and are therefore not recorded. */

@@ -22,7 +22,7 @@ export interface GuidedRunScript {
    * after it.
    */
   readonly untilMs: number
-  /** The five to eight stops, in order. */
+  /** The stops, in order. */
   readonly stops: readonly Stop[]
 }
 
@@ -36,7 +36,7 @@ export interface GuidedRun {
   /** The board has already run up to the last stop. */
   readonly board: Board
   readonly stops: readonly RecordedStop[]
-  /** The times at which something happens that the reader can see. They include the times of all `stops`. */
+  /** The times at which something happens that the visitor can see, including those of all `stops`. */
   readonly eventsMs: readonly number[]
 }
 

@@ -7,8 +7,8 @@ import type { TimelineMarkKind } from './view.ts'
 export type TimelineMarkListener = (kind: TimelineMarkKind, text: string) => void
 
 /**
- * The process whose state has changed. `cause` is `disk` if the cause was its disk, rather than a timer or a
- * message.
+ * The process whose state has changed. `cause` is `disk` if its disk has finished a sync. After a timer or a
+ * message, `cause` is the kind of the process.
  */
 export interface ChangedProcessAndCause {
   readonly processName: string
@@ -23,7 +23,7 @@ export class TimelineMarkDetector {
   readonly #cluster: SimCluster
   readonly #onMark: TimelineMarkListener
   readonly #wasAlive = new Map<string, boolean>()
-  readonly #terms = new Map<string, number>()
+  readonly #ledTerms = new Map<string, number>()
   readonly #epochs = new Map<string, number>()
   /**
    * A checksum of each process's state, made from numbers such as its term or epoch and its log positions. A
@@ -46,8 +46,8 @@ export class TimelineMarkDetector {
       this.#markCrashOrRestart(name)
       if (raft === null) continue
       const leads = raft.role.type === 'leader'
-      if (leads && this.#terms.get(name) !== raft.term) {
-        this.#terms.set(name, raft.term)
+      if (leads && this.#ledTerms.get(name) !== raft.term) {
+        this.#ledTerms.set(name, raft.term)
         this.#onMark('election', `${name} leads term ${raft.term}`)
       }
       const checksum = raftChecksum(raft)

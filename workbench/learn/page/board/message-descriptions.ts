@@ -12,6 +12,8 @@ import type { MessageBatch } from '../../../../protocol/codec/batch.ts'
 import { isReservedKey } from '../../../../protocol/collections.ts'
 import { isChainMessage, isHealthProbeOrReply } from '../../../../protocol/peer-messages.ts'
 import { decodeAbdMessage } from '../../../protocols/abd/wire.ts'
+import { COORDINATOR_CLIENT_LISTENER_NAME } from '../../../sim/control/session-environment.ts'
+import { RAFT_PEER_LISTENER_NAME } from '../../../sim/coordinator/sim-coordinator.ts'
 import type { InFlightMessageView } from '../../../sim/kernel/in-flight-message.ts'
 import type { MessageLook } from '../drawing/picture.ts'
 import { describeAbdMessage } from './abd-descriptions.ts'
@@ -30,7 +32,7 @@ export interface MessageDescription extends MessageLook {
 const LABELS_PER_BATCH_MAX = 3
 
 const COORDINATOR_MESSAGE_LOOK: MessageLook = { tone: 'lease', sign: '' }
-/** The messages whose look does not depend on their content. All that are not listed are grey dots. */
+/** The messages whose look does not depend on their content. A message without any look is a grey dot. */
 const LOOKS: Readonly<Record<string, MessageLook>> = {
   'write-reply': { tone: 'ack', sign: '✓' },
   'early-answer': { tone: 'ack', sign: '✓' },
@@ -56,9 +58,9 @@ export class MessageDescriber {
   /** Must be called once for each message, in the order of sending. */
   describe(inFlight: InFlightMessageView): MessageDescription {
     const { from, to, listener, payload } = inFlight
-    if (listener === 'client')
+    if (listener === COORDINATOR_CLIENT_LISTENER_NAME)
       return { plane: 'zookeeper', ...describeZooKeeperMessage(inFlight), ...COORDINATOR_MESSAGE_LOOK }
-    if (listener === 'peer') {
+    if (listener === RAFT_PEER_LISTENER_NAME) {
       const parts = (payload as CoordinatorMessageBatch).messages.map((message) =>
         this.#describeCoordinatorMessage(`${from}>${to}`, message),
       )
@@ -81,14 +83,17 @@ export class MessageDescriber {
     )
   }
 
-  /** Remembers the content of a message, and returns whether it differs from the subject's previous one. */
+  /**
+   * Remembers the content of a message, and returns whether it differs from the previous one.
+   * @param subject - names the link and the kind of message whose contents are compared.
+   */
   #recordContent(subject: string, content: string): boolean {
     if (this.#lastContentBySubject.get(subject) === content) return false
     this.#lastContentBySubject.set(subject, content)
     return true
   }
 
-  /** A mirror always has a request at the head. The one that follows a notice confirms it. */
+  /** A mirror always has a `changes` request at the head. The first request after a notice confirms it. */
   #describeMirrorMessage(
     from: string,
     to: string,
@@ -221,13 +226,13 @@ function describeBatch(plane: DisplayedMessagePlane, all: readonly PartialDescri
   const nonRoutine = all.filter(({ routine }) => !routine)
   const shown = nonRoutine.length > 0 ? nonRoutine : all.slice(0, 1)
   const more = shown.length - LABELS_PER_BATCH_MAX
-  const label = shown.slice(0, LABELS_PER_BATCH_MAX).map((one) => one.label)
+  const labels = shown.slice(0, LABELS_PER_BATCH_MAX).map((one) => one.label)
   const looks = shown.flatMap(({ kind, tone, sign = '' }) => (tone ? { tone, sign } : (LOOKS[kind] ?? [])))
   return {
     ...(looks[0] ?? { tone: 'other', sign: '' }),
     plane,
     kind: shown[0]?.kind ?? 'empty',
-    label: more > 0 ? `${label.join(', ')} and ${more} more` : label.join(', '),
+    label: more > 0 ? `${labels.join(', ')} and ${more} more` : labels.join(', '),
     routine: nonRoutine.length === 0,
   }
 }
@@ -249,9 +254,10 @@ export function buildMessageFieldViews({
   payload,
   ...inFlight
 }: InFlightMessageView): readonly MessageFieldView[] {
-  if (listener === 'client') return zookeeperMessageFields({ listener, payload, ...inFlight })
+  if (listener === COORDINATOR_CLIENT_LISTENER_NAME)
+    return zookeeperMessageFields({ listener, payload, ...inFlight })
   const messages: readonly object[] =
-    listener === 'peer'
+    listener === RAFT_PEER_LISTENER_NAME
       ? (payload as CoordinatorMessageBatch).messages.map((message) =>
           message.type === 'raft' ? message.message : message,
         )

@@ -2,7 +2,7 @@ import { BREAKABLE_CHAIN_RULES } from '../../../sim/broken/chain-rules.ts'
 import { BREAKABLE_RAFT_RULES } from '../../../sim/broken/raft-rules.ts'
 import { BREAKABLE_SLOT_MOVE_RULES } from '../../../sim/broken/slot-rules.ts'
 
-/** The rules that the page can switch off. It leaves out the other tables, to stay small. */
+/** The rules that the page can switch off. Other rules are not imported, to keep the page small. */
 export const PAGE_RULES = { ...BREAKABLE_CHAIN_RULES, ...BREAKABLE_SLOT_MOVE_RULES, ...BREAKABLE_RAFT_RULES }
 
 interface Demonstration {

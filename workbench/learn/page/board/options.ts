@@ -14,7 +14,7 @@ export const BOARD_OPTIONS_SCHEMA = v.strictObject({
   chains: integerInRangeSchema(1, 3),
   /** Wanted number of members of each chain, at most `servers`. The other servers are spares. */
   replicationFactor: integerInRangeSchema(1, 7),
-  /** `chain`: strong reads go to the tail only (van Renesse and Schneider). `abd`: a quorum. */
+  /** With `chain`, only the tail serves strong reads (van Renesse and Schneider). `abd` uses quorums. */
   replication: v.picklist(['craq', 'chain', 'abd', 'abd-no-write-back']),
   sessionTimeoutMs: integerInRangeSchema(500, 60_000),
   /** The mean one-way latency. Each message takes between 0.5 and 1.5 times this value. */

@@ -3,6 +3,7 @@ import type { Key } from '../../../../protocol/ids.ts'
 import { unreachable } from '../../../../protocol/invariants.ts'
 import { rangesContainSlot, slotOfKey } from '../../../../protocol/slots.ts'
 import type { SimCluster } from '../../../sim/cluster.ts'
+import { COORDINATOR_CLIENT_LISTENER_NAME } from '../../../sim/control/session-environment.ts'
 import type { InFlightMessageAction } from '../../../sim/kernel/in-flight-message.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import { DEFAULT_MESSAGE_DELAY_MS, type VisitorAction } from './action.ts'
@@ -160,20 +161,20 @@ function changeLink(
         cluster.network.slow(from, to, action.factor)
         return null
       }
-      const fault = action.type
-      cluster.network[fault](from, to)
-      if (action.both) cluster.network[fault](to, from)
+      const change = action.type
+      cluster.network[change](from, to)
+      if (action.both) cluster.network[change](to, from)
       return null
     }),
   )
 }
 
 function setIsolated(cluster: SimCluster, node: string, isIsolated: boolean): null {
-  const fault = isIsolated ? 'cut' : 'heal'
+  const change = isIsolated ? 'cut' : 'heal'
   for (const { name } of machines(cluster)) {
     if (name === node) continue
-    cluster.network[fault](node, name)
-    cluster.network[fault](name, node)
+    cluster.network[change](node, name)
+    cluster.network[change](name, node)
   }
   return null
 }
@@ -182,15 +183,17 @@ function changeMessage(
   cluster: SimCluster,
   action: Extract<VisitorAction, { type: 'message' }>,
 ): string | null {
-  const fault: InFlightMessageAction =
+  const messageAction: InFlightMessageAction =
     action.do === 'delay'
       ? { type: 'delay', byUs: (action.byMs ?? DEFAULT_MESSAGE_DELAY_MS) * 1000 }
       : { type: action.do }
   // A byte stream such as TCP cannot skip a message, so dropping one breaks the connection.
-  if (fault.type === 'drop' && isOnByteStream(cluster, action.id))
-    return cluster.network.byHand(action.id, { type: 'break' })
-  return cluster.network.byHand(action.id, fault)
+  if (messageAction.type === 'drop' && isOnByteStream(cluster, action.id))
+    return cluster.network.applyManualAction(action.id, { type: 'break' })
+  return cluster.network.applyManualAction(action.id, messageAction)
 }
 
 const isOnByteStream = ({ network }: SimCluster, id: number): boolean =>
-  network.messagesInFlight().some((inFlight) => inFlight.id === id && inFlight.listener === 'client')
+  network
+    .messagesInFlight()
+    .some((inFlight) => inFlight.id === id && inFlight.listener === COORDINATOR_CLIENT_LISTENER_NAME)

@@ -50,9 +50,7 @@ const MARKS_MAX = 5_000
 /** Only the first violations are kept. Later ones mostly follow from them. */
 const VIOLATIONS_MAX = 50
 const DESCRIPTIONS_MAX = 20_000
-/**
- * Linearizability is checked after each of the first 50 answers to clients, and then only after every 50th.
- */
+/** Linearizability is checked after every answer up to this count, and then once per this many answers. */
 const ANSWERS_PER_CHECK = 50
 
 /**
@@ -74,12 +72,12 @@ export class SimulationRun {
   /** The virtual time at which the cluster was formed. The page displays it as 0. */
   startUs = 0
   /** The number of simulator events up to `startUs`. */
-  startCount = 0
+  startEventCount = 0
   /** The number of actions that the visitor has performed. */
   actions = 0
   /**
-   * The number of client operations that have ended. Each of the visitor's operations counts at once. Those of
-   * the workload are added only when the history is checked, so the number may lag by `ANSWERS_PER_CHECK`.
+   * The number of client operations that have ended. The visitor's operations count at once. Those of the
+   * workload are added only when the history is checked, so the number may lag by `ANSWERS_PER_CHECK`.
    */
   answers = 0
   caption: HandlerCaptionView | null = null
@@ -88,7 +86,7 @@ export class SimulationRun {
   readonly #yieldToBrowser: YieldToBrowser | null
   readonly #describer = new MessageDescriber()
   readonly #markDetector: TimelineMarkDetector
-  #weakReads = 0
+  #weakReadCount = 0
   #hasBooted = false
   #sawSignificantEvent = false
   #handled: HandledMessage | null = null
@@ -117,8 +115,8 @@ export class SimulationRun {
           history: this.cluster.history,
           nowMs: () => this.atMs,
           nextWeakReadId: () => {
-            this.#weakReads++
-            return -this.#weakReads
+            this.#weakReadCount++
+            return -this.#weakReadCount
           },
           onAnswer: (hasSucceeded) => this.#onAnswer(hasSucceeded),
         }),
@@ -142,7 +140,7 @@ export class SimulationRun {
   }
 
   get events(): number {
-    return this.cluster.scheduler.count - this.startCount
+    return this.cluster.scheduler.count - this.startEventCount
   }
 
   get hash(): string {
@@ -169,7 +167,7 @@ export class SimulationRun {
       for (const visitorClient of this.visitorClients.values()) visitorClient.openSession()
     await this.advance(scheduler.nowUs + WARM_UP_US)
     this.startUs = scheduler.nowUs
-    this.startCount = scheduler.count
+    this.startEventCount = scheduler.count
     this.#hasBooted = true
     this.marks = []
   }
@@ -183,8 +181,8 @@ export class SimulationRun {
   }
 
   /**
-   * Runs up to `untilUs`, or stops early if `stop` returns true after an event. @returns whether it stopped
-   * early.
+   * Runs up to `untilUs`, or stops early if `stop` returns true after an event.
+   * @returns whether it stopped early.
    */
   async advance(untilUs: number, stop: () => boolean = () => false): Promise<boolean> {
     const { scheduler } = this.cluster
@@ -215,7 +213,7 @@ export class SimulationRun {
    * Advances the clock to `untilUs` without running any event. This lets an action happen between two events
    * that have the same time.
    */
-  async pass(untilUs: number): Promise<void> {
+  async advanceClock(untilUs: number): Promise<void> {
     const { scheduler } = this.cluster
     if (scheduler.hasPromises) await scheduler.runPromises()
     scheduler.pass(untilUs)
@@ -304,9 +302,9 @@ export class SimulationRun {
     const hears = broken?.raft?.hears
     if (hears === undefined || raft === undefined) return payload
     const { messages, ...rest } = payload as CoordinatorMessageBatch
-    const heard = (one: CoordinatorMessage) =>
+    const asReceived = (one: CoordinatorMessage) =>
       one.type === 'raft' ? { ...one, message: hears(raft, one.message) } : one
-    return { ...rest, messages: messages.map(heard) }
+    return { ...rest, messages: messages.map(asReceived) }
   }
 
   /**

@@ -43,7 +43,7 @@ export function buildServerView(server: SimDataServer, startUs: number): ServerV
   const replicas = [...(server.replicas?.values() ?? [])]
   return {
     ...buildProcessView(server.process),
-    replicas: [...replicas.map(replicaView), ...quorumMemberViews(server)],
+    replicas: [...replicas.map(replicaView), ...abdReplicaViews(server)],
     lease: leaseView(server.process, replicas, { lengthMs: USED_LEASE_MS, startUs }),
   }
 }
@@ -54,10 +54,10 @@ function leaseView(
   replicas: readonly Replica[],
   { lengthMs, startUs }: { readonly lengthMs: number; readonly startUs: number },
 ): LeaseView | null {
-  const until = Math.max(0, ...replicas.map(({ leaseUntil }) => leaseUntil))
-  if (until <= 0) return null
+  const leaseEndMs = Math.max(0, ...replicas.map(({ leaseUntil }) => leaseUntil))
+  if (leaseEndMs <= 0) return null
   const nowMs = (process.kernel.scheduler.nowUs - startUs) / 1000
-  return { untilMs: Math.round(nowMs + (until - process.nowMs()) / process.clockRate), lengthMs }
+  return { untilMs: Math.round(nowMs + (leaseEndMs - process.nowMs()) / process.clockRate), lengthMs }
 }
 
 function replicaView(replica: Replica): ReplicaView {
@@ -71,14 +71,15 @@ function replicaView(replica: Replica): ReplicaView {
     last: log.last,
     durable: localDurableSeq(replica),
     commit: log.commit.seq,
-    log: logOf(replica),
-    keys: keysOf(replica),
+    log: logEntryViews(replica),
+    keys: keyViews(replica),
     waitingReads: waitingReadCount(replica),
     query: queries[0]?.kind ?? null,
   }
 }
 
-function quorumMemberViews(server: SimDataServer): ReplicaView[] {
+/** Returns the views of the server's ABD replicas, which have no log and no position in a chain. */
+function abdReplicaViews(server: SimDataServer): ReplicaView[] {
   return [...server.stores.keys()].flatMap((chain): ReplicaView[] => {
     const host = server.process.alive ? server.hosted(chain) : null
     if (!(host instanceof AbdHost)) return []
@@ -116,7 +117,7 @@ function roleOf(replica: Replica): ReplicaRole {
   return position === config.members.length - 1 ? 'tail' : 'middle'
 }
 
-function logOf({ log }: Replica): ChainLogEntryView[] {
+function logEntryViews({ log }: Replica): ChainLogEntryView[] {
   const views: ChainLogEntryView[] = []
   for (let seq = Math.max(log.base.seq + 1, log.last - LOG_ENTRIES_SHOWN_MAX + 1); seq <= log.last; seq++) {
     const entry = log.entryAt(asSeq(seq))
@@ -131,7 +132,7 @@ function logOf({ log }: Replica): ChainLogEntryView[] {
  * Returns the keys to display for a replica, sorted, with their versions. At most `KEYS_SHOWN_MAX` fit, so
  * dirty keys are chosen first, and clean keys fill the rest.
  */
-function keysOf(replica: Replica): KeyView[] {
+function keyViews(replica: Replica): KeyView[] {
   const { store, log } = replica
   const dirty = [...log.dirtyKeys()].slice(0, KEYS_SHOWN_MAX)
   const keys = new Set<Key>(dirty)

@@ -65,12 +65,12 @@ export function decodeRunRecordingFromUrl(text: string): RunRecording | Validati
 /** Checks the content of a link or a scenario after it was parsed. */
 export function parseRunRecording(
   changedOptions: unknown,
-  rows: unknown,
+  givenActions: unknown,
   untilMs: unknown,
 ): RunRecording | ValidationFailure {
   const options = parseBoardOptions(changedOptions)
   if (isValidationFailure(options)) return { error: `This run cannot be shown: ${options.error}.` }
-  const actions = parseTimedVisitorActions(rows)
+  const actions = parseTimedVisitorActions(givenActions)
   if (isValidationFailure(actions)) return { error: `This run cannot be shown: ${actions.error}.` }
   const endTimeError = validateRunEndTime(untilMs)
   if (endTimeError !== null) return { error: `This run cannot be shown: ${endTimeError}.` }

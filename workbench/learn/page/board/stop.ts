@@ -4,9 +4,8 @@ import type { SimulatedClusterView, SimulationCheckerVerdict } from './view.ts'
 export type StopCondition = (view: SimulatedClusterView, verdict: SimulationCheckerVerdict) => boolean
 
 /**
- * A stop is a point at which a guided run pauses and shows a sentence. It is defined by a
- * condition on the cluster's state and not by a time. So it stays valid when a code change shifts the events
- * a little.
+ * A stop is a point at which a guided run pauses and shows a sentence. It is defined by a condition on the
+ * cluster's state and not by a time. So it stays valid when a code change shifts the events a little.
  */
 export interface Stop {
   /** The sentence for the reader, in plain words. */

@@ -1,4 +1,4 @@
-/** Validates links, scenarios and forms. Errors are returned, never thrown. */
+/** Validates the input from shared URLs, scenarios and forms. Errors are returned, never thrown. */
 
 import * as v from 'valibot'
 import { nonArrayObjectSchema } from '../../../../protocol/json.ts'
@@ -19,13 +19,14 @@ export const VISITOR_ACTIONS_PER_RUN_MAX = 2_000
 export const RUN_DURATION_MS_MAX = 3_600_000
 /** A session timeout must be at least this many times the latency of a link. */
 const LATENCIES_PER_SESSION_TIMEOUT_MIN = 30
+const OPTION_NAME_SHOWN_LENGTH_MAX = 40
 
 /** Completes options with the defaults, and checks them. */
 export function parseBoardOptions(input: unknown): BoardOptions | ValidationFailure {
   if (!v.is(nonArrayObjectSchema, input)) return { error: 'the options must be a record' }
   for (const name of Object.keys(input))
     if (!Object.hasOwn(BOARD_OPTIONS_SCHEMA.entries, name))
-      return { error: `there is no option ${name.slice(0, 40)}` }
+      return { error: `there is no option ${name.slice(0, OPTION_NAME_SHOWN_LENGTH_MAX)}` }
   const options: BoardOptions = { ...DEFAULT_BOARD_OPTIONS, ...input }
   const problem = describeFirstSchemaError(BOARD_OPTIONS_SCHEMA, options)
   if (problem !== null) return { error: problem }
@@ -51,23 +52,23 @@ export function parseTimedVisitorActions(input: unknown): readonly TimedVisitorA
   if (input.length > VISITOR_ACTIONS_PER_RUN_MAX)
     return { error: `${input.length} actions are too many: at most ${VISITOR_ACTIONS_PER_RUN_MAX}` }
   let lastMs = 0
-  let lastAfter = 0
+  let lastEventCount = 0
   for (const [i, timed] of input.entries()) {
-    const problem = validateTimedAction(timed, lastMs, lastAfter)
+    const problem = validateTimedAction(timed, lastMs, lastEventCount)
     if (problem !== null) return { error: `action ${i + 1}: ${problem}` }
     lastMs = (timed as TimedVisitorAction).atMs
-    lastAfter = (timed as TimedVisitorAction).after ?? lastAfter
+    lastEventCount = (timed as TimedVisitorAction).after ?? lastEventCount
   }
   return input as readonly TimedVisitorAction[]
 }
 
-function validateTimedAction(timed: unknown, lastMs: number, lastAfter: number): string | null {
+function validateTimedAction(timed: unknown, lastMs: number, lastEventCount: number): string | null {
   if (!v.is(nonArrayObjectSchema, timed)) return 'must be a record'
   const { atMs, after, action }: { atMs?: unknown; after?: unknown; action?: unknown } = timed
   const problem = describeFirstSchemaError(numberInRangeSchema(lastMs, RUN_DURATION_MS_MAX), atMs)
   if (problem !== null) return `its time ${problem}`
   const countProblem = describeFirstSchemaError(
-    v.optional(integerInRangeSchema(lastAfter, EVENT_OR_MESSAGE_NUMBER_MAX)),
+    v.optional(integerInRangeSchema(lastEventCount, EVENT_OR_MESSAGE_NUMBER_MAX)),
     after,
   )
   return countProblem === null ? validateVisitorAction(action) : `its count of events ${countProblem}`

@@ -4,6 +4,7 @@ import type { Entry } from '../../../../protocol/entry.ts'
 
 const LENGTH_MAX = 60
 const LIST_LENGTH_MAX = 200
+export const ANSWER_LENGTH_MAX = 120
 const UTF8_BYTES_PER_CHARACTER_MAX = 4
 const RESERVED_KEY_LABELS = new Map([
   [SLOT_HANDOVER_KEY, 'slots given up'],

@@ -30,7 +30,7 @@ const ANSWERS_SHOWN_MAX = 20
 export class SimulatedClusterViewBuilder {
   readonly #run: SimulationRun
   #view: SimulatedClusterView | null = null
-  #messages = new Map<number, MessageView>()
+  #messageViewsById = new Map<number, MessageView>()
   #lastZxid = -1
   #lastActionCount = -1
 
@@ -56,8 +56,8 @@ export class SimulatedClusterViewBuilder {
       atMs,
       events,
       servers: cluster.servers.map((server) => buildServerView(server, run.startUs)),
-      coordinators: this.#coordinators(),
-      clients: this.#clients(),
+      coordinators: this.#buildCoordinatorViews(),
+      clients: this.#buildClientViews(),
       configs: buildChainConfigViews(cluster),
       messages: messages.shown,
       messagesHidden: messages.hidden,
@@ -71,7 +71,7 @@ export class SimulatedClusterViewBuilder {
     return this.#view
   }
 
-  #coordinators(): CoordinatorView[] {
+  #buildCoordinatorViews(): CoordinatorView[] {
     const { cluster } = this.#run
     return cluster.coordinators.flatMap((coordinator) => {
       const process = cluster.process(coordinator.name)
@@ -81,7 +81,7 @@ export class SimulatedClusterViewBuilder {
     })
   }
 
-  #clients(): ClientView[] {
+  #buildClientViews(): ClientView[] {
     const run = this.#run
     return [...run.visitorClients.values()].map(({ client, operations }) => {
       const fromVisitor = operations.slice(-OPERATIONS_SHOWN_MAX)
@@ -101,8 +101,8 @@ export class SimulatedClusterViewBuilder {
   }
 
   /**
-   * Builds the view of the coordinators' znode tree. The tree is large and seldom changes, so the previous
-   * view of it is reused if possible.
+   * Builds the views of the coordinators' znodes and sessions. The tree is large and seldom changes, so the
+   * previous views are reused if possible.
    */
   #buildTreeViews(before: SimulatedClusterView | null): Pick<SimulatedClusterView, 'znodes' | 'sessions'> {
     const tree = newestZnodeTree(this.#run.cluster)
@@ -121,8 +121,8 @@ export class SimulatedClusterViewBuilder {
       messagesInFlight.length <= MESSAGES_SHOWN_MAX
         ? messagesInFlight
         : this.#oldestNonRoutine(messagesInFlight)
-    const views = shown.map((inFlight) => this.#messageView(inFlight))
-    this.#messages = new Map(views.map((view) => [view.id, view]))
+    const views = shown.map((inFlight) => this.#buildMessageView(inFlight))
+    this.#messageViewsById = new Map(views.map((view) => [view.id, view]))
     return { shown: views, hidden: messagesInFlight.length - shown.length }
   }
 
@@ -131,11 +131,11 @@ export class SimulatedClusterViewBuilder {
     return nonRoutine.slice(0, MESSAGES_SHOWN_MAX)
   }
 
-  #messageView(inFlight: InFlightMessageView): MessageView {
+  #buildMessageView(inFlight: InFlightMessageView): MessageView {
     const { startUs, descriptions } = this.#run
-    const held = inFlight.held === 'hand' ? 'visitor' : inFlight.held
+    const held = inFlight.held === 'user' ? 'visitor' : inFlight.held
     const dueMs = inFlight.dueUs === null ? null : (inFlight.dueUs - startUs) / 1000
-    const cached = this.#messages.get(inFlight.id)
+    const cached = this.#messageViewsById.get(inFlight.id)
     if (cached !== undefined)
       return cached.dueMs === dueMs && cached.held === held ? cached : { ...cached, dueMs, held }
     const description = descriptions.get(inFlight.id)

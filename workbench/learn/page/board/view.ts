@@ -33,7 +33,7 @@ export interface SimulatedClusterView {
   readonly caption: HandlerCaptionView | null
 }
 
-/** `silent`: a process on another machine that does not answer. Nothing more is known of it. */
+/** `silent`: a process on another machine that does not answer. Nothing more is known about it. */
 export type ProcessState = 'up' | 'paused' | 'crashed' | 'silent'
 
 export interface ProcessView {
@@ -50,7 +50,7 @@ export interface ServerView extends ProcessView {
   readonly replicas: readonly ReplicaView[]
   /** The server's lease, or null if it has none. */
   readonly lease: LeaseView | null
-  /** Whether the server would get a lease as soon as a reader needed one. Default: false. */
+  /** Whether the server would get a lease as soon as a read needed one. Default: false. */
   readonly mayGetLease?: boolean
 }
 
@@ -99,6 +99,7 @@ export interface ReplicaView {
    * reply to a version query or to a barrier request.
    */
   readonly waitingReads: number
+  /** The kind of request whose reply the waiting reads need. */
   readonly query: 'version' | 'barrier' | null
 }
 
@@ -144,7 +145,7 @@ export interface RaftStateView {
   readonly votedFor: string | null
   /** The leader of this term, once it is known. */
   readonly leader: string | null
-  /** Members that have voted for it in the present election. */
+  /** The members that have voted for this coordinator in the present election. */
   readonly votes: readonly string[]
   readonly last: number
   readonly commit: number
@@ -175,7 +176,7 @@ export interface ChainConfigView {
 export interface ClientView extends ProcessView {
   /** Operations, newest last: at most `OPERATIONS_SHOWN_MAX`. */
   readonly operations: readonly ClientOperationView[]
-  /** The value of x in its mirror, if it has one. It is dirty while the mirror may not answer with it. */
+  /** The value of x in the client's mirror, if any. `dirty`: the mirror may not answer reads of x now. */
   readonly mirror?: Pick<KeyVersionView, 'value'> & { readonly state: 'clean' | 'dirty' }
 }
 
@@ -194,7 +195,7 @@ export interface ClientOperationView {
   readonly state: 'open' | 'ok' | 'failed' | 'unknown'
   /** The answer, or the reason of a failure; null while the operation is open. */
   readonly answer: string | null
-  /** False for weak reads, which are not checked for linearizability. See docs/using/GUARANTEES. */
+  /** False for weak reads, which are not checked for linearizability. See docs/using/GUARANTEES.md. */
   readonly checked: boolean
 }
 

@@ -2,7 +2,7 @@ import type { OperationResult } from '../../../../client/core/events.ts'
 import type { ServerToClientMessage } from '../../../../protocol/client-messages.ts'
 import type { MessageBatch } from '../../../../protocol/codec/batch.ts'
 import type { Consistency, ReadCommand, WriteCommand } from '../../../../protocol/commands.ts'
-import { asMillis, asSeq, type ChainId, type Key } from '../../../../protocol/ids.ts'
+import { asKey, asMillis, asSeq, type ChainId } from '../../../../protocol/ids.ts'
 import { slotOfKey } from '../../../../protocol/slots.ts'
 import type { KvInput, KvOutput } from '../../../sim/checker/operations.ts'
 import type { HistoryRecorder } from '../../../sim/client/history-recorder.ts'
@@ -13,14 +13,13 @@ import type { Network } from '../../../sim/kernel/network.ts'
 import { DATA_SERVER_LISTENER_NAME } from '../../../sim/server/sim-data-server.ts'
 import type { ClientOperation } from './action.ts'
 import { describeClientOperation } from './action-text.ts'
-import { bytesToDisplayText, truncateForDisplay } from './value-text.ts'
+import { ANSWER_LENGTH_MAX, bytesToDisplayText, truncateForDisplay } from './value-text.ts'
 import type { ClientOperationView } from './view.ts'
 
 /** The timeout of an operation. Until then the client retries whenever that is useful. */
 const TIMEOUT_MS = 10_000
 /** The estimated size of a request. The visitor's keys and values are short. */
 const REQUEST_BYTES = 64
-const ANSWER_LENGTH_MAX = 120
 const DEFAULT_STALENESS = { ms: 1000, versions: 1 }
 const encoder = new TextEncoder()
 const NO_EXPIRY = { type: 'set', atWallMs: asMillis(0) } as const
@@ -31,8 +30,8 @@ interface CommandAndInput {
 }
 
 /**
- * A client that the visitor controls. It runs the real client's core. A read at a chosen replica uses a
- * separate connection to that server, and is never retried.
+ * A client that the visitor controls. It runs the real client's core. A direct read, which goes to a
+ * server that the visitor has chosen, uses a separate connection and is never retried.
  */
 export class VisitorClient {
   readonly client: SimClient
@@ -44,7 +43,7 @@ export class VisitorClient {
   readonly #nextWeakReadId: () => number
   #indexById = new Map<number, number>()
   #connections = new Map<string, SimConnectionEndpoint>()
-  /** The pending reads at a chosen server, by call id. */
+  /** The pending direct reads, by call id. `done` gets null after a timeout or a lost connection. */
   #directReads = new Map<
     number,
     { readonly server: string; done(message: ServerToClientMessage | null): void }
@@ -82,10 +81,10 @@ export class VisitorClient {
     })
   }
 
-  /** Deletes an absent key, so that the reader's first write does not have to open the session. */
+  /** Deletes an absent key, so that the visitor's first write does not have to open the session. */
   openSession(): void {
     const { command } = toCommandAndCheckerInput({ type: 'delete', key: 'x' })
-    const destination = { type: 'slot', slot: slotOfKey('x' as Key) } as const
+    const destination = { type: 'slot', slot: slotOfKey(asKey('x')) } as const
     const write = {
       type: 'write',
       destination,
@@ -95,7 +94,7 @@ export class VisitorClient {
     this.client.submit({ ...write, timeoutMs: TIMEOUT_MS }, { done: () => {}, failed: () => {} })
   }
 
-  /** @returns why the operation cannot be done, or null. */
+  /** Starts an operation. Returns the reason why it cannot be started, or null. */
   do(operation: ClientOperation): string | null {
     const { process } = this.client
     if (!process.alive) return `${process.name} is down`
@@ -117,12 +116,12 @@ export class VisitorClient {
     this.#openOperationIds.add(id)
     process.note('invoke', () => `${id} ${describeClientOperation(operation)}`)
     if (operation.type === 'get' && operation.at !== undefined) {
-      const chain = this.client.chainOf(operation.key as Key)
+      const chain = this.client.chainOf(asKey(operation.key))
       if (chain === null) this.#finish(id, 'failed', 'the client has no map of the cluster yet')
       else
         this.#readDirectly({
           id,
-          at: operation.at,
+          server: operation.at,
           chain,
           request,
           consistency: consistencyOf(operation),
@@ -133,15 +132,16 @@ export class VisitorClient {
 
   #submit(id: number, operation: ClientOperation, { input, command }: CommandAndInput): void {
     const common = {
-      destination: { type: 'slot', slot: slotOfKey(operation.key as Key) } as const,
+      destination: { type: 'slot', slot: slotOfKey(asKey(operation.key)) } as const,
       timeoutMs: TIMEOUT_MS,
       bytes: REQUEST_BYTES,
     }
     const callbacks = {
       done: (result: OperationResult) => this.#onResult(id, input, result),
-      failed: (error: { readonly code: string; readonly message: string; readonly outcome: string }) => {
-        const definite = operation.type === 'get' || error.outcome === 'definite'
-        this.#finish(id, definite ? 'failed' : 'unknown', error.code)
+      failed: (error: { readonly code: string; readonly outcome: string }) => {
+        // A read has no effect, so its failure is always definite.
+        const isDefinite = operation.type === 'get' || error.outcome === 'definite'
+        this.#finish(id, isDefinite ? 'failed' : 'unknown', error.code)
       },
     }
     if (operation.type === 'get')
@@ -181,20 +181,18 @@ export class VisitorClient {
     this.#onAnswer(state === 'ok')
   }
 
-  // Direct reads, which go to a chosen server.
-
   #readDirectly(read: {
     readonly id: number
-    readonly at: string
+    readonly server: string
     readonly chain: ChainId
     readonly request: CommandAndInput
     readonly consistency: Consistency
   }): void {
-    const { id, at, chain, request, consistency } = read
+    const { id, server, chain, request, consistency } = read
     const call = ++this.#lastCallId
     const timer = this.client.process.timers.after(TIMEOUT_MS, () => this.#directReads.get(call)?.done(null))
     this.#directReads.set(call, {
-      server: at,
+      server,
       done: (message) => {
         timer.cancel()
         this.#directReads.delete(call)
@@ -203,12 +201,12 @@ export class VisitorClient {
         // chain, and never mention its name.
         else if (message?.type === 'failed')
           this.#finish(id, 'failed', message.failure.message.replace(`tail of ${chain}`, 'tail'))
-        else this.#finish(id, 'failed', `no answer from ${at}`)
+        else this.#finish(id, 'failed', `no answer from ${server}`)
       },
     })
     const options = { consistency, atLeast: asSeq(0) }
     const message = { type: 'read', call, chain, command: request.command as ReadCommand, options } as const
-    this.#connectionTo(at).send({ type: 'client', messages: [message] } satisfies MessageBatch)
+    this.#connectionTo(server).send({ type: 'client', messages: [message] } satisfies MessageBatch)
   }
 
   #connectionTo(server: string): SimConnectionEndpoint {
@@ -239,7 +237,7 @@ export class VisitorClient {
 }
 
 export function toCommandAndCheckerInput(operation: ClientOperation): CommandAndInput {
-  const key = operation.key as Key
+  const key = asKey(operation.key)
   switch (operation.type) {
     case 'get':
       return { input: { f: 'get', key }, command: { type: 'get', keys: [key] } }

@@ -4,7 +4,7 @@ import { openSimCoordinatorSession } from '../../../sim/control/sim-session.ts'
 import type { Network } from '../../../sim/kernel/network.ts'
 import type { SimProcess } from '../../../sim/kernel/process.ts'
 import type { ZnodeOperation } from './action.ts'
-import { bytesToDisplayText, truncateForDisplay } from './value-text.ts'
+import { ANSWER_LENGTH_MAX, bytesToDisplayText, truncateForDisplay } from './value-text.ts'
 import type { ZnodeOperationResultView } from './view.ts'
 
 interface Options {
@@ -39,7 +39,8 @@ export class VisitorCoordinatorSession {
         throw error
       })
       .then((answer) => {
-        this.answers[index] = { ...pending, returnedMs: nowMs(), answer: truncateForDisplay(answer, 120) }
+        const shownAnswer = truncateForDisplay(answer, ANSWER_LENGTH_MAX)
+        this.answers[index] = { ...pending, returnedMs: nowMs(), answer: shownAnswer }
         process.note('visitor', () => `${text}: ${answer}`)
       })
   }
@@ -48,14 +49,14 @@ export class VisitorCoordinatorSession {
     if (this.#session !== null) return this.#session
     const { process, network, coordinators: servers, sessionTimeoutMs } = this.#options
     let session: CoordinatorClient | null = null
-    const begin = () => {
+    const open = () => {
       session = openSimCoordinatorSession(
         { process, network },
         { servers, sessionTimeoutMs, renewExpired: true },
       )
     }
-    if (process.alive) process.run(begin)
-    else process.start(begin)
+    if (process.alive) process.run(open)
+    else process.start(open)
     if (session === null) throw new Error('the visitor has no session')
     this.#session = session
     return session

@@ -3,7 +3,7 @@ import type { HistoryEvent, KvInput, KvOutput } from '../../../sim/checker/opera
 import { truncateForDisplay } from './value-text.ts'
 import { type ClientOperationView, OPERATIONS_SHOWN_MAX } from './view.ts'
 
-/** Only this many events at the end of the history are looked at. */
+/** The view is built often, so it searches only this many events at the end of the history. */
 const EVENTS_MAX = 600
 
 export function buildWorkloadOperationViews(
@@ -11,18 +11,19 @@ export function buildWorkloadOperationViews(
   client: string,
   startUs: number,
 ): ClientOperationView[] {
-  const ends = new Map<number, HistoryEvent>()
+  const endByOperation = new Map<number, HistoryEvent>()
   const views: ClientOperationView[] = []
   for (let i = events.length - 1; i >= Math.max(0, events.length - EVENTS_MAX); i--) {
     const event = events[i]
     if (event === undefined || views.length >= OPERATIONS_SHOWN_MAX) break
-    if (event.type !== 'invoke') ends.set(event.op, event)
-    else if (event.process.startsWith(`${client}/`)) views.push(viewOf(event, ends.get(event.op), startUs))
+    if (event.type !== 'invoke') endByOperation.set(event.op, event)
+    else if (event.process.startsWith(`${client}/`))
+      views.push(operationView(event, endByOperation.get(event.op), startUs))
   }
   return views.reverse()
 }
 
-function viewOf(
+function operationView(
   { op, input, time }: Extract<HistoryEvent, { type: 'invoke' }>,
   end: HistoryEvent | undefined,
   startUs: number,
@@ -30,12 +31,12 @@ function viewOf(
   const { f, ...rest } = input as KvInput
   return {
     id: op,
-    text: truncateForDisplay(`${f} ${wordsOf(rest)}`),
+    text: truncateForDisplay(`${f} ${formatValues(rest)}`),
     key: 'key' in rest ? rest.key : '',
     calledMs: (time - startUs) / 1000,
     returnedMs: end === undefined ? null : (end.time - startUs) / 1000,
     state: end === undefined ? 'open' : finalState(end),
-    answer: end === undefined || end.type === 'invoke' ? null : answerOf(end),
+    answer: end === undefined || end.type === 'invoke' ? null : answerText(end),
     checked: true,
   }
 }
@@ -45,10 +46,10 @@ function finalState({ type }: HistoryEvent): ClientOperationView['state'] {
   return type === 'fail' ? 'failed' : 'unknown'
 }
 
-const answerOf = (end: Exclude<HistoryEvent, { type: 'invoke' }>): string =>
-  end.type === 'ok' ? truncateForDisplay(wordsOf(end.output as KvOutput)) : end.reason
+const answerText = (end: Exclude<HistoryEvent, { type: 'invoke' }>): string =>
+  end.type === 'ok' ? truncateForDisplay(formatValues(end.output as KvOutput)) : end.reason
 
-const wordsOf = (value: object): string =>
+const formatValues = (value: object): string =>
   Object.values(value)
     .map((part) => (typeof part === 'object' && part !== null ? JSON.stringify(part) : String(part)))
     .join(' ')

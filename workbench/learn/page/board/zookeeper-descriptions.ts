@@ -1,4 +1,6 @@
 /** Describes packets of ZooKeeper's client protocol. */
+import { RESERVED_XIDS, WATCH_EVENT_TYPES } from '../../../../protocol/zookeeper/ops.ts'
+import { PACKET_LENGTH_BYTES } from '../../../../protocol/zookeeper/packet-splitter.ts'
 import {
   decodeRequest,
   decodeWatchNotification,
@@ -14,26 +16,24 @@ interface PartialDescription {
   readonly routine: boolean
 }
 
-const LENGTH_PREFIX_BYTES = 4
-const PING_XID = -2
-const NOTIFICATION_XID = -1
+const UNDECODABLE: PartialDescription = { kind: 'bytes', label: 'bytes', routine: false }
 const WATCH_EVENT_NAMES: Readonly<Record<number, string>> = {
-  1: 'created',
-  2: 'deleted',
-  3: 'data changed',
-  4: 'children changed',
+  [WATCH_EVENT_TYPES.created]: 'created',
+  [WATCH_EVENT_TYPES.deleted]: 'deleted',
+  [WATCH_EVENT_TYPES.dataChanged]: 'data changed',
+  [WATCH_EVENT_TYPES.childrenChanged]: 'children changed',
 }
 
-/** The whole packets of one payload, without their lengths. */
+/** Returns the complete packets of one payload, without their length prefixes. */
 function packetsOf(payload: unknown): Uint8Array[] {
   if (!(payload instanceof Uint8Array)) return []
   const view = new DataView(payload.buffer, payload.byteOffset, payload.byteLength)
   const packets: Uint8Array[] = []
-  for (let offset = 0; offset + LENGTH_PREFIX_BYTES <= payload.length; ) {
+  for (let offset = 0; offset + PACKET_LENGTH_BYTES <= payload.length; ) {
     const length = view.getInt32(offset)
-    if (length < 0 || offset + LENGTH_PREFIX_BYTES + length > payload.length) break
-    packets.push(payload.subarray(offset + LENGTH_PREFIX_BYTES, offset + LENGTH_PREFIX_BYTES + length))
-    offset += LENGTH_PREFIX_BYTES + length
+    if (length < 0 || offset + PACKET_LENGTH_BYTES + length > payload.length) break
+    packets.push(payload.subarray(offset + PACKET_LENGTH_BYTES, offset + PACKET_LENGTH_BYTES + length))
+    offset += PACKET_LENGTH_BYTES + length
   }
   return packets
 }
@@ -42,7 +42,7 @@ export function describeZooKeeperMessage(inFlight: InFlightMessageView): Partial
   const all = packetsOf(inFlight.payload).map((packet) => describePacket(inFlight, packet))
   const shown = all.filter(({ routine }) => !routine)
   const first = shown[0] ?? all[0]
-  if (first === undefined) return { kind: 'bytes', label: 'bytes', routine: false }
+  if (first === undefined) return UNDECODABLE
   return {
     kind: first.kind,
     label: (shown.length > 0 ? shown : [first]).map(({ label }) => label).join(', '),
@@ -54,7 +54,7 @@ function describePacket(inFlight: InFlightMessageView, packet: Uint8Array): Part
   try {
     return inFlight.byDialler ? describeRequest(packet) : describeReply(packet)
   } catch {
-    return { kind: 'bytes', label: 'bytes', routine: false }
+    return UNDECODABLE
   }
 }
 
@@ -74,10 +74,10 @@ function describeReply(packet: Uint8Array): PartialDescription {
   const view = new DataView(packet.buffer, packet.byteOffset, packet.byteLength)
   // A connect response begins with protocol version 0, where other replies have their xid.
   if (view.getInt32(0) === 0) return { kind: 'connected', label: 'connected', routine: false }
-  const { header, body: payload } = splitReplyHeaderAndBody(packet)
-  if (header.xid === PING_XID) return { kind: 'pong', label: 'pong', routine: true }
-  if (header.xid === NOTIFICATION_XID) {
-    const { type, path } = decodeWatchNotification(payload)
+  const { header, body } = splitReplyHeaderAndBody(packet)
+  if (header.xid === RESERVED_XIDS.ping) return { kind: 'pong', label: 'pong', routine: true }
+  if (header.xid === RESERVED_XIDS.notification) {
+    const { type, path } = decodeWatchNotification(body)
     return { kind: 'watch-event', label: `${WATCH_EVENT_NAMES[type] ?? 'event'} ${path}`, routine: false }
   }
   return {

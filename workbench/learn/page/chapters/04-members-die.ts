@@ -39,7 +39,7 @@ const LATE_ANSWER_STOP = createStop({
 interface MemberDeath extends Pick<BoardScenario, 'id' | 'title' | 'outcome'> {
   /** The crash and the actions that surround it. */
   readonly fault: readonly TimedVisitorAction[]
-  /** The stops between the first and the last one, which all three scenarios share. */
+  /** The scenario's own stops. All three scenarios share a first and a last stop, which are added. */
   readonly stops: readonly Stop[]
 }
 

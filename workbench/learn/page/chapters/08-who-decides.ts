@@ -31,9 +31,9 @@ import {
 const OLD_HEAD_ACTIONS = [
   timedPutAction(0, 'client-2', 'x', 'A'),
   timedLinkSlowdownAction(800, 'n2', 'n1', 300),
-  ...COORDINATOR_NAMES.flatMap((each) => [
-    timedLinkCutAction(900, 'n1', each),
-    timedLinkCutAction(900, 'client-2', each),
+  ...COORDINATOR_NAMES.flatMap((coordinator) => [
+    timedLinkCutAction(900, 'n1', coordinator),
+    timedLinkCutAction(900, 'client-2', coordinator),
   ]),
   timedPutAction(6000, 'client-2', 'x', 'B'),
 ]
@@ -51,9 +51,9 @@ const SLOW_MEMBER_ACTIONS = [
 
 /** True if the coordinators store a matching text at this path below `/catenary`. */
 const znodeMatches =
-  (wanted: string, pattern: RegExp): StopCondition =>
+  (relativePath: string, pattern: RegExp): StopCondition =>
   ({ znodes }) =>
-    znodes.some(({ path, data }) => path === `/catenary/${wanted}` && pattern.test(data))
+    znodes.some(({ path, data }) => path === `/catenary/${relativePath}` && pattern.test(data))
 
 /** Matches a health report in which a round trip to n2 takes 200 to 999 ms. */
 const SLOW_TO_N2 = /"n2":\{[^}]*"roundTripMs":[2-9]\d\d,/

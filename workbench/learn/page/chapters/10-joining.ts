@@ -32,9 +32,9 @@ const ACTIONS = [
   timedPutAction(8000, 'client-1', 'x', 'B'),
   timedRestartAction(10_000, 'n3'),
   timedLinkSlowdownAction(10_000, 'n2', 'n3', 20),
-  ...COORDINATOR_NAMES.flatMap((each) => [
-    timedLinkSlowdownAction(11_320, each, 'n1', 75),
-    timedLinkSlowdownAction(11_320, each, 'n2', 75),
+  ...COORDINATOR_NAMES.flatMap((coordinator) => [
+    timedLinkSlowdownAction(11_320, coordinator, 'n1', 75),
+    timedLinkSlowdownAction(11_320, coordinator, 'n2', 75),
   ]),
   timedLinkSlowdownAction(11_720, 'n3', 'n2', 75),
   timedPutAction(12_370, 'client-1', 'x', 'C'),

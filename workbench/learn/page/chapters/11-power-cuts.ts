@@ -1,3 +1,4 @@
+import type { StopCondition } from '../board/stop.ts'
 import {
   COORDINATOR_NAMES,
   SCENARIO_START_MS,
@@ -21,14 +22,12 @@ import {
 } from './stop-conditions.ts'
 
 /**
- * Slow disks, so that the reader can see the time before a write is durable. Without sessions, the log holds
- * only the writes of the scenario, and no client repeats one.
+ * The disks are slow, so that the reader can see the time before a write is durable. The clients have no
+ * sessions, so the log holds only the writes of the scenario, and no client repeats a write.
  */
 const SLOW_DISKS = { fsyncMs: 200, sessionTimeoutMs: 2000, exactlyOnce: false }
 
-/**
- * The writes are more than five seconds apart, so that the first one is on the disks in every mode.
- */
+/** The writes are over five seconds apart, so that the first is on the disks in every durability mode. */
 const ACTIONS = [
   timedPutAction(0, 'client-1', 'x', 'A'),
   timedPutAction(6000, 'client-1', 'x', 'B'),
@@ -37,6 +36,11 @@ const ACTIONS = [
   ...['n1', 'n2', 'n3'].map((server) => timedRestartAction(7000, server)),
   timedGetAction(17_000, 'client-2', 'x'),
 ]
+
+const chainHasAtLeastTwoMembers: StopCondition = ({ configs }) => (configs[0]?.members.length ?? 0) >= 2
+
+const noServerHasSecondWrite: StopCondition = ({ servers }) =>
+  servers.every(({ replicas }) => replicas.every(({ last }) => last < 2))
 
 export const POWER_CUTS_CHAPTER: Chapter = {
   id: '11-power-cuts',
@@ -90,17 +94,14 @@ export const POWER_CUTS_CHAPTER: Chapter = {
           sentence: 'The servers start again with what their disks hold. None of them has B.',
           highlights: ['n1', 'n2', 'n3'],
           when: replicasHaveFields('n1 n2 n3', { serving: false }),
-          claims: [({ servers }) => servers.every(({ replicas }) => replicas.every(({ last }) => last < 2))],
+          claims: [noServerHasSecondWrite],
         }),
         createStop({
           sentence:
             'The chain starts again when two servers are back, and client 2 reads A. An acknowledged write is lost.',
           highlights: ['client-1', 'client-2'],
           when: operationReturnedValue('get x', 'A'),
-          claims: [
-            checkerBlamesOperations('put x=B', 'get x'),
-            ({ configs }) => (configs[0]?.members.length ?? 0) >= 2,
-          ],
+          claims: [checkerBlamesOperations('put x=B', 'get x'), chainHasAtLeastTwoMembers],
         }),
       ],
     }),
@@ -195,7 +196,7 @@ export const POWER_CUTS_CHAPTER: Chapter = {
             'The chain starts again when two servers are back, and client 2 reads A. This is correct: B was never acknowledged.',
           highlights: ['client-2'],
           when: operationReturnedValue('get x', 'A'),
-          claims: [isLinearizable, ({ configs }) => (configs[0]?.members.length ?? 0) >= 2],
+          claims: [isLinearizable, chainHasAtLeastTwoMembers],
         }),
       ],
     }),

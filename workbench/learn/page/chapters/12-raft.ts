@@ -21,7 +21,7 @@ import {
 import type { Chapter } from './chapter.ts'
 import { createSlideshowScenario } from './create-scenario.ts'
 
-const LOGS = { S1: '5 6 7', S2: '5 8', S3: '5 8' }
+const INITIAL_LOGS = { S1: '5 6 7', S2: '5 8', S3: '5 8' }
 
 const WATCH_THE_REFUSAL = [
   'What does the follower send when it refuses?',
@@ -97,10 +97,10 @@ export const RAFT_CHAPTER: Chapter = {
         id: 'your-logs',
         title: 'Your own logs: who can win?',
         outcome: 'With the logs 5 6 7, 5 8 and 5 8, only S2 and S3 can be elected.',
-        frames: () => simulateElectionPerCandidate(LOGS),
+        frames: () => simulateElectionPerCandidate(INITIAL_LOGS),
         watch: ['Write other terms, and predict the result before you look.'],
       }),
-      logs: { initial: LOGS, frames: simulateElectionPerCandidate },
+      logs: { initial: INITIAL_LOGS, frames: simulateElectionPerCandidate },
     },
     createSlideshowScenario({
       id: 'consistency-check',

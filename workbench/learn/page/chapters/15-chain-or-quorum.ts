@@ -11,6 +11,9 @@ import {
   replicasHaveKeyVersions,
 } from './stop-conditions.ts'
 
+/** The time for one message between two machines: the typical time, and the range that a claim accepts. */
+const MESSAGE_MS = { typical: 20, min: 15, max: 26 }
+
 const chainLengthScenario = (servers: number, id: string, title: string, outcome: string): BoardScenario =>
   createBoardScenario({
     id,
@@ -23,7 +26,7 @@ const chainLengthScenario = (servers: number, id: string, title: string, outcome
     untilMs: SCENARIO_START_MS + 1000,
     stops: [
       createStop({
-        sentence: `This chain has ${servers} servers, and a message takes about 20 ms. Client 1 writes x = B.`,
+        sentence: `This chain has ${servers} servers, and a message takes about ${MESSAGE_MS.typical} ms. Client 1 writes x = B.`,
         highlights: ['client-1', 'client-1>n1'],
         when: operationHasState('put x=B', 'open'),
         claims: [replicasHaveFields(`n${servers}`, { role: 'tail' })],
@@ -41,11 +44,14 @@ const chainLengthScenario = (servers: number, id: string, title: string, outcome
         claims: [replicasHaveKeyVersions('n1', 'B dirty, A clean')],
       }),
       createStop({
-        sentence: `Client 1 has its answer after ${servers + 1} messages in a row, or about ${20 * (servers + 1)} ms. At the head, B is still dirty.`,
+        sentence: `Client 1 has its answer after ${servers + 1} messages in a row, or about ${MESSAGE_MS.typical * (servers + 1)} ms. At the head, B is still dirty.`,
         highlights: ['client-1'],
         when: operationHasState('put x=B', 'ok'),
         claims: [
-          operationLatencyInRange('put x=B', [15 * (servers + 1), 26 * (servers + 1)]),
+          operationLatencyInRange('put x=B', [
+            MESSAGE_MS.min * (servers + 1),
+            MESSAGE_MS.max * (servers + 1),
+          ]),
           replicasHaveKeyVersions('n1', 'B dirty, A clean'),
         ],
       }),

@@ -29,7 +29,8 @@ const TWO_CHAINS = { servers: 4, chains: 2, replicationFactor: 2 }
 /**
  * The hash slot (group of keys) that contains x moves to another chain while a client writes x=B. The old
  * chain writes a log entry that gives up the slot. The link from n3 to n4 is slow, so that entry is still
- * uncommitted at n3 when x=B arrives. The last page is slow too, so x=B commits before the move ends.
+ * uncommitted at n3 when x=B arrives. The link from n3 to n1, which carries the last page of the copy, is
+ * slow too. So x=B can commit before the move ends.
  */
 const ACTIONS = [
   timedPutAction(0, 'client-1', 'x', 'A'),
@@ -40,7 +41,7 @@ const ACTIONS = [
   timedGetAction(6000, 'client-2', 'x'),
 ]
 
-const slotIs = (names: string, wanted: KeyView['slot'] | 'owned'): StopCondition =>
+const slotHasState = (names: string, wanted: KeyView['slot'] | 'owned'): StopCondition =>
   replicasSatisfy(names, ({ keys }) => keys.some(({ slot = 'owned' }) => slot === wanted))
 
 /** Both scenarios of this chapter have these stops. */
@@ -49,7 +50,7 @@ const SHARED_STOPS = [
     sentence:
       'Keys are grouped into slots. The slot of x belongs to chain c1, and the operator wants to move it to chain c0.',
     highlights: ['n3', 'n4'],
-    when: slotIs('n3 n4', 'owned'),
+    when: slotHasState('n3 n4', 'owned'),
     claims: [
       chainHasMembers('n1 n2'),
       chainHasMembers('n3 n4'),
@@ -60,14 +61,14 @@ const SHARED_STOPS = [
   createStop({
     sentence: 'c0 copies x = A from c1, and shows the copy to no client. c1 still serves x.',
     highlights: ['n1'],
-    when: slotIs('n1', 'copy'),
-    claims: [replicasHaveKeyVersions('n1', 'A dirty'), slotIs('n3 n4', 'owned')],
+    when: slotHasState('n1', 'copy'),
+    claims: [replicasHaveKeyVersions('n1', 'A dirty'), slotHasState('n3 n4', 'owned')],
   }),
   createStop({
     sentence:
       'The copy is up to date, so the manager lets n3 append an entry that gives the slot up. It travels slowly to n4.',
     highlights: ['n3'],
-    when: slotIs('n3', 'given up'),
+    when: slotHasState('n3', 'given up'),
     claims: [linkHasFault('n3>n4', 'slow')],
   }),
 ]
@@ -105,7 +106,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
           sentence: 'In this run, a rule is left out: n3 accepts x = B, although it has given the slot up.',
           highlights: ['n3', 'client-1'],
           when: replicasHaveKeyVersions('n3', 'B dirty, A clean'),
-          claims: [slotIs('n3', 'given up')],
+          claims: [slotHasState('n3', 'given up')],
         }),
         createStop({
           sentence:
@@ -158,7 +159,7 @@ export const GROWING_THE_CLUSTER_CHAPTER: Chapter = {
         createStop({
           sentence: 'The manager has given the slot to c0. Client 1 is still waiting.',
           highlights: ['n1'],
-          when: slotIs('n1', 'owned'),
+          when: slotHasState('n1', 'owned'),
           claims: [operationHasState('put x=B', 'open')],
         }),
         createStop({

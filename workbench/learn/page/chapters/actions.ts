@@ -1,4 +1,4 @@
-/** Helpers for writing the actions of a scenario. */
+/** Helpers for writing the actions of a scenario. Each `ms` argument counts from `SCENARIO_START_MS`. */
 import type { ClientOperation, TimedVisitorAction, VisitorAction } from '../board/action.ts'
 
 /**
@@ -18,7 +18,7 @@ const timedClientAction = (ms: number, client: string, op: ClientOperation) =>
 export const timedPutAction = (ms: number, client: string, key: string, value: string) =>
   timedClientAction(ms, client, { type: 'put', key, value })
 
-/** A read at the replica `server`. By default the client chooses the replica. */
+/** Reads a key at `server`. By default the client chooses the server. */
 export const timedGetAction = (ms: number, client: string, key: string, server?: string) =>
   timedClientAction(
     ms,
@@ -34,6 +34,7 @@ export const timedRestartAction = (ms: number, node: string) => timedAction(ms, 
 export const timedLinkCutAction = (ms: number, from: string, to: string) =>
   timedAction(ms, { type: 'cut', from, to, both: true })
 
+/** Slows a link in one direction only. */
 export const timedLinkSlowdownAction = (ms: number, from: string, to: string, factor: number) =>
   timedAction(ms, { type: 'slow-link', from, to, factor })
 

@@ -16,11 +16,11 @@ export type BarDragHandle = 'from' | 'whole' | 'to'
 
 export const TIME_AXIS_END = 24
 export const TIME_AXIS_STEP = 0.5
-const LENGTH_MIN = 3
+const BAR_LENGTH_MIN = 3
 
 /** Moves a bar or one of its ends, within the limits of the time axis and the minimum length of a bar. */
 export function dragOperationBar(bar: OperationTimeBar, handle: BarDragHandle, by: number): OperationTimeBar {
-  const slack = bar.to - bar.from - LENGTH_MIN
+  const slack = bar.to - bar.from - BAR_LENGTH_MIN
   const shiftMin = handle === 'to' ? -slack : -bar.from
   const shiftMax = handle === 'from' ? slack : TIME_AXIS_END - bar.to
   const shift = Math.max(shiftMin, Math.min(shiftMax, Math.round(by / TIME_AXIS_STEP) * TIME_AXIS_STEP))
@@ -46,6 +46,7 @@ export const barsToCheckerOperations = (bars: readonly OperationTimeBar[]): Hist
 
 export interface OperationBarsVerdict {
   readonly isLinearizable: boolean
+  /** The reason for the verdict, written for the reader. */
   readonly why: string
   /** Indexes of the bars that contradict each other. */
   readonly culprits: readonly number[]

@@ -17,7 +17,7 @@ export interface Chapter {
   readonly id: string
   readonly number: number
   readonly title: string
-  /** One sentence. It may give the answer away, so the chapter shows it only after the answer. */
+  /** One sentence. It may reveal the answer to the quiz, so the page shows it only after that answer. */
   readonly summary: string
   readonly question: QuizQuestion
   /** The scenarios in the order in which to run them. Never empty. */
@@ -28,11 +28,11 @@ export interface Chapter {
 export interface QuizQuestion {
   readonly text: string
   readonly choices: readonly string[]
-  /** Index in `choices`. */
+  /** The index of the correct choice. */
   readonly answer: number
   /** The id of the scenario after which the answer is revealed. Default: the first one. */
   readonly shownBy?: string
-  /** The index of the stop of that scenario whose picture stands beside the question. Default: 0. */
+  /** The picture beside the question, as the index of a stop or frame of `shownBy`. Default: 0. */
   readonly picturedAt?: number
   /** The reason for the answer. */
   readonly because: string
@@ -50,7 +50,7 @@ interface ScenarioBase {
   readonly id: string
   /** The label of the scenario's button. */
   readonly title: string
-  /** The things to look at while it runs, one sentence each. */
+  /** The things to look at while the scenario runs, one sentence each. */
   readonly watch: readonly string[]
   /**
    * The outcome that the reader has seen at the end, in one sentence. test/workbench/learn/page/chapters
@@ -60,8 +60,8 @@ interface ScenarioBase {
 }
 
 /**
- * A scenario that runs the real protocol code on the board. To show the
- * failure that a protocol rule prevents, `options.mutant` switches that rule off.
+ * A scenario that runs the real protocol code on the board. To show the failure that a protocol rule
+ * prevents, `options.mutant` switches that rule off.
  */
 export interface BoardScenario extends ScenarioBase, GuidedRunScript {
   readonly kind: 'board'
@@ -79,17 +79,13 @@ export interface BoardScenario extends ScenarioBase, GuidedRunScript {
 export interface SlideshowScenario extends ScenarioBase {
   readonly kind: 'slideshow'
   frames(): readonly SlideshowFrame[]
-  /**
-   * The verdict of the checker on the clients' operations; null where no client does anything.
-   */
+  /** The expected verdict of the checker on the clients' operations, or null if none is expected. */
   readonly expect: 'linearizable' | 'not-linearizable' | null
   /**
    * Raft logs that the reader can edit, after which the frames are recomputed. Only some scenarios have them.
    */
   readonly logs?: EditableRaftLogs
-  /**
-   * Raft servers that the reader drives. `frames` then has only their first frame, for the printed guide.
-   */
+  /** Raft servers that the reader controls. `frames` then has just one frame, for the exported guide. */
   readonly live?: LiveRaftSetup
 }
 

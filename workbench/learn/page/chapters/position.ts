@@ -10,12 +10,12 @@ export interface GuidePosition {
   readonly chapter: Chapter
   readonly slide: ChapterSlide
   /**
-   * The index of a stop in a guided run, or of a frame in a slideshow. An index
-   * that is too large selects the last one.
+   * The index of a stop in a guided run, or of a frame in a slideshow. An index that is too large selects
+   * the last one.
    */
   readonly stop: number
   /**
-   * The settings that the visitor has changed in a race or on the map, such as `replicas=5`. They follow a
+   * The settings that the reader has changed in a race or on the map, such as `replicas=5`. They follow a
    * `?` in the URL.
    */
   readonly changes?: string
@@ -57,7 +57,7 @@ type ParsedGuideUrlFragment =
   | { readonly type: 'valid'; readonly position: GuidePosition }
   | { readonly type: 'invalid'; readonly error: string }
 
-/** Finds the position that a fragment names. The `error` of an invalid one is written for the reader. */
+/** Finds the position that a fragment names. If there is none, `error` tells the reader why. */
 export function parseGuideUrlFragment(fragment: string): ParsedGuideUrlFragment {
   const [path = '', changes] = fragment.split('?')
   const [chapterName, slideId, stopNumber] = path.toLowerCase().split('/')

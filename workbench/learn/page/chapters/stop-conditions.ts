@@ -1,6 +1,6 @@
 /**
- * Helpers for writing the conditions of a guided run's stops. A `names` argument is a list of
- * names separated by spaces.
+ * Helpers for writing the conditions of a guided run's stops. A `names` argument is a list of names separated
+ * by spaces.
  */
 import type { Stop, StopCondition } from '../board/stop.ts'
 import {
@@ -34,14 +34,14 @@ export const replicasSatisfy =
   (view) =>
     names.split(' ').every((name) => serverOf(view, name)?.replicas.some(predicate))
 
-/** True if the named replicas have these field values. */
+/** True if each named server has a replica with these field values. */
 export const replicasHaveFields = (names: string, fields: Partial<ReplicaView>): StopCondition =>
   replicasSatisfy(names, (replica) =>
     (Object.keys(fields) as (keyof ReplicaView)[]).every((field) => replica[field] === fields[field]),
   )
 
 /**
- * True if the named replicas have exactly these versions of a key. `wanted` lists their values and states,
+ * True if each named server has exactly these versions of a key. `wanted` lists their values and states,
  * newest first: `B dirty, A clean`. It is empty if the key is absent.
  */
 export const replicasHaveKeyVersions = (names: string, wanted: string, key = 'x'): StopCondition =>
@@ -94,6 +94,7 @@ const operationSatisfies =
 export const operationHasState = (text: string, wanted: ClientOperationView['state']): StopCondition =>
   operationSatisfies(text, ({ state }) => state === wanted)
 
+/** True if a read has returned this value. Its answer has the form `B (version 7)`. */
 export const operationReturnedValue = (text: string, value: string): StopCondition =>
   operationSatisfies(text, ({ state, answer }) => state === 'ok' && answer?.split(' ')[0] === value)
 

@@ -4,7 +4,7 @@ import { highlightsCoordinators } from '../board/stop.ts'
 import { clusterPicture, type Layers } from './cluster-picture.ts'
 import type { Picture } from './picture.ts'
 
-/** A chapter shows a layer only if its sentences speak of it. The reader can ask for all the others. */
+/** A chapter shows a layer only if its text mentions it. The reader can switch on all other layers. */
 const EXTRA_LAYERS_BY_CHAPTER: Readonly<Record<number, Layers>> = {
   3: { versions: true },
   6: { versions: true },

@@ -27,7 +27,7 @@ import {
   toneOfTerm,
 } from './picture.ts'
 
-/** The details that a picture shows. A text switches each one on when it has introduced it. */
+/** The details that a picture shows. A chapter switches on only those that it has explained. */
 export interface Layers {
   /** Without names, a server shows only its role. */
   readonly names?: boolean
@@ -69,8 +69,9 @@ export interface ClusterPictureOptions {
   readonly highlights?: readonly string[]
   /** The ids of the operations that contradict each other. */
   readonly culprits?: readonly number[]
-  /** Whether the messages of the coordinators are drawn, and whether heartbeats are. */
+  /** Whether the messages to and from the coordinators are drawn. */
   readonly showsCoordinatorMessages?: boolean
+  /** Whether heartbeats, pings and their answers are drawn. */
   readonly showsRoutine?: boolean
   /** Titles for the clients, in place of their names. */
   readonly titles?: Readonly<Record<string, string>>
@@ -82,11 +83,11 @@ interface Context extends ClusterPictureOptions {
   readonly showsKeys: boolean
 }
 
-/** The entries of a log that fit into one line, with short numbers and with three digits. */
+/** The number of log entries that fit into one line. Fewer fit if their seqs have three digits. */
 const ENTRIES_MAX = 6
-const LONG_ENTRIES_MAX = 4
+const THREE_DIGIT_ENTRIES_MAX = 4
 const OPERATIONS_MAX = 3
-/** The most messages that get labels. With more, the labels would only flicker. */
+/** Messages get labels only if at most this many are drawn. More labels would only flicker. */
 const LABELS_MAX = 24
 
 const membersAndJoiner = ({ members, joining }: ChainConfigView): readonly string[] => [
@@ -153,16 +154,17 @@ function serverMachine(server: ServerView, context: Context): Machine {
   const { layers, configs, nowMs } = context
   const { name, state } = server
   const ownConfig = configs.find((config) => membersAndJoiner(config).includes(name))
-  // A server outside all chains is drawn with what it knows of the first one.
+  // A server outside all chains is drawn with its replica of the first chain.
   const config = ownConfig ?? configs[0]
   const replica = server.replicas.find(({ chain }) => chain === config?.chain || config === undefined)
   const believedRole = replica?.role ?? 'outside'
   const roleWords = isDown(server) ? STATE_WORDS[state] : (ROLE_WORDS[believedRole] ?? believedRole)
   const believesItIsMember = believedRole !== 'outside' && believedRole !== 'removed'
-  const isRemovedUnawares = ownConfig === undefined && config !== undefined && believesItIsMember
+  const isRemovedWithoutKnowing = ownConfig === undefined && config !== undefined && believesItIsMember
   const title = isDown(server)
     ? boldText(roleWords, 'bad')
     : plainText(configs.length > 1 && ownConfig ? `${roleWords} of ${ownConfig.chain}` : roleWords)
+  // Only a quorum without a leader has the role `member`, and such a quorum has no leases.
   const showsLease = layers.leases && !isDown(server) && replica?.role !== 'member'
   return {
     name,
@@ -176,7 +178,7 @@ function serverMachine(server: ServerView, context: Context): Machine {
       ...(replica === undefined || isDown(server)
         ? []
         : replicaDetailRows(replica, config?.epoch ?? 0, layers)),
-      ...(isRemovedUnawares && !isDown(server) ? [[boldText('removed', 'bad')]] : []),
+      ...(isRemovedWithoutKnowing && !isDown(server) ? [[boldText('removed', 'bad')]] : []),
       ...faultRows(server),
     ],
   }
@@ -189,7 +191,7 @@ function leaseBar({ lease, mayGetLease }: ServerView, nowMs: number): Item {
   return { type: 'bar', parts: [{ share, tone: 'lease' }], hint }
 }
 
-/** The oldest version is at the left. */
+/** Returns the row of one key, with the oldest version at the left. */
 function keyRow({ key, versions, slot }: KeyView, { layers, showsKeys }: Context): Row {
   const values = (layers.dirty ? versions.toReversed() : versions.slice(0, 1)).map(
     ({ version, value, state }): Item => ({
@@ -209,7 +211,7 @@ function keyRow({ key, versions, slot }: KeyView, { layers, showsKeys }: Context
 
 function replicaDetailRows(replica: ReplicaView, newestEpoch: number, layers: Layers): Row[] {
   const { role, epoch, log, last, durable, commit, waitingReads, serving, leaving } = replica
-  const entries = log.slice(last < 100 ? -ENTRIES_MAX : -LONG_ENTRIES_MAX).map(
+  const entries = log.slice(last < 100 ? -ENTRIES_MAX : -THREE_DIGIT_ENTRIES_MAX).map(
     ({ seq, text, state, epoch }): Item => ({
       type: 'entry',
       text: String(seq).slice(-3),
@@ -218,11 +220,11 @@ function replicaDetailRows(replica: ReplicaView, newestEpoch: number, layers: La
       hint: `${seq}: ${text} (${state}, epoch ${epoch})`,
     }),
   )
-  const isMember = role !== 'outside' && role !== 'removed' && role !== 'joining'
+  const isServingExpected = role !== 'outside' && role !== 'removed' && role !== 'joining'
   const positions = Object.entries({ last, durable, commit }).map(([name, seq]) =>
     plainText(`${name} ${seq}`),
   )
-  const waits = `${waitingReads} ${waitingReads === 1 ? 'read waits' : 'reads wait'}`
+  const waitingText = `${waitingReads} ${waitingReads === 1 ? 'read waits' : 'reads wait'}`
   return [
     ...rowIfAny([
       layers.epochs === true &&
@@ -232,9 +234,9 @@ function replicaDetailRows(replica: ReplicaView, newestEpoch: number, layers: La
     ...rowIfAny(layers.logs ? entries : []),
     ...rowIfAny(layers.disks && role !== 'member' ? positions : []),
     ...rowIfAny([
-      layers.names === true && isMember && !serving && plainText('not serving', 'write'),
+      layers.names === true && isServingExpected && !serving && plainText('not serving', 'write'),
       leaving && plainText('leaving', 'write'),
-      layers.versions === true && waitingReads > 0 && plainText(waits, 'query'),
+      layers.versions === true && waitingReads > 0 && plainText(waitingText, 'query'),
     ]),
   ]
 }
@@ -360,7 +362,7 @@ function commonFault(name: string, { links, coordinators }: DrawnCluster): 'cut'
   return faults.some((fault) => fault?.cut) ? null : 'slow'
 }
 
-/** A line to each coordinator would cross the whole picture, so a common fault is written into the box. */
+/** Writes a common fault into the process's box. A line to each coordinator would cross the picture. */
 function coordinatorFaultRows(name: string, view: DrawnCluster, { coordinators }: Layers): Row[] {
   const fault = coordinators === 'all' ? commonFault(name, view) : null
   return rowIfAny([
@@ -381,14 +383,14 @@ function buildLinks(view: DrawnCluster, context: Context): Link[] {
   return [...leaseRenewalTrails(view, context), ...[...wires, ...faultTrails].map(withFaults)]
 }
 
-/** Joins the neighbours in a chain, or all pairs of members in a quorum. */
+/** Joins the neighbours in a chain, or all pairs of members in a quorum without a leader. */
 function replicationWires({ servers }: DrawnCluster, { configs }: Context): Link[] {
-  const isQuorum = servers.some(({ replicas }) => replicas[0]?.role === 'member')
+  const isLeaderless = servers.some(({ replicas }) => replicas[0]?.role === 'member')
   return configs.flatMap((config) => {
     const names = membersAndJoiner(config)
     return names.flatMap((to, i) =>
       names
-        .slice(isQuorum ? 0 : Math.max(0, i - 1), i)
+        .slice(isLeaderless ? 0 : Math.max(0, i - 1), i)
         .map((from): Link => ({ from, to, shape: to === config.joining ? 'trail' : 'wire' })),
     )
   })
@@ -418,8 +420,8 @@ function leaseRenewalTrails(view: DrawnCluster, { configs, layers }: Context): L
     .map(({ server }): Link => ({ from, to: server, shape: 'trail', tone: 'lease' }))
 }
 
-/** The share of its way at which a held message is drawn, by the reason why it is held. */
-const HELD_MESSAGE_POSITION = { visitor: 0.62, behind: 0, cut: 0, connecting: 0 }
+/** The share of its curve at which a held message is drawn, by the reason why it is held. */
+const HELD_MESSAGE_SHARE = { visitor: 0.62, behind: 0, cut: 0, connecting: 0 }
 
 function buildMessages(all: readonly MessageView[], context: Context): Message[] {
   const { layers, nowMs, highlights = [], showsCoordinatorMessages, showsRoutine } = context
@@ -443,7 +445,7 @@ function buildMessages(all: readonly MessageView[], context: Context): Message[]
         to,
         tone: routine ? 'other' : tone,
         sign: routine ? '' : sign,
-        share: held === null ? Math.max(0, Math.min(1, travelled)) : HELD_MESSAGE_POSITION[held],
+        share: held === null ? Math.max(0, Math.min(1, travelled)) : HELD_MESSAGE_SHARE[held],
         hint: `${label}, ${from} to ${to}${heldSuffix(held)}`,
         isHeld: held === 'visitor',
         isHighlighted: isHighlighted(message),

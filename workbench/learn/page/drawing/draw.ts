@@ -1,11 +1,11 @@
 /** Turns a picture into SVG. drawing.css gives its parts their colours. */
 
-import { type Box, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
+import { type Box, curveBetween, type Layout, type Point, pointOnCurve } from './layout.ts'
 import { MESSAGE_RADIUS, type PlacedMessage, placeLinkTexts, placeMessages } from './message-placement.ts'
 import type { Control, Link, Picture } from './picture.ts'
 import { LINE_HEIGHT, type PlacedItem, VALUE_SIZE } from './rows.ts'
 
-/** Creates an element. The page passes Preact's `h`, and the exported guide a function that writes markup. */
+/** Creates an element. The page passes Preact's `h`. The exported guide passes one that writes markup. */
 export type MakeElement<Node> = (
   tag: string,
   attributes: Record<string, unknown>,
@@ -15,12 +15,12 @@ export type MakeElement<Node> = (
 const SERVER_CORNER_RADIUS = 10
 const PILL_RADIUS_MAX = 22
 const SIGN_LENGTH_MAX = 4
-/** A longer sign widens the circle of its message. */
+/** The longest sign that fits into a circle. A longer one widens its message. */
 const ROUND_SIGN_LENGTH_MAX = 2
 const WIDE_SIGN = { padding: 8, characterWidth: 8 }
 const DOT_RADIUS = { other: 3, coloured: 4.5 }
 /** The radius around a message within which the pointer hits it. */
-const REACH_RADIUS = { dot: 9, sign: 19 }
+const HIT_RADIUS = { dot: 9, sign: 19 }
 const CROSS_PATH = 'M-5 -5L5 5M5 -5L-5 5'
 const ARROWHEAD_PATH = 'M-7 -4L-1 0L-7 4'
 
@@ -91,7 +91,7 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
   const { name, kind, label, tone, isOut, isHighlighted, timer, control } = box.machine
   const cornerRadius = kind === 'server' ? SERVER_CORNER_RADIUS : Math.min(PILL_RADIUS_MAX, box.height / 2)
   const rx = isRound ? box.width / 2 : cornerRadius
-  const ring = { r: box.width / 2 + 4, pathLength: 1, transform: 'rotate(-90)' }
+  const timerRing = { r: box.width / 2 + 4, pathLength: 1, transform: 'rotate(-90)' }
   const content = box.items.filter(({ item }) => item.type !== 'button')
   const buttons = box.items.filter(({ item }) => item.type === 'button')
   return h(
@@ -112,7 +112,7 @@ function drawMachine<Node>(h: MakeElement<Node>, box: Box, isRound: boolean): No
     }),
     ...(timer === undefined
       ? []
-      : [h('circle', { class: 'timer', ...ring, 'stroke-dasharray': `${timer.toFixed(3)} 1` })]),
+      : [h('circle', { class: 'timer', ...timerRing, 'stroke-dasharray': `${timer.toFixed(3)} 1` })]),
     ...content.map((item) => drawItem(h, item)),
     // The buttons have their own group, so that each keeps the keyboard's focus when a row comes or goes.
     h('g', { key: 'buttons' }, ...buttons.map((item) => drawItem(h, item))),
@@ -143,7 +143,7 @@ function drawItem<Node>(h: MakeElement<Node>, placed: PlacedItem): Node {
       )
     case 'bar': {
       const whole = { ...centred(width, height - 1), rx: 3 }
-      // The longest part is drawn first, and each further one covers its beginning.
+      // Every rectangle starts at the left edge. The longest is drawn first, and the shorter ones over it.
       const parts = item.parts.map(({ tone }, i) => {
         const share = item.parts.slice(0, i + 1).reduce((sum, part) => sum + part.share, 0)
         return h('rect', { class: `part is-${tone}`, ...whole, width: round(width * Math.min(1, share)) })
@@ -168,10 +168,10 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
   const a = layout.boxes.get(link.from)
   const b = layout.boxes.get(link.to)
   if (a === undefined || b === undefined) return []
-  const way = wayBetween(layout, a, b)
-  const [from, bend, to] = [way.from, way.bend, way.to].map(({ x, y }) => `${round(x)} ${round(y)}`)
-  const middle = pointOnWay(way, 0.5)
-  const degrees = (180 / Math.PI) * Math.atan2(way.to.y - way.bend.y, way.to.x - way.bend.x)
+  const curve = curveBetween(layout, a, b)
+  const [from, bend, to] = [curve.from, curve.bend, curve.to].map(({ x, y }) => `${round(x)} ${round(y)}`)
+  const middle = pointOnCurve(curve, 0.5)
+  const degrees = (180 / Math.PI) * Math.atan2(curve.to.y - curve.bend.y, curve.to.x - curve.bend.x)
   const mark = (d: string, transform: string) => h('path', { class: 'mark', d, transform })
   return [
     h(
@@ -180,7 +180,7 @@ function drawLink<Node>(h: MakeElement<Node>, link: Link, layout: Layout): Node[
       h('path', { d: `M${from}Q${bend} ${to}` }),
       ...(link.isCut ? [mark(CROSS_PATH, movedTo(middle))] : []),
       ...(link.shape === 'arrow'
-        ? [mark(ARROWHEAD_PATH, `${movedTo(way.to)} rotate(${round(degrees)})`)]
+        ? [mark(ARROWHEAD_PATH, `${movedTo(curve.to)} rotate(${round(degrees)})`)]
         : []),
       ...placeLinkTexts(link, layout).map(({ text, x, y }) => h('text', { x: round(x), y: round(y) }, text)),
     ),
@@ -212,7 +212,7 @@ function drawMessage<Node>(h: MakeElement<Node>, placement: PlacedMessage): Node
       ...controlAttributes(control),
     },
     ...(control || isHeld
-      ? [h('circle', { class: 'reach', r: isDot ? REACH_RADIUS.dot : REACH_RADIUS.sign })]
+      ? [h('circle', { class: 'reach', r: isDot ? HIT_RADIUS.dot : HIT_RADIUS.sign })]
       : []),
     h('rect', { ...centred(width, 2 * radius), rx: radius }),
     ...(isDot ? [] : [h('text', {}, shownSign)]),

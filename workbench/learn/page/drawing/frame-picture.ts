@@ -24,12 +24,12 @@ import {
   toneOfTerm,
 } from './picture.ts'
 
-/** The share of its way at which a message is drawn once its frame has been played. */
+/** The share of its curve at which a message is drawn once its frame has been played. */
 const RESTING_SHARE = 0.78
-/** The share of its way after which a lost message turns into a cross. */
+/** The share of its curve after which a lost message turns into a cross. */
 const LOST_SHARE = 0.62
 
-/** Returns the waves in which a frame is played. By default, each round of messages is one. */
+/** Returns the waves in which a frame is played. By default, each round of messages is one wave. */
 export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly SlideshowWave[] {
   if (waves !== undefined) return waves
   const rounds = assignCausalRoundsToMessages(arrows)
@@ -41,20 +41,21 @@ export function wavesOf({ waves, nodes, arrows }: SlideshowFrame): readonly Slid
 }
 
 /**
- * @param wavesPlayed - how many of its waves have been played, also as a fraction. After the last one, the
- * newest message of each direction rests on its way. Many clients share a coordinator's box, so there it is
- * only the newest of each link.
+ * Returns the picture of a frame. After its last wave, the newest message of each direction stays visible. A
+ * picture of znodes is crowded, so it keeps only the newest message of each link.
+ *
+ * @param wavesPlayed - the number of waves that have been played. A fraction selects a moment within a wave.
  */
 export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Picture {
   const wave = wavesOf(frame)[Math.floor(wavesPlayed)]
   const share = wave === undefined ? 0 : wavesPlayed % 1
   const nodes = wave?.nodes ?? frame.nodes
   const isTree = nodes.some(({ znodes }) => znodes !== undefined)
-  const isOnSameWay = (a: SlideshowMessageArrow, b: SlideshowMessageArrow) =>
+  const isOnSameCurve = (a: SlideshowMessageArrow, b: SlideshowMessageArrow) =>
     haveSameEnds(a, b) && (isTree || a.from === b.from)
   const arrows =
     wave?.arrows ??
-    frame.arrows.filter((arrow) => arrow === frame.arrows.findLast((other) => isOnSameWay(arrow, other)))
+    frame.arrows.filter((arrow) => arrow === frame.arrows.findLast((other) => isOnSameCurve(arrow, other)))
 
   const deliveredShare = wave === undefined ? RESTING_SHARE : 1
   const messages = arrows.map((arrow, i): Message => {
@@ -66,9 +67,9 @@ export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Pic
     return { id: i, from, to, ...look, share: travelled, hint: [label, ...fields].join('\n') }
   })
 
-  const ways = messages.map(({ from, to, tone }): Link => ({ from, to, tone, shape: 'arrow' }))
-  const links = frame.links.map(({ from, to, isCut }): Link => ({ from, to, isCut, shape: 'wire' }))
-  const isLinked = (way: Link) => links.some((link) => haveSameEnds(link, way))
+  const arrowLinks = messages.map(({ from, to, tone }): Link => ({ from, to, tone, shape: 'arrow' }))
+  const wires = frame.links.map(({ from, to, isCut }): Link => ({ from, to, isCut, shape: 'wire' }))
+  const hasWire = (link: Link) => wires.some((wire) => haveSameEnds(wire, link))
   const isRing = nodes.some(({ term }) => term !== null)
   const rowLayout = isTree ? 'tree' : 'chain'
   return {
@@ -76,7 +77,7 @@ export function framePicture(frame: SlideshowFrame, wavesPlayed = Infinity): Pic
     machines: nodes.map((node) =>
       isRing ? raftMachine(node, share * (wave?.ticks[node.id] ?? 0), frame) : plainMachine(node),
     ),
-    links: [...links, ...ways.filter((way) => isRing || !isLinked(way))],
+    links: [...wires, ...arrowLinks.filter((link) => isRing || !hasWire(link))],
     messages,
   }
 }
@@ -155,7 +156,7 @@ function znodeRow({ path, value, version, owner, watchers }: SlideshowZnode): Ro
   ]
 }
 
-/** @param ticks - the time that has passed since the state of `node`. */
+/** Returns the box of a Raft server. Its timer has run for `ticks` more than `node` says. */
 function raftMachine(node: SlideshowNode, ticks: number, { showsNextIndex }: SlideshowFrame): Machine {
   const { id, role, state, term, log, dropped, notes, timer, nextIndexes = [] } = node
   const tone = toneOfTerm(term ?? 0)

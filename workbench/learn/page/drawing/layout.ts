@@ -1,4 +1,4 @@
-/** Places the machines of a picture, and finds the ways between them. */
+/** Places the machines of a picture, and computes the curves along which messages travel. */
 import type { Machine, MachineKind, Picture } from './picture.ts'
 import { type PlacedItem, placeRows } from './rows.ts'
 
@@ -7,8 +7,8 @@ export interface Point {
   readonly y: number
 }
 
-/** A quadratic Bézier curve. */
-export interface Way {
+/** A quadratic Bézier curve. `bend` is its control point. */
+export interface Curve {
   readonly from: Point
   readonly bend: Point
   readonly to: Point
@@ -44,7 +44,7 @@ export interface LayoutOptions {
   /** Whether the picture must be readable on a phone. */
   readonly isNarrow: boolean
   /**
-   * The minimum heights. Pass the result of `heightsForAll`, so that boxes keep their size during a story.
+   * The minimum heights. Pass the result of `heightsForAll`, so that boxes keep their size in a scenario.
    */
   readonly heights?: Heights | undefined
 }
@@ -55,7 +55,7 @@ const PADDING = 6
 const HEIGHTS_MIN: Heights = { server: 76, coordinator: 30, client: 44, beside: 0 }
 const RACE_HEIGHTS_MIN: Heights = { ...HEIGHTS_MIN, server: 0, client: 28 }
 
-/** The boxes of one kind. `gap` is the least space between two of them. */
+/** The size and arrangement of the boxes of one kind. `gap` is the least space between two of them. */
 interface Shape {
   readonly width: number
   readonly gap: number
@@ -208,7 +208,7 @@ function placeGrid(
     // The content of a server begins at the top of its box. That of any other machine is centred.
     const isServer = machine.kind === 'server'
     const shift = isServer ? PADDING + 1 - boxHeight / 2 : -used / 2
-    // Buttons that end a box stay at its bottom, so that a finger never finds one in place of a value.
+    // A last row of buttons stays at the bottom of its box, so that no button moves to where a value was.
     const endsWithButton = isServer && machine.rows.at(-1)?.[0]?.type === 'button'
     const buttonShift = endsWithButton ? boxHeight - used - 2 * PADDING : 0
     return {
@@ -234,7 +234,7 @@ function plainCoordinatorBox(machine: Machine, centre: Point): Box {
   return { machine, ...centre, width, height: HEIGHTS_MIN.coordinator, column: 0, items }
 }
 
-const RING = { server: 88, radius: 98, radiusPerServer: 26, margin: 10, wayGap: 7, wayOffsetRadians: 0.26 }
+const RING = { server: 88, radius: 98, radiusPerServer: 26, margin: 10, endGap: 7, endOffsetRadians: 0.26 }
 const TABLE = { width: 250, gap: 30, gapAbove: 12, rowGap: 8 }
 
 function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: LayoutOptions): Layout {
@@ -257,10 +257,10 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
   const pitch = Math.max(heights.beside, ...lines.map(({ height }) => height + TABLE.rowGap))
   const tableHeight = pitch * machines.length
   const height = isNarrow ? ringHeight + TABLE.gapAbove + tableHeight : Math.max(ringHeight, tableHeight)
-  const left = isNarrow ? width / 2 : width - tableWidth / 2
+  const tableCentreX = isNarrow ? width / 2 : width - tableWidth / 2
   const top = isNarrow ? ringHeight + TABLE.gapAbove : (height - tableHeight) / 2
   const beside = lines.flatMap(({ items }, i) =>
-    items.map((item) => ({ ...item, x: item.x + left, y: item.y + top + i * pitch })),
+    items.map((item) => ({ ...item, x: item.x + tableCentreX, y: item.y + top + i * pitch })),
   )
   return {
     width,
@@ -272,20 +272,20 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
   }
 }
 
-/** The least distance from the side of a wide box to the end of a way. */
-const WAY_END_INSET = 80
-/** The way between neighbours. Its drop is the distance from the top of the boxes to its ends. */
+/** The least distance from the side of a wide box to the end of a curve. */
+const CURVE_END_INSET = 80
+/** The curve between neighbours. Its drop is the distance from the top of the boxes to its ends. */
 const WIRE = { dropMax: 34, dropPerHeight: 0.45, sagMax: 26, sagPerLength: 0.5 }
 const ARCH = { riseMax: 58, risePerLength: 0.22 }
 
 export const areNeighbours = (a: Box, b: Box): boolean => a.y === b.y && Math.abs(a.column - b.column) === 1
 
 /**
- * Returns the way of a message. It hangs between neighbours like a chain, and arches over a server between
- * two others. All other ways are straight.
+ * Returns the curve of a message. It sags between neighbouring servers, and arches over any boxes that stand
+ * between its ends in one row. All other curves are straight.
  */
-export function wayBetween({ isRing }: Layout, a: Box, b: Box): Way {
-  const curve = (from: Point, to: Point, sag: number) => ({
+export function curveBetween({ isRing }: Layout, a: Box, b: Box): Curve {
+  const withSag = (from: Point, to: Point, sag: number) => ({
     from,
     bend: { x: (from.x + to.x) / 2, y: (from.y + to.y) / 2 + sag },
     to,
@@ -294,40 +294,41 @@ export function wayBetween({ isRing }: Layout, a: Box, b: Box): Way {
     // The two directions lie side by side.
     const angle = Math.atan2(b.y - a.y, b.x - a.x)
     const onEdge = ({ x, y, width }: Box, at: number) => ({
-      x: x + (width / 2 + RING.wayGap) * Math.cos(at),
-      y: y + (width / 2 + RING.wayGap) * Math.sin(at),
+      x: x + (width / 2 + RING.endGap) * Math.cos(at),
+      y: y + (width / 2 + RING.endGap) * Math.sin(at),
     })
-    return curve(
-      onEdge(a, angle - RING.wayOffsetRadians),
-      onEdge(b, angle + Math.PI + RING.wayOffsetRadians),
+    return withSag(
+      onEdge(a, angle - RING.endOffsetRadians),
+      onEdge(b, angle + Math.PI + RING.endOffsetRadians),
       0,
     )
   }
   if (a.y !== b.y) {
     const down = Math.sign(b.y - a.y)
-    // The ways to a wide box end side by side.
+    // The curves to a wide box end side by side.
     const endAt = ({ x, y, width, height }: Box, other: Box, side: number) => {
-      const reach = Math.max(0, width / 2 - WAY_END_INSET)
+      const reach = Math.max(0, width / 2 - CURVE_END_INSET)
       return { x: Math.max(x - reach, Math.min(x + reach, other.x)), y: y + (side * height) / 2 }
     }
-    return curve(endAt(a, b, down), endAt(b, a, -down), 0)
+    return withSag(endAt(a, b, down), endAt(b, a, -down), 0)
   }
   if (areNeighbours(a, b)) {
     const edge = (Math.sign(b.x - a.x) * a.width) / 2
     const y = a.y - a.height / 2 + Math.min(WIRE.dropMax, WIRE.dropPerHeight * a.height)
     const sag = Math.min(WIRE.sagMax, WIRE.sagPerLength * Math.abs(b.x - a.x - 2 * edge))
-    return curve({ x: a.x + edge, y }, { x: b.x - edge, y }, a.machine.kind === 'server' ? sag : 0)
+    return withSag({ x: a.x + edge, y }, { x: b.x - edge, y }, a.machine.kind === 'server' ? sag : 0)
   }
   const up = a.machine.kind === 'server' ? 1 : -1
   const y = a.y - (up * a.height) / 2
-  return curve(
+  return withSag(
     { x: a.x, y },
     { x: b.x, y },
     -up * Math.min(ARCH.riseMax, ARCH.risePerLength * Math.abs(a.x - b.x)),
   )
 }
 
-export function pointOnWay({ from, bend, to }: Way, share: number): Point {
+/** Returns the point that lies `share` (0 to 1) along a curve. */
+export function pointOnCurve({ from, bend, to }: Curve, share: number): Point {
   const rest = 1 - share
   return {
     x: rest * rest * from.x + 2 * rest * share * bend.x + share * share * to.x,

@@ -1,5 +1,5 @@
-/** Places the messages of a picture on their ways, and their labels where they cover nothing. */
-import { areNeighbours, type Layout, type Point, pointOnWay, wayBetween } from './layout.ts'
+/** Places the messages of a picture on their curves, and their labels where they cover nothing. */
+import { areNeighbours, curveBetween, type Layout, type Point, pointOnCurve } from './layout.ts'
 import type { Link, Message, Picture } from './picture.ts'
 import { LINE_HEIGHT, textWidth, wrapText } from './rows.ts'
 
@@ -19,14 +19,14 @@ interface Rect extends Point {
 export const MESSAGE_RADIUS = 11
 const LABEL_WIDTH_MAX = 120
 const LABEL_LINES_MAX = 3
-/** The largest share of a way that a message leaves free at each end. */
+/** The largest share of a curve that a message leaves free at each end. */
 const END_MARGIN_MAX = 0.3
 /** A message covers another one whose centre is nearer than this. */
 const COVER_DISTANCE = { dot: 4, sign: MESSAGE_RADIUS / 2 }
 /** The distance from the middle of a link down to its first text. */
 const LINK_TEXT_DROP = 20
 
-/** A message from or to a machine that is not drawn is left out. */
+/** Places the messages and their labels. A message from or to a machine that is not drawn is left out. */
 export function placeMessages(
   { messages, links }: Pick<Picture, 'messages' | 'links'>,
   layout: Layout,
@@ -36,12 +36,13 @@ export function placeMessages(
     const from = layout.boxes.get(message.from)
     const to = layout.boxes.get(message.to)
     if (from === undefined || to === undefined) continue
-    const way = wayBetween(layout, from, to)
+    const curve = curveBetween(layout, from, to)
     // A message keeps clear of the boxes at both ends.
-    const length = Math.hypot(way.to.x - way.from.x, way.to.y - way.from.y)
+    const length = Math.hypot(curve.to.x - curve.from.x, curve.to.y - curve.from.y)
     const endMargin = message.sign === '' ? 0 : Math.min(END_MARGIN_MAX, MESSAGE_RADIUS / length)
-    const { x, y } = pointOnWay(way, endMargin + message.share * (1 - 2 * endMargin))
+    const { x, y } = pointOnCurve(curve, endMargin + message.share * (1 - 2 * endMargin))
     const covering = placed.find((other) => covers(other, { message, x, y }))
+    // The selected message is always drawn.
     if (covering === undefined || message.control?.isOn)
       placed.push({ message, x, y, coveredCount: 0, label: null })
     else covering.coveredCount++
@@ -72,7 +73,7 @@ export function placeLinkTexts(
   const a = layout.boxes.get(from)
   const b = layout.boxes.get(to)
   if (a === undefined || b === undefined) return []
-  const { x, y } = pointOnWay(wayBetween(layout, a, b), 0.5)
+  const { x, y } = pointOnCurve(curveBetween(layout, a, b), 0.5)
   return texts.map((text, i) => ({
     text,
     x,
@@ -83,8 +84,8 @@ export function placeLinkTexts(
 }
 
 /** Returns the first free place for a message's label, and adds it to `taken`. */
-function claimRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): PlacedMessage['label'] {
-  const { message, coveredCount } = at
+function claimRoomForLabel(placed: PlacedMessage, layout: Layout, taken: Rect[]): PlacedMessage['label'] {
+  const { message, coveredCount } = placed
   const from = layout.boxes.get(message.from)
   const to = layout.boxes.get(message.to)
   if (message.label === undefined || from === undefined || to === undefined) return null
@@ -96,7 +97,7 @@ function claimRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): Pl
   const height = LINE_HEIGHT * lines.length
   const right = MESSAGE_RADIUS + 3 + width / 2
   const down = MESSAGE_RADIUS + 1 + height / 2
-  const middle = (from.x + to.x) / 2 - at.x
+  const middle = (from.x + to.x) / 2 - placed.x
   const candidateOffsets = isBetweenNeighbours
     ? [
         [middle, -down],
@@ -109,7 +110,7 @@ function claimRoomForLabel(at: PlacedMessage, layout: Layout, taken: Rect[]): Pl
         [0, down],
       ]
   for (const [x = 0, y = 0] of candidateOffsets) {
-    const rect = { x: at.x + x, y: at.y + y, width, height }
+    const rect = { x: placed.x + x, y: placed.y + y, width, height }
     const isInside = rect.x >= width / 2 && rect.x <= layout.width - width / 2 && rect.y >= height / 2
     if (!isInside || taken.some((other) => overlap(rect, other))) continue
     taken.push(rect)

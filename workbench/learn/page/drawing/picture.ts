@@ -1,9 +1,9 @@
 /**
  * A picture says which machines, links and messages to draw, but not where. Every figure of the page and of
- * the exported guide is one: layout.ts places its parts, and draw.ts turns them into SVG.
+ * the exported guide is a picture: layout.ts places its parts, and draw.ts turns them into SVG.
  */
 
-/** The meaning of a colour. drawing.css gives a word in a text the same colour as its thing in a figure. */
+/** The meaning of a colour. drawing.css uses the same colours for the figures and for words in the text. */
 export type Tone =
   | 'plain'
   | 'soft'
@@ -49,9 +49,9 @@ export interface Machine {
   readonly isHighlighted?: boolean
   /** The colour of its box. */
   readonly tone?: Tone
-  /** In a ring: the share of its election timeout that is left, from 0 to 1. */
+  /** The share of its election timeout that is left, from 0 to 1. Only a ring shows it. */
   readonly timer?: number
-  /** In a ring: its lines in the table of logs. */
+  /** Its lines in the table of logs beside a ring. */
   readonly beside?: readonly Row[]
   readonly control?: Control
 }
@@ -100,7 +100,7 @@ export interface Message extends MessageLook {
   readonly id: number | string
   readonly from: string
   readonly to: string
-  /** The share of its way that it has travelled, from 0 to 1. */
+  /** The share of the curve between its ends that the message has travelled, from 0 to 1. */
   readonly share: number
   /** The whole description, for screen readers and as a tooltip. */
   readonly hint?: string
@@ -117,7 +117,7 @@ export interface Control {
   readonly isOn?: boolean
   readonly isDisabled?: boolean
   press(): void
-  /** Is called when the pointer or the focus comes or goes. */
+  /** Called when the pointer or the keyboard's focus enters or leaves. */
   hover?(isOver: boolean): void
 }
 

@@ -76,7 +76,7 @@ export function raceMomentPicture(moment: RaceMoment): Picture {
   }
 }
 
-/** Draws a batch of messages as a dot, between the machines that have the numbers of its processes as names. */
+/** Returns the dot for a batch of messages. The name of each machine is the number of its process. */
 export const flightMessage = (
   { from, to, purpose, sentMs, arrivesMs }: MessageBatchInFlight,
   { id, nowMs }: { readonly id: number; readonly nowMs: number },
@@ -97,6 +97,7 @@ function roleOf({ protocol, conditions, nowMs, members }: RaceMoment, replica: n
   if (writerRole !== null && members[0] === replica) return writerRole
   if (writerRole === 'head' && members.at(-1) === replica) return 'tail'
   if (members.length > 0 && !members.includes(replica)) return 'out'
+  // With more than three replicas, many would have the same role, so they show their names instead.
   if (conditions.replicas > 3) return `n${replica + 1}`
   return writerRole === null
     ? 'replica'

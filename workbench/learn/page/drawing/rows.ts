@@ -1,4 +1,4 @@
-/** Places rows of items inside a given width. Sizes are units of the picture, in which text is 12 high. */
+/** Places rows of items inside a given width. Sizes are in picture units, and the font size is 12. */
 import type { Item, Row } from './picture.ts'
 
 export interface PlacedItem {
@@ -16,7 +16,7 @@ export const LINE_HEIGHT = 15
 export const VALUE_SIZE = 28
 const VALUE_CHARACTERS_MAX = 6
 const INDENT = 16
-const GAP = { x: 4, y: 3 }
+const GAP = { x: 4, y: 3, belowText: 1 }
 const CHARACTER_WIDTH = { narrow: 4.2, usual: 7.6, wide: 11.4 }
 const BOLD_WIDTH_FACTOR = 1.12
 /** The text of a value is larger than other text, by `fontScale`. */
@@ -25,7 +25,7 @@ const ENTRY = { widthMin: 18, padding: 4, height: 20 }
 const BAR = { widthMax: 72, margin: 8, height: 7 }
 const BUTTON = { padding: 12, height: 26 }
 
-/** Estimates the width of a text in a wide font. To measure it would need a browser. */
+/** Estimates the width of a text in a wide font. An exact measurement would need a browser. */
 export function textWidth(text: string, isBold = false): number {
   let width = 0
   for (const character of text) width += characterWidth(character)
@@ -37,7 +37,7 @@ function characterWidth(character: string): number {
   return /[mwMW%→…]/.test(character) ? CHARACTER_WIDTH.wide : CHARACTER_WIDTH.usual
 }
 
-/** Breaks a text into lines: between words, and within a word only if that is longer than a line. */
+/** Breaks a text into lines: between words, and within a word only if the word exceeds a line. */
 export function wrapText(text: string, width: number, isBold = false): string[] {
   const lines = ['']
   const fits = (line: string) => textWidth(line.trimEnd(), isBold) <= width
@@ -113,16 +113,16 @@ export function placeRows(
         items.push({ item, x: left + itemWidth / 2, y, width: itemWidth, height: itemHeight, rise })
         left += itemWidth + GAP.x
       }
-      top += height + (line.every(({ type }) => type === 'text') ? 1 : GAP.y)
+      top += height + (line.every(({ type }) => type === 'text') ? GAP.belowText : GAP.y)
     }
   }
   return { items, height: top }
 }
 
-/** @param indent - the space that stays free at the left of all lines but the first. */
+/** Breaks a row into lines. All lines but the first leave `indent` free at their left. */
 function breakIntoLines(items: readonly Item[], width: number, indent: number): Item[][] {
   const lines: Item[][] = []
-  let used = Infinity
+  let used = Infinity // The first item thus begins a line.
   for (const item of items) {
     const [itemWidth] = sizeOf(item, width)
     if (used + itemWidth > width) {

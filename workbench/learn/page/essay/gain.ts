@@ -1,6 +1,6 @@
 /**
- * CRAQ's central trade: the same reads go to a plain chain and to CRAQ, while their key is written more or
- * less often. The clients are near the head, and the tail is far away (CRAQ §3).
+ * Measures how much faster CRAQ reads than a plain chain. Both get the same reads, while the key is written
+ * at a chosen rate. The clients are near the head, and the tail is far away (CRAQ §3).
  * test/workbench/learn/page/chapters/essay.full.test.ts checks what the essay says about these runs.
  */
 import type { YieldToBrowser } from '../board/run.ts'
@@ -31,9 +31,9 @@ export const GAIN_WRITE_RATES: readonly number[] = [0, 1, 2, 3, 4, 5, 6, 7, 8, 1
 export const GAIN_RUN_MS = 1000
 /** The first read follows the first write, as it would if the writes had been going on for long. */
 const FIRST_READ_MS = 5
-/** This divides no gap between two writes, so that the reads meet the writes at all their stages. */
+/** No gap between two writes is a multiple of this, so the reads arrive at every stage of a write. */
 const READ_GAP_MS = 23
-/** The last request has its answer after this time. */
+/** Every request is answered within this time. */
 const ANSWER_MS_MAX = 150
 
 /** The numbers of the processes in a lane's record. */
@@ -50,7 +50,7 @@ export const GAIN_DELAYS_MS = {
   tail: RACE_MACHINE_AND_NETWORK_TIMINGS.delayMs + CONDITIONS.distanceMs,
 } as const
 
-/** A clean read takes one round trip to a near server, and a little CPU time. A longer one was dirty. */
+/** A clean read takes one round trip to a near server, and a little CPU time. A slower read was dirty. */
 const CLEAN_READ_MS_MAX = 2 * GAIN_DELAYS_MS.head + 2
 
 /** Runs both protocols in the simulator. @throws {Error} a process has found a bug. */
@@ -77,7 +77,7 @@ export async function recordGainRun(
 const readTimesMs = ({ record }: SimulatedLane): number[] =>
   record.answers.filter(({ request }) => request.kind === 'read').map(({ tookMs }) => tookMs)
 
-/** Repeats a request of one client for one key until the run ends. With an infinite gap, there is none. */
+/** Repeats a request of one client for one key until the run ends. An infinite gap gives no requests. */
 function evenRequests(
   first: Omit<RaceWorkloadRequest, 'client' | 'key'>,
   gapMs: number,
@@ -86,7 +86,7 @@ function evenRequests(
   return Array.from({ length }, (_, i) => ({ ...first, atMs: first.atMs + i * gapMs, client: 0, key: 'k0' }))
 }
 
-/** Says the result of a run in two sentences. */
+/** Describes the result of a run in two sentences. */
 export function describeGain({ dirtyShare, gain }: GainRun): string {
   const factor = gain.toFixed(1)
   const outcome =

@@ -12,7 +12,7 @@ export interface EssayLoad {
   /** The label of its button. */
   readonly title: string
   readonly conditions: RaceConditions
-  /** The kind of request whose time the figure shows. */
+  /** The kind of request whose latency the figure shows. */
   readonly shows: 'read' | 'write'
   /** The reader guesses the winner before the load plays. */
   readonly quiz?: { readonly question: string; readonly winner: RaceProtocolName }
@@ -39,19 +39,19 @@ export function conditionsOfRace(race: string, changes: Partial<RaceConditions>)
   return { ...found.conditions, ...changes }
 }
 
-const reads = (rate: number, protocols: readonly RaceProtocolName[]) =>
+const onlyReads = (rate: number, protocols: readonly RaceProtocolName[]) =>
   conditionsOfRace('reads', { rate, protocols, readPercent: 100 })
 
 export const TAIL_BOTTLENECK_LOADS: readonly [EssayLoad, EssayLoad] = [
   {
     title: '100 reads a second',
-    conditions: reads(100, ['chain']),
+    conditions: onlyReads(100, ['chain']),
     shows: 'read',
     verdict: 'The tail keeps up. The head and the middle have nothing to do.',
   },
   {
     title: '500 reads a second',
-    conditions: reads(500, ['chain']),
+    conditions: onlyReads(500, ['chain']),
     shows: 'read',
     verdict: 'The tail cannot keep up, so reads wait longer and longer. The other two are still idle.',
   },
@@ -62,7 +62,7 @@ const RIVALS = ['craq', 'raft-lease'] as const
 export const CRAQ_VERSUS_RAFT_LOADS: readonly [EssayLoad, EssayLoad, EssayLoad] = [
   {
     title: '500 reads a second',
-    conditions: reads(500, RIVALS),
+    conditions: onlyReads(500, RIVALS),
     shows: 'read',
     quiz: {
       question: 'Each protocol gets 500 reads a second. Which one answers them sooner?',

@@ -1,6 +1,6 @@
 /**
- * The playback of a figure that has several runs to choose from. It rests at each sentence for as long as
- * reading takes. At a question it waits for the reader, so that it does not give the answer away.
+ * The playback of a figure that has several runs to choose from. It rests at each stop for long enough to
+ * read the sentence. At a question it waits for the reader, so that it does not give the answer away.
  */
 import { stopIndexAt } from '../board/guided-run.ts'
 
@@ -84,7 +84,7 @@ export const pauseAtStop = ({ chosen }: Playback, { stops }: Timeline, stopIndex
   ms: stops[stopIndex]?.atMs ?? null,
 })
 
-/** Goes on from a question to its answer, which is the next stop. */
+/** Plays from a question to its answer, which is the next stop. With `jumps`, it skips the animation. */
 export function revealAnswer(
   playback: Playback,
   timeline: Timeline,

@@ -32,7 +32,7 @@ import {
   serversHaveLease,
 } from '../chapters/stop-conditions.ts'
 
-/** One of the things that a reader can try in a figure. */
+/** One of the scenarios that a figure offers. */
 export interface EssayScenario extends GuidedRunScript {
   /** The label of its button. */
   readonly title: string
@@ -43,18 +43,20 @@ export const READING_CLIENT_NAME = 'client-2'
 export const CLIENT_TITLES = { [WRITING_CLIENT_NAME]: 'writer', [READING_CLIENT_NAME]: 'reader' }
 const SERVERS = ['n1', 'n2', 'n3']
 
-/**
- * When a story begins, relative to `SCENARIO_START_MS`. Before that, A is written and the reader connects.
- */
-const STORY_START_MS = 500 - SCENARIO_START_MS
+/** A run begins with this time for its preparation, in which A is written and the reading client connects. */
+const PREPARATION_MS = 500
+/** The end of the preparation, relative to `SCENARIO_START_MS`. The figure shows the story that follows. */
+const STORY_START_MS = PREPARATION_MS - SCENARIO_START_MS
 const PREPARATION = [
-  timedPutAction(STORY_START_MS - 500, WRITING_CLIENT_NAME, 'x', 'A'),
-  ...SERVERS.map((server) => timedGetAction(STORY_START_MS - 500, READING_CLIENT_NAME, 'y', server)),
+  timedPutAction(STORY_START_MS - PREPARATION_MS, WRITING_CLIENT_NAME, 'x', 'A'),
+  ...SERVERS.map((server) =>
+    timedGetAction(STORY_START_MS - PREPARATION_MS, READING_CLIENT_NAME, 'y', server),
+  ),
 ]
 const WRITE = timedPutAction(STORY_START_MS, WRITING_CLIENT_NAME, 'x', 'B')
 const read = (afterMs: number, server: string) =>
   timedGetAction(STORY_START_MS + afterMs, READING_CLIENT_NAME, 'x', server)
-const slow = (from: string, to: string, factor: number) =>
+const slowLink = (from: string, to: string, factor: number) =>
   timedLinkSlowdownAction(STORY_START_MS - 100, from, to, factor)
 
 function essayScenario(
@@ -83,7 +85,7 @@ const isWriteDone = operationHasState('put x=B', 'ok')
 
 export const OPENING_FIGURE_SCENARIO = essayScenario(
   'One write and one dirty read',
-  [slow('n2', 'n1', 9), WRITE, read(75, 'n1')],
+  [slowLink('n2', 'n1', 9), WRITE, read(75, 'n1')],
   [
     firstStop('Every server holds A.'),
     createStop({
@@ -155,7 +157,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
   ),
   essayScenario(
     'Read when dirty',
-    [slow('n2', 'n3', 20), WRITE, read(70, 'n1')],
+    [slowLink('n2', 'n3', 20), WRITE, read(70, 'n1')],
     [
       ...STOPS_UNTIL_B_IS_DIRTY,
       createStop({
@@ -179,7 +181,7 @@ export const CLEAN_AND_DIRTY_SCENARIOS = [
   ),
 ]
 
-const SLOW_ACK_ACTIONS = [slow('n2', 'n1', 40), WRITE, read(110, 'n3'), read(190, 'n1')]
+const SLOW_ACK_ACTIONS = [slowLink('n2', 'n1', 40), WRITE, read(110, 'n3'), read(190, 'n1')]
 const STOPS_UNTIL_READ_AT_TAIL = [
   firstStop('A is clean everywhere. The link back to the head is slow today.'),
   createStop({
@@ -193,7 +195,7 @@ const STOPS_UNTIL_READ_AT_TAIL = [
 export const INCORRECT_READ_SCENARIOS = [
   essayScenario(
     'The dirty value',
-    [slow('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
+    [slowLink('n2', 'n3', 40), WRITE, read(70, 'n1'), read(150, 'n3')],
     [
       ...STOPS_UNTIL_B_IS_DIRTY,
       createStop({
@@ -367,7 +369,7 @@ export const MIRROR_SCENARIOS = [
   ),
   essayScenario(
     'Write B, and read meanwhile',
-    [slow('n2', 'n3', 15), WRITE, readThroughMirror(130)],
+    [slowLink('n2', 'n3', 15), WRITE, readThroughMirror(130)],
     [
       CLEAN_MIRROR_STOP,
       createStop({

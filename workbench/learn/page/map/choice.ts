@@ -37,7 +37,7 @@ export const OWN_WORKLOAD_SLIDERS = [
 /** The page shows these rows of the command's estimate. */
 const SHOWN_METRICS = ['read-mean', 'write-mean', 'mean'] as const
 
-/** Returns the settings of the experiment. Each has the name of its flag. */
+/** Returns the settings of the experiment. Each setting has the name of its command-line flag. */
 const settingsOf = ({ regions, load }: MapChoice) => ({ ...load, regions: [...regions] })
 
 /** Returns the command that prints the estimate, and then checks it in the simulator. */
@@ -46,7 +46,7 @@ export function compareCommand(choice: MapChoice): string {
   return `npx catenary compare --simulate ${flags.join(' ')}`
 }
 
-/** Returns the means from the table that `compareCommand` prints first. A workload without reads has fewer. */
+/** Returns the rows of `SHOWN_METRICS` from the first table that the command prints, if it has them. */
 export function estimateChoice(choice: MapChoice): ReportTable {
   const [table] = buildEstimateTables(buildExperiment(settingsOf(choice)))
   if (table === undefined) throw new RangeError('the formulas have no estimate for these regions')

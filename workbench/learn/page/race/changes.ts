@@ -1,6 +1,6 @@
 /**
- * Encodes the settings that a visitor has changed in a race (a side-by-side run of several protocols) as a
- * part of the URL: `replicas=5&crash=first@1200`.
+ * Encodes the settings that the reader has changed in a race (a side-by-side run of several protocols) as
+ * a part of the URL: `replicas=5&crash=first@1200`.
  */
 import {
   RACE_BASE_DURATION_MS,
@@ -34,7 +34,7 @@ export function encodeRaceSettingChanges({ from, to }: { from: RaceConditions; t
     .join('&')
 }
 
-/** Applies changes. Those that are unknown or out of range are ignored. */
+/** Applies the changes in a URL. It ignores unknown settings, and values that are out of range. */
 export function applyRaceSettingChanges(conditions: RaceConditions, changes: string): RaceConditions {
   return Object.assign({}, conditions, ...changes.split('&').map(parseChange))
 }

@@ -12,7 +12,7 @@ interface Protocol {
   readonly writerRole: 'head' | 'leader' | 'primary' | null
 }
 
-/** The protocols that a visitor can choose, by their names in `catenary compare`. */
+/** The protocols that the reader can choose, by their names in `catenary compare`. */
 export const RACE_PROTOCOLS = {
   chain: { title: 'Chain', writerRole: 'head' },
   craq: { title: 'CRAQ', writerRole: 'head' },
@@ -47,7 +47,7 @@ export interface RaceConditions {
   readonly crash: { readonly position: ReplicaPosition; readonly atMs: number } | null
 }
 
-/** The machines, which are the same in all races. */
+/** The speed of the machines and of the network, which is the same in all races. */
 export const RACE_MACHINE_AND_NETWORK_TIMINGS = {
   delayMs: healthy.delay,
   syncMs: healthy.costs.syncUs / 1000,
@@ -102,7 +102,7 @@ export function generateRaceRequests(conditions: RaceConditions): RaceWorkloadRe
     { atMs: FIRST_READ_MS, client: 1, kind: 'read', key: 'k1' },
   ]
   const gapMs = 1000 / conditions.rate
-  // Each request adds the percentage of writes, and every full 100 makes a write. This spreads them evenly.
+  // Spread the writes evenly: each request adds the percentage of writes, and every full 100 makes a write.
   let writeCreditPercent = 0
   for (let fromMs = LOAD_START_MS; fromMs < raceDurationMs(conditions); fromMs += gapMs) {
     writeCreditPercent = (writeCreditPercent % 100) + 100 - conditions.readPercent

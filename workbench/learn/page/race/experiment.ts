@@ -1,6 +1,6 @@
 /**
  * Converts between the conditions of a race, which the page's controls change, and an experiment of
- * `catenary compare`. So both simulate the same machines.
+ * `catenary compare`. So the page and the command simulate the same machines.
  */
 import {
   type ExperimentDescription,
@@ -26,7 +26,7 @@ import {
 } from './conditions.ts'
 
 /**
- * Reads a file of workbench/compare/experiments/race.
+ * Converts the parsed content of a file in workbench/compare/experiments/race.
  *
  * @throws {RangeError} the experiment does not have exactly one request rate.
  */

@@ -22,8 +22,8 @@ import {
 } from './conditions.ts'
 import { experimentToRaceConditions } from './experiment.ts'
 
-/** At this time the lease of the replica that has crashed is not over yet. */
-const OUTAGE_MS = 1240
+/** A moment after the crash at which the lease of the crashed replica has not expired yet. */
+const DURING_OUTAGE_MS = 1240
 
 const stop = (atMs: number, sentence: string, ...highlights: RaceProtocolName[]): RaceStop => ({
   atMs,
@@ -32,7 +32,7 @@ const stop = (atMs: number, sentence: string, ...highlights: RaceProtocolName[])
 })
 
 /**
- * The stops and their sentences for a run whose conditions the visitor has changed. The sentences
+ * The stops and their sentences for a run whose conditions the reader has changed. The sentences
  * are general, because the outcome is not known in advance.
  */
 export const stopsForCustomRace = (conditions: RaceConditions): readonly RaceStop[] => [
@@ -128,7 +128,7 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
       'The head, the leader and the primary will crash after one second. Who still answers then?',
     ),
     stop(
-      OUTAGE_MS,
+      DURING_OUTAGE_MS,
       'If the dead replica had a lease for reads, writes wait until it ends. The head of the plain chain had none. Both chains still answer reads.',
       'chain',
       'craq',
@@ -146,7 +146,7 @@ export const PROTOCOL_RACE_SCENARIOS: readonly ProtocolRaceScenario[] = [
       'The tail, a follower and a backup will crash after one second. Who still answers then?',
     ),
     stop(
-      OUTAGE_MS,
+      DURING_OUTAGE_MS,
       'Raft has not stopped, and the primary writes again. The chains wait for the lease of their tail, and of the two only CRAQ answers reads.',
       'raft-lease',
     ),

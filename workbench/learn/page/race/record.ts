@@ -40,7 +40,7 @@ export interface LaneRecord {
   readonly memberSamples: { readonly atMs: number; readonly members: readonly number[] }[]
 }
 
-/** Latencies in ms. Each is null until the first answer has arrived. */
+/** Latencies in ms, overall and for the sites A and B. Each is null until the first answer has arrived. */
 export interface LaneLatencies {
   readonly median: number | null
   readonly p99: number | null
@@ -51,7 +51,7 @@ export interface LaneLatencies {
 export interface LaneStatistics {
   readonly read: LaneLatencies
   readonly write: LaneLatencies
-  /** Requests that have no answer yet. */
+  /** The number of requests that have no answer yet. */
   readonly waiting: number
   /**
    * The number of messages per answered request. It includes client messages and heartbeats between replicas,
@@ -73,8 +73,9 @@ export interface LaneTraffic {
 export interface LaneView extends LaneTraffic {
   /** The name of this field is fixed by the files in stills/. */
   readonly figures: LaneStatistics
+  /** The result of `replicaBusyFractionsAtTime` for each replica. */
   readonly busy: readonly Readonly<Record<MessagePurpose, number>>[]
-  /** The newest answer of each client, or null if the client has not sent a request yet. */
+  /** Each client's newest answer, `waits` if it has no recent one, or null before its first request. */
   readonly clients: readonly (
     | { readonly kind: RaceWorkloadRequest['kind']; readonly tookMs: number }
     | 'waits'
@@ -96,7 +97,7 @@ export interface RaceLane {
 }
 
 const BUSY_WINDOW_MS = 1000
-/** A client whose last answer is older than this is shown as waiting. */
+/** A client with an open request is shown as waiting once its last answer is older than this. */
 const WAITING_AFTER_MS = 600
 
 export function laneStatisticsAtTime(
@@ -109,23 +110,23 @@ export function laneStatisticsAtTime(
   const unanswered = requests
     .filter((request) => request.atMs < nowMs && !answered.has(request))
     .map((request) => ({ request, atMs: nowMs, tookMs: nowMs - request.atMs }))
-  const latency = (kind: RaceWorkloadRequest['kind']) => {
+  const latenciesOfKind = (kind: RaceWorkloadRequest['kind']) => {
     const completed = answersSoFar.filter(({ request }) => request.kind === kind)
     const longestMs = completed.length === 0 ? Infinity : Math.max(...completed.map(({ tookMs }) => tookMs))
     // Include an unanswered request in the latencies once it has waited longer than the slowest answered
     // request. Otherwise a protocol that has stopped answering would still show low latencies.
     const overdue = unanswered.filter(({ request, tookMs }) => request.kind === kind && tookMs > longestMs)
-    return latencyOf([...completed, ...overdue])
+    return summarizeLatencies([...completed, ...overdue])
   }
   return {
-    read: latency('read'),
-    write: latency('write'),
+    read: latenciesOfKind('read'),
+    write: latenciesOfKind('write'),
     waiting: unanswered.length,
     messagesPerAnswer: answersSoFar.length === 0 ? null : messages / answersSoFar.length,
   }
 }
 
-function latencyOf(answers: AnsweredRequest[]): LaneLatencies {
+function summarizeLatencies(answers: AnsweredRequest[]): LaneLatencies {
   answers.sort((a, b) => a.tookMs - b.tookMs)
   const percentileMs = (sorted: readonly AnsweredRequest[], share: number) =>
     sorted[Math.ceil(sorted.length * share) - 1]?.tookMs ?? null

@@ -57,7 +57,7 @@ export class SimulatedLane implements RaceLane {
   #startMs: number | null = null
   /** The names of the replicas and the clients, in the order in which the record numbers them. */
   #names: readonly string[] = []
-  /** For each client and kind of request: how many are in flight, and those that wait to be sent. */
+  /** The number of requests in flight and the queue of unsent ones, for each client and kind of request. */
   readonly #windows = new Map<string, { inFlight: number; readonly queue: RaceWorkloadRequest[] }>()
 
   constructor(
@@ -127,7 +127,7 @@ export class SimulatedLane implements RaceLane {
   /** Writes every key, opens all connections, and lets the clients learn which replica is near. */
   async *#warmUp(): AsyncGenerator<void> {
     const testbed = this.#testbed
-    testbed.applyConditions(this.#machineListener)
+    testbed.applyConditions(this.#machineWatcher)
     for (const kind of ['write', 'read', 'read'] as const) {
       let inFlight = WORKLOAD_KEYS.length
       for (const [i, key] of WORKLOAD_KEYS.entries())
@@ -136,7 +136,7 @@ export class SimulatedLane implements RaceLane {
     }
   }
 
-  readonly #machineListener: MachineWatcher = {
+  readonly #machineWatcher: MachineWatcher = {
     onMessage: ({ from, to, batch, leftUs, arrivesUs }) => {
       const purposes = purposesIn(batch, this.conditions)
       if (this.#startMs === null || purposes.length === 0) return
@@ -161,9 +161,9 @@ export class SimulatedLane implements RaceLane {
   }
 
   #submitOrQueue(request: RaceWorkloadRequest): void {
-    const name = `${request.client} ${request.kind}`
-    const requestWindow = this.#windows.get(name) ?? { inFlight: 0, queue: [] }
-    this.#windows.set(name, requestWindow)
+    const windowName = `${request.client} ${request.kind}`
+    const requestWindow = this.#windows.get(windowName) ?? { inFlight: 0, queue: [] }
+    this.#windows.set(windowName, requestWindow)
     if (requestWindow.inFlight === IN_FLIGHT_MAX) {
       requestWindow.queue.push(request)
       return
@@ -194,15 +194,15 @@ export class SimulatedLane implements RaceLane {
       },
       failed: ({ code, outcome, message }) => {
         if (kind === 'read' || outcome === 'definite') return cluster.fail('bug', message)
-        // Without a leader, the client does not repeat a write whose member has died. The application then
-        // makes a new write.
+        // In a leaderless protocol, the client does not repeat a write that it sent to a member that has
+        // died. So make a new write, as an application would.
         history.info(id, code)
         this.#submit(request, onAnswer)
       },
     }
     const destination = { type: 'slot', slot: slotOfKey(key as Key) } as const
     const clientPolicy = request.policy ?? clients[client]?.policy ?? 'spread'
-    // During the warm-up, a client that seeks the fastest replica tries all of them.
+    // During the warm-up, a client with the policy `nearest` tries all replicas, to learn which is near.
     const policy = this.#startMs === null && clientPolicy === 'nearest' ? 'spread' : clientPolicy
     const common = { destination, policy, timeoutMs: TIMEOUT_MS, bytes: valueBytes }
     clients[client]?.submit(

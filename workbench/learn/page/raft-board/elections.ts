@@ -7,6 +7,8 @@ const SERVERS_MIN = 2
 const SERVERS_MAX = 7
 const ENTRIES_MAX = 12
 const TERM_MAX = 99
+/** An error quotes at most this much of a word that is not a term. */
+const QUOTED_LENGTH_MAX = 12
 
 /**
  * Lets each server run for election once, each time in a new cluster with the same logs.
@@ -58,9 +60,9 @@ function parseTerms(id: string, text: string): readonly number[] {
   if (words.length > ENTRIES_MAX)
     throw new RangeError(`${id}: ${words.length} entries; the board has room for ${ENTRIES_MAX}`)
   const terms = words.map((word) => {
-    if (!/^\d{1,2}$/.test(word) || word === '0' || word === '00')
+    if (!/^\d{1,2}$/.test(word) || Number(word) === 0)
       throw new RangeError(
-        `${id}: "${word.slice(0, 12)}" is not a term; write numbers from 1 to ${TERM_MAX}, for example 5 6 7`,
+        `${id}: "${word.slice(0, QUOTED_LENGTH_MAX)}" is not a term; write numbers from 1 to ${TERM_MAX}, for example 5 6 7`,
       )
     return Number(word)
   })

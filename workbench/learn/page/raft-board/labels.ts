@@ -9,7 +9,7 @@ export interface RaftMessageInFlight {
   readonly message: RaftMessage
 }
 
-/** The text on the arrow. */
+/** Returns the text on the arrow of a message. */
 export function raftMessageLabel(message: RaftMessage): string {
   switch (message.type) {
     case 'pre-vote-request':
@@ -51,7 +51,7 @@ export function raftMessageLook(message: RaftMessage): MessageLook {
   return { tone: 'ack', sign: fits ? '✓' : '✕' }
 }
 
-/** Returns the tooltip of a message: every field with its value. */
+/** Returns the tooltip of a message: its fields with their values, except those that are too long to show. */
 export function raftMessageTooltipLines(message: RaftMessage): readonly string[] {
   const fields: string[] = []
   for (const [name, value] of Object.entries(message)) {

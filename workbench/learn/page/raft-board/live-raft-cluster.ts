@@ -16,7 +16,7 @@ export type LiveRaftAction =
   | { readonly type: 'drop'; readonly index: number }
 
 export interface LiveRaftStep extends Narration {
-  /** The state after the step. Its caption is all the sentences. */
+  /** The state after the step. Its caption joins all the sentences. */
   readonly frame: SlideshowFrame
   /** The leader with the highest term, or null. */
   readonly leader: string | null
@@ -89,7 +89,7 @@ export class LiveRaftCluster {
       this.#narrator.add(news('', `${tickCount} ticks pass without a message.`, 'randomTimeout'))
     cluster.beginLiveStep()
     cluster.deliver(1)
-    // A defeat is told before the tick, in which the loser's timer may begin its next election.
+    // Report defeats before the tick, because the loser may begin its next election in that tick.
     this.#narrator.addDefeats(cluster)
     cluster.tick(tickCount)
   }

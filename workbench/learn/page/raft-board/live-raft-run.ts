@@ -1,7 +1,7 @@
 import { type LiveRaftAction, LiveRaftCluster, type LiveRaftStep } from './live-raft-cluster.ts'
 import type { LiveRaftSetup } from './live-setups.ts'
 
-/** The longest run. Going back and acting there repeats all earlier steps, which must not take long. */
+/** An action at an earlier step replays all steps before it. This limit keeps that replay short. */
 export const LIVE_STEPS_MAX = 1000
 
 /**

@@ -1,5 +1,5 @@
 /**
- * The beginnings of the live runs of chapter 12, two of them with a challenge.
+ * The initial states of the live runs of chapter 12. Two of them have a challenge.
  * test/workbench/learn/page/raft.full.test.ts solves each challenge as its hint says.
  */
 import type { ScriptedRaftCluster } from './scripted-raft-cluster.ts'
@@ -18,11 +18,11 @@ export interface LiveRaftSetup {
 interface RaftChallenge {
   readonly task: string
   readonly hint: string
-  /** The sentence that appears when it is solved. */
+  /** The sentence that appears when the challenge is solved. */
   readonly lesson: string
   /** The conditions that must hold one after the other. */
   readonly goals: readonly ((cluster: ScriptedRaftCluster) => boolean)[]
-  /** Returns why it can no longer be solved, or null. */
+  /** Returns why the challenge can no longer be solved, or null. */
   readonly whyFailed?: (cluster: ScriptedRaftCluster) => string | null
 }
 
@@ -59,7 +59,7 @@ export const TWO_LEADERS: LiveRaftSetup = {
 const FIGURE_8_SERVERS = ['S1', 'S2', 'S3', 'S4', 'S5']
 const serversWithTerm2Entry = (cluster: ScriptedRaftCluster) =>
   FIGURE_8_SERVERS.filter((id) => cluster.termsOf(id)[1] === 2)
-const hasCommittedSecond = (cluster: ScriptedRaftCluster, id: string) => cluster.raft(id).commit >= 2
+const hasCommittedIndex2 = (cluster: ScriptedRaftCluster, id: string) => cluster.raft(id).commit >= 2
 
 /** The state after step (b) of the Raft paper's figure 8. */
 export const LOST_MAJORITY_ENTRY: LiveRaftSetup = {
@@ -72,16 +72,16 @@ export const LOST_MAJORITY_ENTRY: LiveRaftSetup = {
     hint: 'Let S1 time out, and step until S3 has the 2, but no 4. Stop S1, and start S5. Let S5 time out, again if it loses, and go on.',
     lesson: 'That is why a leader counts copies only for entries of its own term (Raft §5.4.2, Figure 8).',
     goals: [
-      (cluster) => serversWithTerm2Entry(cluster).length >= 3,
+      (cluster) => serversWithTerm2Entry(cluster).length > FIGURE_8_SERVERS.length / 2,
       (cluster) =>
         FIGURE_8_SERVERS.some(
-          (id) => hasCommittedSecond(cluster, id) && !serversWithTerm2Entry(cluster).includes(id),
+          (id) => hasCommittedIndex2(cluster, id) && !serversWithTerm2Entry(cluster).includes(id),
         ),
     ],
     whyFailed: (cluster) => {
-      const committed = FIGURE_8_SERVERS.find((id) => hasCommittedSecond(cluster, id))
-      if (committed === undefined) return null
-      return serversWithTerm2Entry(cluster).includes(committed)
+      const committer = FIGURE_8_SERVERS.find((id) => hasCommittedIndex2(cluster, id))
+      if (committer === undefined) return null
+      return serversWithTerm2Entry(cluster).includes(committer)
         ? 'A later entry has committed the entry of term 2, so it is safe for ever. Go back, or start again.'
         : 'The entry of term 2 was replaced before a majority had it. Go back, or start again.'
     },

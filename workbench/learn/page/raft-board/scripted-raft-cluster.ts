@@ -61,7 +61,7 @@ const fixedTimeoutRng = (ticks = LIMITS.electionTicksMax) => ({
   next: () =>
     (ticks - LIMITS.electionTicksMin + 0.5) / (LIMITS.electionTicksMax - LIMITS.electionTicksMin + 1),
 })
-const WAVES_MAX = 60
+const SETTLE_WAVES_MAX = 60
 const bytesOf = (text: string) => new TextEncoder().encode(text)
 
 export class ScriptedRaftCluster {
@@ -169,7 +169,7 @@ export class ScriptedRaftCluster {
   }
 
   healLink(a: string, b: string): void {
-    for (const way of [`${a} ${b}`, `${b} ${a}`]) this.#cutDirections.delete(way)
+    for (const direction of [`${a} ${b}`, `${b} ${a}`]) this.#cutDirections.delete(direction)
   }
 
   healAll(): void {
@@ -191,7 +191,7 @@ export class ScriptedRaftCluster {
   /**
    * Lets the election timer of one server run out. No time passes at the others.
    *
-   * @param tick - the result of `#beginTicks` for a wave that has already begun. By default a new one begins.
+   * @param tick - the result of `#beginTicks` for a wave that has already begun. Default: a new wave.
    */
   timeOut(id: string, tick = this.#beginTicks()): void {
     const { electionTimeout, electionElapsed } = this.raft(id)
@@ -224,7 +224,7 @@ export class ScriptedRaftCluster {
     for (let i = 0; i < count; i++) for (const id of this.#servers.keys()) tick(id)
   }
 
-  /** The leader takes a client's command. */
+  /** Gives a client's command to the leader. */
   propose(id: string, command: string): void {
     const commands = [{ id: asProposalId(++this.#lastProposalId), command: bytesOf(command) }]
     this.#step(id, { type: 'propose', commands })
@@ -238,12 +238,12 @@ export class ScriptedRaftCluster {
     if (lastTerm !== null) server.compact({ meta: { lastIndex: commit, lastTerm }, bytes: bytesOf('state') })
   }
 
-  /** The leader sends heartbeats, and learns from the replies which entries were lost. */
+  /** Lets time pass at the leader until it has sent heartbeats. */
   heartbeat(id: string): void {
     for (let tick = 0; tick < LIMITS.heartbeatTicks; tick++) this.#step(id, { type: 'tick' })
   }
 
-  /** A copy of a message that was delivered long ago arrives again. */
+  /** Puts a copy of an earlier message in flight. */
   sendDuplicate(message: RaftMessageInFlight): void {
     this.#inFlight.push(message)
   }
@@ -266,7 +266,7 @@ export class ScriptedRaftCluster {
 
   /** Delivers waves that no frame shows, until no message is left or `until` returns true. */
   settle(until: () => boolean = () => false): void {
-    for (let wave = 0; wave < WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
+    for (let wave = 0; wave < SETTLE_WAVES_MAX && this.#inFlight.length > 0 && !until(); wave++)
       for (const each of this.#inFlight.splice(0)) this.#deliver(each)
   }
 
@@ -335,9 +335,10 @@ export class ScriptedRaftCluster {
     const arrow = this.#arrowOf(sent)
     const cause = this.#whyUndeliverable(sent)
     let { message } = sent
-    // A server that hears its leader ignores a request for a vote, unless it is part of a transfer.
+    // Unlike the paper's servers, ours ignore a vote request while they have a leader. They make an exception
+    // for a leadership transfer, so mark the request as one.
     if (!preVotes && message.type === 'vote-request') message = { ...message, transfer: true }
-    if (backsUpByOneEntry) message = withoutBackupHints(message)
+    if (backsUpByOneEntry) message = withoutBacktrackingHints(message)
     if (cause === null) this.#step(sent.to, { type: 'message', from: asRaftMemberId(sent.from), message })
     else observer?.onLost(sent, cause)
     return arrow
@@ -399,10 +400,10 @@ export class ScriptedRaftCluster {
 
   #node(id: string): SlideshowNode {
     const { up, raft } = this.#server(id)
-    const before = this.#lastDrawnLogs.get(id) ?? []
-    const now = this.#logEntries(id)
+    const lastDrawnLog = this.#lastDrawnLogs.get(id) ?? []
+    const log = this.#logEntries(id)
     const isStillInLog = (entry: SlideshowLogEntry) =>
-      now.some(
+      log.some(
         ({ index, text, mark }) => index === entry.index && (text === entry.text || mark === 'snapshot'),
       )
     const notes = [`commit ${raft.commit}`]
@@ -419,8 +420,8 @@ export class ScriptedRaftCluster {
       role: up ? raft.role.type : 'down',
       state: up ? 'up' : 'down',
       term: raft.term,
-      log: now,
-      dropped: before.filter((entry) => !isStillInLog(entry)),
+      log,
+      dropped: lastDrawnLog.filter((entry) => !isStillInLog(entry)),
       values: [],
       notes,
       nextIndexes: this.leaders.flatMap((leader) => {
@@ -445,7 +446,7 @@ const entriesOf = (terms: readonly number[]): readonly LogEntry[] =>
  * Takes the hints out of a refusal. Our core always uses them, so the refusal must look like that of a log
  * which ends just before the refused index. The leader then goes back by exactly one entry.
  */
-function withoutBackupHints(message: RaftMessage): RaftMessage {
+function withoutBacktrackingHints(message: RaftMessage): RaftMessage {
   if (message.type !== 'append-reply' || message.outcome.type !== 'conflict') return message
   const xLen = asLogIndex(message.outcome.prevIndex - 1)
   return { ...message, outcome: { ...message.outcome, xTerm: null, xIndex: null, xLen } }

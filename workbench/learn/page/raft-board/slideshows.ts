@@ -49,7 +49,7 @@ export function leaderCrashSlideshow(): readonly SlideshowFrame[] {
   const cluster = threeEmptyServers()
   cluster.timeOut('S2')
   cluster.settle()
-  cluster.draw('') // This frame takes up the messages of the setup, and is dropped at the end.
+  cluster.draw('') // The messages of the setup go into this frame, which is dropped at the end.
 
   cluster.propose('S2', 'a')
   cluster.draw('S2 leads term 1. The command of a client becomes the second entry of its log.')
@@ -81,42 +81,42 @@ export function leaderCrashSlideshow(): readonly SlideshowFrame[] {
 
 /** Shows a server that returns from a partition, first in the paper's Raft and then with pre-votes. */
 export function preVoteSlideshow(): readonly SlideshowFrame[] {
-  const partition = ({ preVotes }: { readonly preVotes: boolean }) => {
+  const clusterWithS3CutOff = ({ preVotes }: { readonly preVotes: boolean }) => {
     const cluster = new ScriptedRaftCluster({ logs: { S1: [], S2: [], S3: [] }, preVotes })
     cluster.elect('S1')
     cluster.settle()
     for (const other of ['S1', 'S2']) cluster.cut('S3', other)
-    cluster.draw('') // This frame takes up the messages of the setup, and is dropped at the end.
+    cluster.draw('') // The messages of the setup go into this frame, which is dropped at the end.
     return cluster
   }
-  const tryOnce = (cluster: ScriptedRaftCluster) => {
+  const letS3TimeOut = (cluster: ScriptedRaftCluster) => {
     cluster.timeOut('S3')
     cluster.deliver(1)
   }
-  const withoutPreVotes = partition({ preVotes: false })
+  const withoutPreVotes = clusterWithS3CutOff({ preVotes: false })
   withoutPreVotes.draw(
     'S1 leads term 1, and S3 is cut off. S1 and S2 are a majority, so they do not need it.',
   )
 
-  for (let i = 0; i < 2; i++) tryOnce(withoutPreVotes)
+  for (let i = 0; i < 2; i++) letS3TimeOut(withoutPreVotes)
   withoutPreVotes.draw('S3 times out twice, and begins a new term each time. Nobody hears it.')
 
   withoutPreVotes.healAll()
-  tryOnce(withoutPreVotes)
+  letS3TimeOut(withoutPreVotes)
   withoutPreVotes.draw(
     'The links heal. The next request of S3 has term 4, so the healthy leader must step down.',
     { tone: 'bad' },
   )
 
-  const withPreVotes = partition({ preVotes: true })
-  for (let i = 0; i < 2; i++) tryOnce(withPreVotes)
+  const withPreVotes = clusterWithS3CutOff({ preVotes: true })
+  for (let i = 0; i < 2; i++) letS3TimeOut(withPreVotes)
   withPreVotes.draw(
     'Our servers first hold a trial round, the pre-vote. S3 gets no answer, so it stays in term 1.',
     { cites: 'Raft thesis §9.6' },
   )
 
   withPreVotes.healAll()
-  tryOnce(withPreVotes)
+  letS3TimeOut(withPreVotes)
   withPreVotes.draw('The links heal, and S3 asks again whether the others would vote for it.')
 
   withPreVotes.deliver(1)

@@ -20,7 +20,7 @@ type Texts = Readonly<Record<string, { readonly title: string; readonly html: st
 /** The files of workbench/learn/page/race/stills, by the ids of their races. */
 type Stills = Readonly<Record<string, string>>
 
-/** The explanation of each mark in the pictures. A chapter gets those that its pictures need. */
+/** The explanation of each mark in the pictures, by its CSS classes. A chapter lists only its own marks. */
 const LEGEND: Readonly<Record<string, string>> = {
   'value is-clean': `${htmlSpan('word is-clean', 'A')} is a clean value.`,
   'value is-dirty': `${htmlSpan('word is-dirty', 'B')} is a dirty value, which is not known here to be committed.`,
@@ -34,7 +34,7 @@ const LEGEND: Readonly<Record<string, string>> = {
 /**
  * Writes the site. Existing files with the same names are replaced, and other files are kept.
  *
- * @param options.umask - the permissions that the files and folders do not get, also if they exist already.
+ * @param options.umask - the permissions that the files and folders do not get, even if they exist already.
  * @returns the number of files written.
  */
 export async function exportSite(
@@ -60,8 +60,8 @@ export async function exportSite(
   await write('index.html', (await readBuiltFile('index.html')).replace('</noscript>', hint))
   for (const [name, { title, html }] of Object.entries(texts)) {
     const chapter = chapters.find(({ id }) => id === name)
-    const runs = chapter === undefined ? '' : await renderScenarios(chapter, stills)
-    const body = html.replace(/<h2>Exercises|$/, (heading) => runs + heading)
+    const scenariosHtml = chapter === undefined ? '' : await renderScenarios(chapter, stills)
+    const body = html.replace(/<h2>Exercises|$/, (heading) => scenariosHtml + heading)
     await write(`guide/${name}.html`, renderPage({ title, body }, chapter))
   }
   return Object.keys(texts).length + 2 // the texts, index.html and site.css
@@ -77,8 +77,8 @@ function renderPage(
   { title, body }: { readonly title: string; readonly body: string },
   chapter?: Chapter,
 ): string {
-  const linkTo = (by: number, text: string) => {
-    const to = chapter && CHAPTERS.find(({ number }) => number === chapter.number + by)
+  const linkTo = (offset: number, text: string) => {
+    const to = chapter && CHAPTERS.find(({ number }) => number === chapter.number + offset)
     return to === undefined ? '' : `<a href="${to.id}.html">${text}</a>`
   }
   const nav = `<nav>${linkTo(-1, '‹ Previous')} <a href="index.html">All chapters</a>
@@ -99,13 +99,14 @@ ${nav}
 
 async function renderScenarios(chapter: Chapter, stills: Stills): Promise<string> {
   let html = ''
-  for (const slide of chapter.scenarios) {
-    const stops = (await renderStops(slide, chapter, stills)).map(
+  for (const scenario of chapter.scenarios) {
+    const stops = (await renderStops(scenario, chapter, stills)).map(
       ({ sentence, picture }) => `<li>${escapeHtml(sentence)}<figure>${picture}</figure></li>\n`,
     )
-    const link = `<a href="../index.html#${formatGuideUrlFragment({ chapter, slide, stop: 0 })}">Run it.</a>`
-    html += `<details class="run" id="${slide.id}" open><summary>${escapeHtml(slide.title)}</summary>
-<ol>${stops.join('')}</ol><p>${escapeHtml(slide.outcome)} ${link}</p></details>\n`
+    const fragment = formatGuideUrlFragment({ chapter, slide: scenario, stop: 0 })
+    const link = `<a href="../index.html#${fragment}">Run it.</a>`
+    html += `<details class="run" id="${scenario.id}" open><summary>${escapeHtml(scenario.title)}</summary>
+<ol>${stops.join('')}</ol><p>${escapeHtml(scenario.outcome)} ${link}</p></details>\n`
   }
   const legend = Object.entries(LEGEND).flatMap(([mark, text]) => (html.includes(`"${mark}"`) ? text : []))
   return `<h2>The runs</h2>\n<p class="legend">${legend.join(' ')}</p>\n${html}`

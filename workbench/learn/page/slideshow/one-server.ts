@@ -9,18 +9,18 @@ import {
 
 interface OneServer {
   readonly durable: boolean
-  x: string | null
+  memory: string | null
   disk: string | null
 }
 
-const valuesOf = ({ x, disk, durable }: OneServer): readonly SlideshowValue[] => [
-  { place: 'memory', value: x },
+const valuesOf = ({ memory, disk, durable }: OneServer): readonly SlideshowValue[] => [
+  { place: 'memory', value: memory },
   ...(durable ? [{ place: 'disk', value: disk }] : []),
 ]
 
 /** A client writes, the server loses power, and the client reads. */
 export function oneServerSlideshow({ durable }: { readonly durable: boolean }): readonly SlideshowFrame[] {
-  const server: OneServer = { durable, x: null, disk: null }
+  const server: OneServer = { durable, memory: null, disk: null }
   const slideshow = new SlideshowBuilder([
     createSlideshowNode('client', 'client'),
     createSlideshowNode('server', 'server', { values: valuesOf(server) }),
@@ -32,7 +32,7 @@ export function oneServerSlideshow({ durable }: { readonly durable: boolean }): 
     arrows: [createSlideshowArrow('client', 'server', COMMON_MESSAGES.put('A'))],
   })
 
-  server.x = 'A'
+  server.memory = 'A'
   if (durable) server.disk = 'A'
   slideshow.change('server', { values: valuesOf(server) })
   slideshow.answer(put, {})
@@ -45,7 +45,7 @@ export function oneServerSlideshow({ durable }: { readonly durable: boolean }): 
     },
   )
 
-  server.x = null
+  server.memory = null
   slideshow.change('server', { state: 'down', values: valuesOf(server) })
   slideshow.draw('The power fails. The content of the memory is lost.', { tone: 'bad' })
 
@@ -58,7 +58,7 @@ export function oneServerSlideshow({ durable }: { readonly durable: boolean }): 
     },
   )
 
-  server.x = server.disk
+  server.memory = server.disk
   slideshow.change('server', { state: 'up', values: valuesOf(server) })
   slideshow.draw(
     durable
@@ -66,7 +66,7 @@ export function oneServerSlideshow({ durable }: { readonly durable: boolean }): 
       : 'The power returns. The server starts with nothing.',
   )
 
-  slideshow.answer(get, { found: server.x === null ? null : { value: server.x } })
+  slideshow.answer(get, { found: server.memory === null ? null : { value: server.memory } })
   slideshow.draw(
     durable
       ? 'The client tries again, and finds its write. It had to wait until the server was back.'
@@ -74,7 +74,7 @@ export function oneServerSlideshow({ durable }: { readonly durable: boolean }): 
     {
       arrows: [
         createSlideshowArrow('client', 'server', COMMON_MESSAGES.get),
-        createSlideshowArrow('server', 'client', COMMON_MESSAGES.got(server.x)),
+        createSlideshowArrow('server', 'client', COMMON_MESSAGES.got(server.memory)),
       ],
       tone: durable ? 'good' : 'bad',
     },

@@ -13,7 +13,7 @@ import type {
 export const createSlideshowNode = (
   id: string,
   role: string,
-  state: Partial<SlideshowNode> = {},
+  overrides: Partial<SlideshowNode> = {},
 ): SlideshowNode => ({
   id,
   role,
@@ -23,7 +23,7 @@ export const createSlideshowNode = (
   dropped: [],
   values: [],
   notes: [],
-  ...state,
+  ...overrides,
 })
 
 /** The label and the look of a message. */
@@ -52,7 +52,7 @@ export const createSlideshowArrow = (
 ): SlideshowMessageArrow => ({ from, to, label, tone, sign, fields: [], outcome })
 
 /** Formats the result of a read, to be appended to the text of the operation. */
-const readText = (output: KvOutput): string =>
+const readResultText = (output: KvOutput): string =>
   'found' in output ? ` → ${output.found === null ? 'nothing' : output.found.value}` : ''
 
 /**
@@ -88,7 +88,7 @@ export class SlideshowBuilder {
     if (operation === undefined) throw new RangeError(`no operation ${id} in this slideshow`)
     this.#operations[id] = {
       ...operation,
-      text: `${operation.text}${readText(output)}`,
+      text: `${operation.text}${readResultText(output)}`,
       output,
       to: this.frames.length,
     }

@@ -12,7 +12,7 @@ import {
 } from './slideshow-builder.ts'
 
 const holding = (value: string) => ({ values: [{ value }] })
-const link = ({ isCut }: { readonly isCut: boolean }) => [{ from: 'n1', to: 'n2', isCut }]
+const serverLinks = ({ isCut }: { readonly isCut: boolean }) => [{ from: 'n1', to: 'n2', isCut }]
 
 /** Draws the frames that both slideshows share, and then cuts the link. */
 function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): SlideshowBuilder {
@@ -25,13 +25,13 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
     createSlideshowNode('n2', 'backup'),
     createSlideshowNode('Bob', 'client'),
   ])
-  slideshow.links = link({ isCut: false })
+  slideshow.links = serverLinks({ isCut: false })
   slideshow.draw(
     'n1 is the primary, and sends every write to its backup n2. Ann can reach n1, and Bob can reach n2. x has no value yet.',
     { cites: 'CR §4' },
   )
 
-  const first = slideshow.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' })
+  const firstPut = slideshow.call('Ann', 'put x = A', { f: 'put', key: 'x', value: 'A' })
   slideshow.draw('Ann writes.', {
     arrows: [
       createSlideshowArrow('Ann', 'n1', COMMON_MESSAGES.put('A')),
@@ -41,7 +41,7 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
 
   slideshow.change('n1', holding('A'))
   slideshow.change('n2', holding('A'))
-  slideshow.answer(first, {})
+  slideshow.answer(firstPut, {})
   slideshow.draw('n2 has the write, and confirms it. n1 answers Ann.', {
     arrows: [
       createSlideshowArrow('n2', 'n1', COMMON_MESSAGES.ok),
@@ -49,7 +49,7 @@ function drawFirstWrite({ hasManager }: { readonly hasManager: boolean }): Slide
     ],
   })
 
-  slideshow.links = link({ isCut: true })
+  slideshow.links = serverLinks({ isCut: true })
   return slideshow
 }
 

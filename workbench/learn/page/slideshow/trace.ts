@@ -16,7 +16,7 @@ interface RunTrace {
   readonly steps: readonly string[]
 }
 
-const VERSION = '1'
+const FORMAT_VERSION = '1'
 const URL_LENGTH_MAX = 200_000
 const STEPS_MAX = 2_000
 const TEXT_LENGTH_MAX = 2_000
@@ -27,7 +27,7 @@ const TEXT_LENGTH_MAX = 2_000
 export function encodeRunTraceForUrl({ title, failure, steps }: RunTrace): string {
   const kept = steps.slice(-STEPS_MAX).map((step) => step.slice(0, TEXT_LENGTH_MAX))
   for (;;) {
-    const text = `${VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_LENGTH_MAX), kept])}`
+    const text = `${FORMAT_VERSION}.${encodeBase64UrlJson([title, failure.slice(0, TEXT_LENGTH_MAX), kept])}`
     if (text.length <= URL_LENGTH_MAX || kept.length === 0) return text
     kept.splice(0, Math.ceil(kept.length / 4))
   }
@@ -38,8 +38,8 @@ export function decodeRunTraceFromUrl(text: string): RunTrace | { readonly error
   const damaged = {
     error: 'This link to a run is damaged: a part of it may be missing. Grade the file again, with --link.',
   }
-  if (text.length > URL_LENGTH_MAX || !text.startsWith(`${VERSION}.`)) return damaged
-  const data = decodeBase64UrlJson(text.slice(VERSION.length + 1))
+  if (text.length > URL_LENGTH_MAX || !text.startsWith(`${FORMAT_VERSION}.`)) return damaged
+  const data = decodeBase64UrlJson(text.slice(FORMAT_VERSION.length + 1))
   if (!Array.isArray(data) || data.length !== 3) return damaged
   const [title, failure, steps] = data as unknown[]
   if (typeof title !== 'string' || typeof failure !== 'string' || !Array.isArray(steps)) return damaged
@@ -110,8 +110,8 @@ function parseArrow(step: string, clientsByRequest: Map<string, string>): Slides
     if (mentionedRequest !== undefined && !isAnswer && !clientsByRequest.has(mentionedRequest))
       clientsByRequest.set(mentionedRequest, from)
     const text = isAnswer ? `#${request}${label}` : label
-    const short = summarizeJson(text)
-    const truncated = short.length > LABEL_LENGTH_MAX ? `${short.slice(0, LABEL_LENGTH_MAX)}…` : short
+    const summary = summarizeJson(text)
+    const truncated = summary.length > LABEL_LENGTH_MAX ? `${summary.slice(0, LABEL_LENGTH_MAX)}…` : summary
     const deliveredSign = isAnswer ? '✓' : '≡'
     const sign = outcome === 'refused' ? '✕' : deliveredSign
     return {
@@ -152,7 +152,7 @@ const wordsOf = (fields: readonly (readonly [string, unknown])[]): string[] =>
       return wordsOf(Object.entries(value))
     })
 
-/** Clients first, then servers, by name. */
+/** Returns the names of all nodes: first the clients and then the servers, each sorted by name. */
 function namesIn(
   steps: readonly string[],
   arrows: readonly (SlideshowMessageArrow | null)[],

@@ -22,7 +22,7 @@ const ARRIVALS: readonly { readonly copy: Copy; readonly from: string; readonly 
 ]
 
 export function twoOrdersSlideshow(): readonly SlideshowFrame[] {
-  const x: Record<Copy, string> = { n1: '', n2: '' }
+  const valueAt: Record<Copy, string> = { n1: '', n2: '' }
   const slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
     ...COPIES.map((copy) => createSlideshowNode(copy, 'copy')),
@@ -35,7 +35,7 @@ export function twoOrdersSlideshow(): readonly SlideshowFrame[] {
   }
   slideshow.draw('Ann writes A, and Bob writes B, at the same time.')
   for (const { copy, from, value } of ARRIVALS) {
-    x[copy] = value
+    valueAt[copy] = value
     slideshow.change(copy, { values: [{ value }] })
     slideshow.draw(`${copy} gets ${value} from ${from}.`, {
       arrows: [createSlideshowArrow(from, copy, COMMON_MESSAGES.copy(value))],
@@ -44,7 +44,7 @@ export function twoOrdersSlideshow(): readonly SlideshowFrame[] {
   slideshow.answer(puts.Ann, {})
   slideshow.answer(puts.Bob, {})
   slideshow.draw(
-    `Both writes are answered with ok. n1 has ${x.n1}, and n2 has ${x.n2}: each copy keeps the write that arrived last.`,
+    `Both writes are answered with ok. n1 has ${valueAt.n1}, and n2 has ${valueAt.n2}: each copy keeps the write that arrived last.`,
     {
       tone: 'bad',
     },
@@ -59,9 +59,9 @@ export function twoOrdersSlideshow(): readonly SlideshowFrame[] {
     slideshow.draw(`${reader} reads at ${copy}.`, {
       arrows: [createSlideshowArrow(reader, copy, COMMON_MESSAGES.get)],
     })
-    slideshow.answer(get, { found: { value: x[copy] } })
-    slideshow.draw(`${reader} gets ${x[copy]}.`, {
-      arrows: [createSlideshowArrow(copy, reader, COMMON_MESSAGES.got(x[copy]))],
+    slideshow.answer(get, { found: { value: valueAt[copy] } })
+    slideshow.draw(`${reader} gets ${valueAt[copy]}.`, {
+      arrows: [createSlideshowArrow(copy, reader, COMMON_MESSAGES.got(valueAt[copy]))],
     })
   }
   slideshow.draw(

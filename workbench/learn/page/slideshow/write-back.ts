@@ -29,7 +29,7 @@ const KEY = asKey('x')
 
 const textOf = (value: Uint8Array | null | undefined) => (value ? new TextDecoder().decode(value) : 'nothing')
 
-class Quorum {
+class ScriptedAbdCluster {
   readonly slideshow = new SlideshowBuilder([
     createSlideshowNode('Ann', 'client'),
     ...NAMES.map((name) => createSlideshowNode(name, 'replica')),
@@ -48,13 +48,13 @@ class Quorum {
     )
   }
 
-  write(client: string, member: string, value: string): void {
+  write(client: string, memberName: string, value: string): void {
     const request = asRequestId(
       this.slideshow.call(client, `put x = ${value}`, { f: 'put', key: KEY, value }),
     )
     this.#clients.push(client)
-    this.#arrows.push(createSlideshowArrow(client, member, COMMON_MESSAGES.put(value)))
-    this.#step(NAMES.indexOf(member), {
+    this.#arrows.push(createSlideshowArrow(client, memberName, COMMON_MESSAGES.put(value)))
+    this.#step(NAMES.indexOf(memberName), {
       type: 'write',
       request,
       key: KEY,
@@ -62,11 +62,11 @@ class Quorum {
     })
   }
 
-  read(client: string, member: string): void {
+  read(client: string, memberName: string): void {
     const request = asRequestId(this.slideshow.call(client, 'get x', { f: 'get', key: KEY }))
     this.#clients.push(client)
-    this.#arrows.push(createSlideshowArrow(client, member, COMMON_MESSAGES.get))
-    this.#step(NAMES.indexOf(member), { type: 'read', request, key: KEY })
+    this.#arrows.push(createSlideshowArrow(client, memberName, COMMON_MESSAGES.get))
+    this.#step(NAMES.indexOf(memberName), { type: 'read', request, key: KEY })
   }
 
   /** Delivers or loses the messages in flight, and then those that they cause, `waves` times in all. */
@@ -124,48 +124,48 @@ export function writeBackSlideshow({
 }: {
   readonly writesBack: boolean
 }): readonly SlideshowFrame[] {
-  const quorum = new Quorum(writesBack)
+  const cluster = new ScriptedAbdCluster(writesBack)
 
-  quorum.write('Ann', 'n1', 'A')
-  quorum.deliver(2)
-  quorum.draw(
+  cluster.write('Ann', 'n1', 'A')
+  cluster.deliver(2)
+  cluster.draw(
     'Three replicas have no leader, and any two are a quorum. Ann writes A at n1. The value gets a tag: a number above the highest one that n1 and n2 have.',
   )
-  quorum.deliver(2)
-  quorum.draw('n1 sends the value to the others, and answers Ann as soon as a quorum has stored it.')
+  cluster.deliver(2)
+  cluster.draw('n1 sends the value to the others, and answers Ann as soon as a quorum has stored it.')
 
-  quorum.write('Ann', 'n1', 'B')
-  quorum.deliver(2)
-  quorum.deliver(1, 'lost')
-  quorum.draw('Ann writes B, but both copies are lost on the way. Only n1 has B, and Ann waits.')
+  cluster.write('Ann', 'n1', 'B')
+  cluster.deliver(2)
+  cluster.deliver(1, 'lost')
+  cluster.draw('Ann writes B, but both copies are lost on the way. Only n1 has B, and Ann waits.')
 
-  quorum.read('Bob', 'n1')
-  quorum.deliver(1)
-  quorum.draw(
+  cluster.read('Bob', 'n1')
+  cluster.deliver(1)
+  cluster.draw(
     'Bob reads at n1. A read asks a quorum, here n1 and n2, and takes the value with the highest tag.',
   )
-  quorum.deliver(writesBack ? 3 : 1)
-  quorum.draw(
+  cluster.deliver(writesBack ? 3 : 1)
+  cluster.draw(
     writesBack
       ? 'The tags differ, so n1 first writes B back to the others. It answers Bob only when a quorum has stored it.'
       : 'n1 has the higher tag, and gives Bob B at once. But still no other replica has it.',
   )
 
-  quorum.read('Bob', 'n2')
-  quorum.deliver(1)
-  quorum.draw('Bob reads again, now at n2. This time the quorum is n2 and n3, without n1.')
-  quorum.deliver(1)
-  quorum.draw(
+  cluster.read('Bob', 'n2')
+  cluster.deliver(1)
+  cluster.draw('Bob reads again, now at n2. This time the quorum is n2 and n3, without n1.')
+  cluster.deliver(1)
+  cluster.draw(
     writesBack
       ? 'n2 and n3 have B, so Bob gets it again. After the write-back, every quorum would find it.'
       : 'n2 and n3 agree on A, so Bob gets it, after he has seen B. This read is stale.',
   )
-  const isLinearizable = checkSlideshowLinearizable(quorum.slideshow.frames)?.conclusion === 'linearizable'
-  quorum.draw(
+  const isLinearizable = checkSlideshowLinearizable(cluster.slideshow.frames)?.conclusion === 'linearizable'
+  cluster.draw(
     isLinearizable
       ? 'The checker says: linearizable. The open write of Ann can take effect before both reads.'
       : 'The checker says: not linearizable. The open write of Ann would have to come before the first read, but after the second.',
     { tone: isLinearizable ? 'good' : 'bad', cites: 'Attiya, Bar-Noy and Dolev, 1995' },
   )
-  return quorum.slideshow.frames
+  return cluster.slideshow.frames
 }

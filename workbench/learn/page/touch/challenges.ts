@@ -1,6 +1,6 @@
 /**
- * Three things to try on the chain. test/workbench/learn/page/touch.full.test.ts solves each one as its hint
- * says.
+ * The challenges of the interactive chain. test/workbench/learn/page/touch.full.test.ts solves each one as
+ * its hint says.
  */
 import type { ClientOperationView, SimulatedClusterView, SimulationCheckerVerdict } from '../board/view.ts'
 import { CHAIN_VARIANTS, type Variant } from './variants.ts'
@@ -10,7 +10,7 @@ export interface Challenge {
   readonly variant: Variant
   readonly task: string
   readonly hint: string
-  /** The sentence that appears when it is solved. */
+  /** The sentence that appears when the challenge is solved. */
   readonly lesson: string
   isSolved(view: SimulatedClusterView, verdict: SimulationCheckerVerdict): boolean
 }

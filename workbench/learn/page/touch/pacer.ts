@@ -1,20 +1,21 @@
 /**
- * Decides how fast time passes in the cluster that a reader can touch. Messages travel slowly enough to be
- * pressed, long waits pass quickly, and time stands still when nothing is due.
+ * Decides how fast time passes in the interactive cluster. Messages travel slowly enough for the reader to
+ * click them, long waits pass quickly, and time stands still when nothing is due.
  */
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import type { Board } from '../board/board.ts'
 import { isCoordinatorMessage } from '../board/view.ts'
-import { isHolding, repairInWords } from './situation.ts'
+import { hasOpenOperation, isHolding, repairInWords } from './situation.ts'
 
 /** Returns the virtual time that passes in one unit of real time, or 0 if time should stand still. */
 export type Pacer = (board: Board) => number
 
 const SPEEDS = {
-  /** A drawn message travels between two servers, or between a server and a client. */
+  /** A drawn message travels between two servers. */
   betweenServers: 1 / 90,
+  /** A drawn message travels between a server and a client. */
   withClient: 1 / 40,
-  /** No drawn message travels, but one may follow within `SETTLES_MS`. */
+  /** No drawn message travels, but one may follow within `FOLLOW_UP_MS`. */
   unseen: 0.25,
   /** A client repeats its request during a repair. */
   retry: 0.2,
@@ -23,45 +24,42 @@ const SPEEDS = {
   stopped: 0,
 }
 /** After the last message, a disk or a timer may still cause the next one within this time. */
-const SETTLES_MS = 60
+const FOLLOW_UP_MS = 60
 /** A client's message counts as a retry once this much time has passed since the reader's action. */
 const FIRST_ATTEMPT_MS = 150
-/** A quorum needs some time to give up on a held message, and to ask another member. */
-const QUORUM_SETTLES_MS = 600
+/** A leaderless server needs up to this long to give up on a held message, and to ask another member. */
+const LEADERLESS_RETRY_MS = 600
 /** No wait is played for longer than this after the reader's last action. */
 const WAIT_MAX_MS = 40_000
 
 export function createPacer(): Pacer {
   let lastMovementMs = 0
   return ({ view, options, actions }) => {
-    const { atMs, clients } = view
+    const { atMs } = view
     const lastActionMs = actions.at(-1)?.atMs ?? 0
     const messages = view.messages.filter((message) => !message.routine && !isCoordinatorMessage(message))
     const moving = messages.filter(({ held }) => held === null)
-    const visible = moving.filter(({ tone }) => tone !== 'other')
+    const drawn = moving.filter(({ tone }) => tone !== 'other')
     if (moving.length > 0) lastMovementMs = atMs
-    const isQuorum = isLeaderless(options.replication)
-    const isRepairing = !isQuorum && repairInWords(view, options.replicationFactor) !== null
+    const isChain = !isLeaderless(options.replication)
+    const isRepairing = isChain && repairInWords(view, options.replicationFactor) !== null
 
-    if (visible.some(({ plane }) => plane === 'chain')) return SPEEDS.betweenServers
+    if (drawn.some(({ plane }) => plane === 'chain')) return SPEEDS.betweenServers
     // A client repeats its request again and again during a repair. To watch each attempt would take minutes.
-    if (visible.length > 0)
+    if (drawn.length > 0)
       return isRepairing && atMs - lastActionMs > FIRST_ATTEMPT_MS ? SPEEDS.retry : SPEEDS.withClient
 
     // The last movement lies in the future if the reader has gone back in time.
     const quietMs = atMs - Math.max(Math.min(lastMovementMs, atMs), lastActionMs)
-    if (quietMs < SETTLES_MS) return SPEEDS.unseen
+    if (quietMs < FOLLOW_UP_MS) return SPEEDS.unseen
 
-    const hasOpenOperation = clients.some(({ operations }) =>
-      operations.some(({ state }) => state === 'open'),
-    )
     // Time stops while a message is held. Otherwise the servers would conclude that its link is broken.
     if (isHolding(view)) {
       const isConnecting = messages.some(({ held }) => held === 'connecting')
-      const expectsProgress = isConnecting || (isQuorum && hasOpenOperation)
-      return expectsProgress && quietMs < QUORUM_SETTLES_MS ? SPEEDS.waiting : SPEEDS.stopped
+      const expectsProgress = isConnecting || (!isChain && hasOpenOperation(view))
+      return expectsProgress && quietMs < LEADERLESS_RETRY_MS ? SPEEDS.waiting : SPEEDS.stopped
     }
-    const isWaiting = hasOpenOperation || isRepairing
+    const isWaiting = hasOpenOperation(view) || isRepairing
     return isWaiting && atMs - lastActionMs < WAIT_MAX_MS ? SPEEDS.waiting : SPEEDS.stopped
   }
 }

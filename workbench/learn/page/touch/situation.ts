@@ -1,10 +1,13 @@
-/** Says in words what the cluster that a reader can touch is doing, or is waiting for. */
+/** Says in words what the interactive cluster is doing, or is waiting for. */
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import type { BoardOptions } from '../board/options.ts'
 import { remainingLeaseFraction, type SimulatedClusterView } from '../board/view.ts'
 
 export const isHolding = ({ messages }: SimulatedClusterView): boolean =>
   messages.some(({ held }) => held === 'visitor')
+
+export const hasOpenOperation = ({ clients }: SimulatedClusterView): boolean =>
+  clients.some(({ operations }) => operations.some(({ state }) => state === 'open'))
 
 export const isCutOff = ({ links, coordinators }: SimulatedClusterView, server: string): boolean =>
   coordinators.every(({ name }) => links.some(({ from, to, cut }) => cut && from === server && to === name))
@@ -19,7 +22,7 @@ export function repairInWords(view: SimulatedClusterView, wantedMembers: number)
   const members = config.members.map(({ server }) => server)
   const working = workingServers(view)
   const silent = members.filter((member) => !working.some(({ name }) => name === member))
-  if (silent.length === members.length) return null
+  if (silent.length === members.length) return null // A repair needs at least one working member.
   if (silent.length > 0)
     return `The coordinator hears nothing from ${silent.join(' and ')}. It waits until the lease has ended, and then shortens the chain.`
   if (config.joining !== null) return `${config.joining} copies the data from the tail.`
@@ -41,7 +44,7 @@ export function repairInWords(view: SimulatedClusterView, wantedMembers: number)
 }
 
 export function situationInWords(view: SimulatedClusterView, options: BoardOptions): string {
-  return isLeaderless(options.replication) ? quorumInWords(view, options) : chainInWords(view, options)
+  return isLeaderless(options.replication) ? leaderlessInWords(view, options) : chainInWords(view, options)
 }
 
 function chainInWords(view: SimulatedClusterView, { replicationFactor }: BoardOptions): string {
@@ -54,10 +57,7 @@ function chainInWords(view: SimulatedClusterView, { replicationFactor }: BoardOp
   )
   if (!members.some((member) => working.includes(member)))
     return `No member works, so nothing is answered. The newest data is only at ${members.join(' and ')}. Bring a member back.`
-  const hasOpenOperation = view.clients.some(({ operations }) =>
-    operations.some(({ state }) => state === 'open'),
-  )
-  if (serverWithoutLease !== undefined && hasOpenOperation)
+  if (serverWithoutLease !== undefined && hasOpenOperation(view))
     return `The lease of ${serverWithoutLease.name} has ended, so it may not answer by itself. The read waits.`
   return (
     repairInWords(view, replicationFactor) ??
@@ -67,7 +67,7 @@ function chainInWords(view: SimulatedClusterView, { replicationFactor }: BoardOp
   )
 }
 
-function quorumInWords(view: SimulatedClusterView, { replication }: BoardOptions): string {
+function leaderlessInWords(view: SimulatedClusterView, { replication }: BoardOptions): string {
   if (2 * workingServers(view).length <= view.servers.length)
     return 'No majority works, so nothing is answered. Bring a server back.'
   if (view.clients.some(({ operations }) => operations.at(-1)?.state === 'unknown'))

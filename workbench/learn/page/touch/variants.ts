@@ -1,4 +1,4 @@
-/** The cluster that a reader can touch: how it starts, and the rules that it can leave out. */
+/** The start of the interactive cluster, and its variants. Each incorrect variant leaves out one rule. */
 import { isLeaderless } from '../../../../protocol/replication.ts'
 import type { TimedVisitorAction } from '../board/action.ts'
 import type { BoardOptions } from '../board/options.ts'
@@ -35,10 +35,13 @@ const FIRST_WRITE: TimedVisitorAction = {
   action: { type: 'client', client: WRITING_CLIENT_NAME, op: { type: 'put', key: 'x', value: 'A' } },
 }
 
-/** Returns the run in which A has been written everywhere. */
+/** Every server has the first write by this time. */
+const FIRST_WRITE_DONE_MS = 600
+
+/** Returns the beginning of a run, in which A is written to all servers. */
 export const startOf = ({ options }: Variant) => ({
   // Exactly-once writes let the writer repeat a write that it has sent to a dead head.
   options: { ...options, exactlyOnce: !isLeaderless(options.replication) },
   actions: [FIRST_WRITE],
-  untilMs: 600,
+  untilMs: FIRST_WRITE_DONE_MS,
 })

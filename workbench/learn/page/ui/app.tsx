@@ -39,8 +39,8 @@ const SLIDE_TEXT_SCALE = { atFullHd: 2, min: 0.75 }
 const DOCUMENT_TEXT_SCALE = { atFullHd: 1.5, min: 1 }
 
 /**
- * Returns the size of the text. In a lecture, and when the page is embedded in another site, it is the
- * largest at which a slide fits into the window.
+ * Returns the size of the text. In a lecture, and when the page is embedded in another site, this is the
+ * largest size at which a slide fits into the window.
  */
 function fontSizePx({ lecture, embed, route }: PageState): number {
   if ((!lecture && !embed) || isPhone() || route.type === 'essay') return FONT_SIZE_PX
@@ -119,9 +119,7 @@ function SlideContent() {
   return <RunView />
 }
 
-/**
- * An error boundary: it displays the error if a part cannot be drawn, and the rest of the page keeps working.
- */
+/** Displays the error if a child cannot be drawn, so that the rest of the page keeps working. */
 class ErrorBoundary extends Component<
   { readonly children: ComponentChildren },
   { readonly error: string | null }

@@ -1,4 +1,4 @@
-/** Two things for which applications use ZooKeeper: test-and-set, and a master with its workers. */
+/** Two uses of ZooKeeper in applications: test-and-set, and a master with its workers. */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
@@ -81,9 +81,7 @@ export function masterAndWorkersSlideshow(): readonly SlideshowFrame[] {
   const firstWorker = findWorker('Ann')
   ensemble.draw(
     'Each worker announces itself with an ephemeral znode. Ann lists them, and watches that list.',
-    {
-      cites: 'ZooKeeper §2.4',
-    },
+    { cites: 'ZooKeeper §2.4' },
   )
 
   ensemble.sendAndApply('Ann', create('/task', firstWorker))

@@ -32,22 +32,22 @@ export function znodeCounterSlideshow(): readonly SlideshowFrame[] {
   ensemble.forgetArrows()
   ensemble.draw('Ann and Bob each want to add 1 to the counter /n, which is 10.')
 
-  const ann = read('Ann')
-  const bob = read('Bob')
+  const annRead = read('Ann')
+  const bobRead = read('Bob')
   ensemble.draw('Both read 10, together with the version, which counts the changes of the znode.')
 
-  addOne('Ann', ann)
+  addOne('Ann', annRead)
   ensemble.draw('Ann writes 11 on the condition that the version is still 0, and she succeeds.', {
     cites: 'ZooKeeper §2.2',
   })
 
-  addOne('Bob', bob)
+  addOne('Bob', bobRead)
   ensemble.draw('Bob tries the same, but the version is now 1, so his write is refused.', { tone: 'bad' })
 
-  const bobAgain = read('Bob')
+  const bobSecondRead = read('Bob')
   ensemble.draw('Bob starts again, and reads 11 with version 1.')
 
-  addOne('Bob', bobAgain)
+  addOne('Bob', bobSecondRead)
   ensemble.draw('This time his write succeeds: /n is 12, and no addition was lost.', { tone: 'good' })
   return ensemble.frames
 }

@@ -1,8 +1,14 @@
-import { WATCH_EVENT_TYPES, type ZkRequest, type ZkResponse } from '../../../../protocol/zookeeper/ops.ts'
+import {
+  ANY_VERSION,
+  WATCH_EVENT_TYPES,
+  type ZkRequest,
+  type ZkResponse,
+} from '../../../../protocol/zookeeper/ops.ts'
 import type { WatcherEvent } from '../../../../protocol/zookeeper/records.ts'
 import type { MessageLook } from '../drawing/picture.ts'
 
-const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
+export const znodeDataText = (data: Uint8Array | null): string =>
+  data === null ? '' : new TextDecoder().decode(data)
 
 export function znodeRequestLabel(request: ZkRequest): string {
   switch (request.type) {
@@ -11,7 +17,7 @@ export function znodeRequestLabel(request: ZkRequest): string {
     case 'sync':
       return `${request.type} ${request.path}`
     case 'setData':
-      return `set ${request.path} = ${textOf(request.data)}${request.version < 0 ? '' : ` if version ${request.version}`}`
+      return `set ${request.path} = ${znodeDataText(request.data)}${request.version === ANY_VERSION ? '' : ` if version ${request.version}`}`
     case 'setWatches':
       return `watch ${request.data.join(' ')} since zxid ${request.relativeZxid}`
     case 'getData':
@@ -26,7 +32,7 @@ export function znodeRequestLabel(request: ZkRequest): string {
 export function znodeResponseLabel(response: ZkResponse | null, withVersion: boolean): string {
   switch (response?.type) {
     case 'getData':
-      return `${textOf(response.data)}${withVersion ? `, version ${response.stat.version}` : ''}`
+      return `${znodeDataText(response.data)}${withVersion ? `, version ${response.stat.version}` : ''}`
     case 'exists':
       return 'it is there'
     case 'getChildren':
@@ -41,14 +47,14 @@ export function znodeResponseLabel(response: ZkResponse | null, withVersion: boo
 }
 
 export function znodeRequestLook(request: ZkRequest): MessageLook {
-  if (request.type === 'setData') return { tone: 'write', sign: textOf(request.data) }
+  if (request.type === 'setData') return { tone: 'write', sign: znodeDataText(request.data) }
   if (request.type === 'create') return { tone: 'write', sign: '+' }
   if (request.type === 'delete') return { tone: 'write', sign: '−' }
   return { tone: request.type === 'sync' || request.type === 'setWatches' ? 'query' : 'read', sign: '?' }
 }
 
 export function znodeResponseLook(response: ZkResponse | null): MessageLook {
-  if (response?.type === 'getData') return { tone: 'read', sign: textOf(response.data) }
+  if (response?.type === 'getData') return { tone: 'read', sign: znodeDataText(response.data) }
   return { tone: response?.type === 'exists' ? 'read' : 'ack', sign: '✓' }
 }
 
@@ -58,6 +64,6 @@ const EVENT_WORDS: Readonly<Record<string, string>> = {
 }
 
 export function watchEventLabel({ type, path }: WatcherEvent): string {
-  const what = Object.entries(WATCH_EVENT_TYPES).find(([, number]) => number === type)?.[0] ?? 'changed'
-  return `${path} ${EVENT_WORDS[what] ?? what}`
+  const name = Object.entries(WATCH_EVENT_TYPES).find(([, code]) => code === type)?.[0] ?? 'changed'
+  return `${path} ${EVENT_WORDS[name] ?? name}`
 }

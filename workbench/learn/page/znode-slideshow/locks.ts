@@ -1,6 +1,6 @@
 /**
- * Four clients compete for one lock. Either all of them watch the lock, or each watches the client before it
- * (ZooKeeper §2.4).
+ * Four clients compete for one lock. Either all of them watch the lock, or each watches the znode of the
+ * client before it (ZooKeeper §2.4).
  */
 import type { SlideshowFrame } from '../slideshow/frame.ts'
 import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
@@ -87,15 +87,16 @@ export function lockWithoutHerdEffectSlideshow(): LockSlideshow {
   ensemble.forgetArrows()
   const paths = new Map<string, string>()
   for (const client of CLIENTS) {
-    const reply = ensemble.sendAndApply(client, ZK_REQUESTS.create('/lock/n-', '', 'ephemeral-sequential'))
+    const reply = ensemble.sendAndApply(client, ZK_REQUESTS.create('/lock/n-', '', 'ephemeralSequential'))
     if (reply?.response?.type === 'create') paths.set(client, reply.response.path)
   }
   ensemble.draw('Each client creates an ephemeral znode with a sequence number.', { cites: CITES })
 
   for (const [i, client] of CLIENTS.entries()) {
-    const before = paths.get(CLIENTS[i - 1] ?? '')
-    if (before !== undefined) ensemble.sendAndApply(client, ZK_REQUESTS.exists(before, { watch: true }))
-    ensemble.note(client, [before === undefined ? 'has the lock' : `waits for ${CLIENTS[i - 1]}`])
+    const previousPath = paths.get(CLIENTS[i - 1] ?? '')
+    if (previousPath !== undefined)
+      ensemble.sendAndApply(client, ZK_REQUESTS.exists(previousPath, { watch: true }))
+    ensemble.note(client, [previousPath === undefined ? 'has the lock' : `waits for ${CLIENTS[i - 1]}`])
   }
   ensemble.draw(
     'The client with the lowest number has the lock. Each other client watches the znode before its own.',

@@ -7,10 +7,7 @@ import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
 const CITES = 'ZooKeeper §2.3'
 
-/**
- * The writer is connected to the leader Z1, the reader to the follower Z2. Both see a = old, b = old, and
- * ready.
- */
+/** Connects the writer to the leader Z1, and the reader to the follower Z2. All three znodes exist. */
 function createEnsemble(): ScriptedEnsemble {
   const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['writer', 'reader'] })
   for (const request of [
@@ -46,8 +43,8 @@ const takeReaderReply = (ensemble: ScriptedEnsemble): string =>
   ensemble.takeReplies('reader').at(-1)?.text ?? 'nothing'
 
 /**
- * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b. @returns the old
- * value of /a that was read.
+ * The reader reads /a. Then the writer changes both /a and /b, before the reader gets to /b.
+ * @returns the old value of /a that was read.
  */
 function readAThenRewrite(ensemble: ScriptedEnsemble): string {
   ensemble.send('reader', ZK_REQUESTS.get('/a'))
@@ -104,8 +101,8 @@ export function readyZnodeWatchedSlideshow(): readonly SlideshowFrame[] {
 }
 
 /**
- * The second possible order of events: the reader starts while /ready is deleted. Once it sees the new
- * /ready, it also sees everything that was written before /ready.
+ * Second interleaving: the reader starts while /ready is deleted. Once it sees the new /ready, it
+ * also sees everything that was written before /ready.
  */
 export function readyZnodeRecreatedSlideshow(): readonly SlideshowFrame[] {
   const ensemble = createEnsemble()

@@ -1,17 +1,26 @@
 /**
- * An ensemble whose members share one log, each with the real znode tree, watches and request queue. Every
- * entry in the log is committed, but a member applies it only when the slideshow says so. So a member can lag
- * behind for as long as a chapter needs.
+ * An ensemble whose members share one log. Each member has a real znode tree, watches and request queue.
+ * Every entry in the log is committed, but a member applies it only when the slideshow says so. So a member
+ * can lag behind for as long as a chapter needs.
  */
+
+import { OPEN_ACL } from '../../../../coordinator/znodes/acl.ts'
 import { applyCommandToTree } from '../../../../coordinator/znodes/apply.ts'
 import type { ZnodeCommand } from '../../../../coordinator/znodes/command.ts'
 import { identitiesOfIpAddress } from '../../../../coordinator/znodes/identities.ts'
+import { BUILT_IN_PATHS } from '../../../../coordinator/znodes/paths.ts'
 import type { RequestQueueOutbox } from '../../../../coordinator/znodes/queue-events.ts'
 import { RequestQueue } from '../../../../coordinator/znodes/request-queue.ts'
 import { newTreeWithBuiltInZnodes, type ZnodeTree } from '../../../../coordinator/znodes/tree.ts'
 import { ConnectionWatchRegistry } from '../../../../coordinator/znodes/watches.ts'
 import { zkErrorName } from '../../../../protocol/zookeeper/errors.ts'
-import { WATCHER_TYPES, type ZkRequest, type ZkResponse } from '../../../../protocol/zookeeper/ops.ts'
+import {
+  ANY_VERSION,
+  CREATE_FLAGS,
+  WATCHER_TYPES,
+  type ZkRequest,
+  type ZkResponse,
+} from '../../../../protocol/zookeeper/ops.ts'
 import type {
   GoodBadOrPlainTone,
   SlideshowFrame,
@@ -27,6 +36,7 @@ import {
 } from '../slideshow/slideshow-builder.ts'
 import {
   watchEventLabel,
+  znodeDataText,
   znodeRequestLabel,
   znodeRequestLook,
   znodeResponseLabel,
@@ -68,14 +78,9 @@ export interface ScriptedEnsembleReply {
 const SESSION_TIMEOUT_MS = 10_000
 /** A client that reconnects adds this to its connection id, so that the ids of all clients stay distinct. */
 const RECONNECTION_ID_STEP = 100
-const ANY_VERSION = -1
 /** A nominal size, which the request queue counts towards its limit. */
 const REQUEST_BYTES = 50
-const ALL_PERMISSIONS = 31
-const CREATE_FLAGS = { plain: 0, ephemeral: 1, 'ephemeral-sequential': 3 }
-const BUILT_IN_PATHS = ['/', '/zookeeper', '/zookeeper/quota', '/zookeeper/config']
 const bytesOf = (text: string) => new TextEncoder().encode(text)
-const textOf = (bytes: Uint8Array | null) => (bytes === null ? '' : new TextDecoder().decode(bytes))
 
 export class ScriptedEnsemble {
   readonly #members = new Map<string, EnsembleMember>()
@@ -133,7 +138,7 @@ export class ScriptedEnsemble {
     return this.takeReplies(client).at(-1)
   }
 
-  /** The named member applies the next `count` entries of the log, by default all of them. */
+  /** Lets a member apply the next `count` entries of the log, by default all of them. */
   apply(name: string, count = Number.POSITIVE_INFINITY): void {
     const member = this.#member(name)
     for (let applied = 0; applied < count && member.tree.zxid < this.#log.length; applied++) {
@@ -235,10 +240,7 @@ export class ScriptedEnsemble {
     this.#arrows = []
   }
 
-  /**
-   * Discards the message arrows collected so far, so that the first frame does not show the messages of the
-   * setup.
-   */
+  /** Discards the arrows collected so far, so that the first frame does not show the setup's messages. */
   forgetArrows(): void {
     this.#arrows = []
   }
@@ -266,7 +268,7 @@ export class ScriptedEnsemble {
     this.#members.set(name, { name, tree, watches, queue })
   }
 
-  /** A znode that was deleted since the last frame is still listed, as absent. */
+  /** Lists a member's znodes. One that is watched, or was deleted since the last frame, may be absent. */
   #znodesOf({ name, tree, watches }: EnsembleMember): readonly SlideshowZnode[] {
     const before = this.frames.at(-1)?.nodes.find(({ id }) => id === name)?.znodes ?? []
     const drawn = before.flatMap(({ path, value }) => (value === null ? [] : [path]))
@@ -282,7 +284,7 @@ export class ScriptedEnsemble {
       if (node === undefined && watchers.length === 0 && !drawn.includes(path)) return []
       return {
         path,
-        value: node === undefined ? null : textOf(node.data),
+        value: node === undefined ? null : znodeDataText(node.data),
         version: this.#showsVersions ? (node?.dataVersion ?? null) : null,
         owner: clients.find(({ session }) => session === node?.ephemeralOwner)?.name ?? null,
         watchers,
@@ -343,13 +345,14 @@ export class ScriptedEnsemble {
       reply: (connection, _xid, zxid, err, response) => {
         const client = clientOf(connection)
         if (client === undefined) return
-        const text = err === 0 ? znodeResponseLabel(response, this.#showsVersions) : zkErrorName(err)
+        const isError = err !== 0
+        const text = isError ? zkErrorName(err) : znodeResponseLabel(response, this.#showsVersions)
         client.zxid = Math.max(client.zxid, zxid)
         this.#replies.set(client.name, [
           ...(this.#replies.get(client.name) ?? []),
-          { text, zxid, isError: err !== 0, response },
+          { text, zxid, isError, response },
         ])
-        const look = err === 0 ? znodeResponseLook(response) : ({ tone: 'bad', sign: '✕' } as const)
+        const look = isError ? ({ tone: 'bad', sign: '✕' } as const) : znodeResponseLook(response)
         this.#arrows.push({
           ...createSlideshowArrow(member, client.name, { label: text, ...look }),
           fields: [`zxid: ${zxid}`],
@@ -374,11 +377,11 @@ export class ScriptedEnsemble {
 
 /** Constructors for the requests that the slideshows send. */
 export const ZK_REQUESTS = {
-  create: (path: string, data = '', flags: keyof typeof CREATE_FLAGS = 'plain'): ZkRequest => ({
+  create: (path: string, data = '', flags: keyof typeof CREATE_FLAGS = 'persistent'): ZkRequest => ({
     type: 'create',
     path,
     data: bytesOf(data),
-    acl: [{ perms: ALL_PERMISSIONS, id: { scheme: 'world', id: 'anyone' } }],
+    acl: OPEN_ACL,
     flags: CREATE_FLAGS[flags],
   }),
   remove: (path: string): ZkRequest => ({ type: 'delete', path, version: ANY_VERSION }),

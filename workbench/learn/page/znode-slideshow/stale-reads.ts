@@ -32,10 +32,7 @@ export function staleReadsSlideshow(): readonly SlideshowFrame[] {
   ensemble.send('Bob', ZK_REQUESTS.get('/x'))
   ensemble.draw(
     `Bob reads at Z2: ${takeLastReplyText(ensemble, 'Bob')}. This value is old. ZooKeeper allows it, and only Z2 had to work for this read.`,
-    {
-      tone: 'bad',
-      cites: 'ZooKeeper §4.4',
-    },
+    { tone: 'bad', cites: 'ZooKeeper §4.4' },
   )
 
   ensemble.move('Ann', 'Z2')
@@ -48,9 +45,7 @@ export function staleReadsSlideshow(): readonly SlideshowFrame[] {
   ensemble.takeReplies('Bob')
   ensemble.draw(
     'Bob sends a sync. Z2 answers when it has applied everything that was committed at the time of his request.',
-    {
-      cites: 'ZooKeeper §4.4',
-    },
+    { cites: 'ZooKeeper §4.4' },
   )
 
   ensemble.send('Bob', ZK_REQUESTS.get('/x'))

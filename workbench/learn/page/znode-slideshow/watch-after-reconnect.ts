@@ -31,9 +31,7 @@ export function watchAfterReconnectSlideshow(): readonly SlideshowFrame[] {
   ensemble.watchAgain('Bob', '/x')
   ensemble.draw(
     'His client sends the watch with the last zxid that he saw. /x is newer, so the event comes at once.',
-    {
-      tone: 'good',
-    },
+    { tone: 'good' },
   )
 
   ensemble.send('Bob', ZK_REQUESTS.get('/x', { watch: true }))

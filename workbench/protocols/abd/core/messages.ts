@@ -17,11 +17,11 @@ export type AbdReply =
    * The synced registers of a query's keys, in order. A value that the asker does not need is null. If the
    * values are large, only the first keys are answered.
    */
-  | (ReplyHead & { readonly type: 'answer'; readonly registers: readonly TaggedRegister[] })
-  /** Says that the sender has synced each register of a `store`, or one with a higher tag. */
-  | (ReplyHead & { readonly type: 'ack' })
+  | (ReplyFields & { readonly type: 'answer'; readonly registers: readonly TaggedRegister[] })
+  /** Says that the sender has synced each register of a `store` request, or one with a higher tag. */
+  | (ReplyFields & { readonly type: 'ack' })
 
-interface ReplyHead {
+interface ReplyFields {
   readonly header: EchoedRequestHeader
   /**
    * True if the sender has no earlier reply to this asker left to send. Links keep the order, so the asker
@@ -32,7 +32,7 @@ interface ReplyHead {
 
 export interface RegisterQuery {
   readonly key: Key
-  /** The tag of the value that a read has already. It is null for a write, which needs no value. */
+  /** The tag of the value that a reading asker already has. It is null for a write, which needs no value. */
   readonly known: LogicalTimestampTag | null
 }
 

@@ -38,7 +38,7 @@ import {
   singleMemberBitmask,
 } from './state.ts'
 
-// Arrival.
+// The arrival of clients' requests.
 
 export function onRead(abd: AbdState, request: RequestId, key: Key, out: AbdOutbox): void {
   if (!admit(abd, request, out)) return
@@ -48,7 +48,7 @@ export function onRead(abd: AbdState, request: RequestId, key: Key, out: AbdOutb
     shared.requests.push(request)
     return
   }
-  // This member gives its own answer at once. So the others send a value only if theirs is newer.
+  // The read starts from this member's own register, so the others send a value only if theirs is newer.
   const register = readSyncedRegister(abd.registers, key)
   const bytes = key.length + (register.value?.length ?? 0)
   const holders = singleMemberBitmask(abd.self)
@@ -65,7 +65,7 @@ export function onWrite(
   out: AbdOutbox,
 ): void {
   if (!admit(abd, request, out)) return
-  // This member gives its own answer last, in `nextTag`.
+  // This member's own tag is considered only when the query ends, in `nextTag`.
   const bytes = key.length + (value?.length ?? 0)
   addToArrivals(
     abd,
@@ -96,7 +96,7 @@ function addToArrivals(abd: AbdState, operation: AbdOperation, out: AbdOutbox): 
 
 // The query phase.
 
-/** Begins one round for all operations that have arrived since the last one. */
+/** Begins one round for all operations that have arrived since the last call. */
 export function beginQueryForArrivals(abd: AbdState, out: AbdOutbox): void {
   if (abd.arrivals.operations.length === 0) return
   beginQuery(abd, takeArrivals(abd), abd.nowMs + abd.limits.giveUpMs, out)
@@ -159,7 +159,7 @@ function endQuery(abd: AbdState, query: AbdQuorumRound, out: AbdOutbox): void {
       if (ownSyncPoint === 0) operation.holders |= singleMemberBitmask(abd.self)
       syncPoint = Math.max(syncPoint, ownSyncPoint)
     }
-    // This member may have synced the newer value while the query was on its way, and so complete a majority.
+    // Check again, because `holders` may have just gained this member, and may now be a majority.
     if (isWrite || needsWriteBack(abd, operation)) unfinished.push(operation)
     else {
       abd.counters.oneRoundReads += operation.requests.length
@@ -189,7 +189,7 @@ function needsWriteBack(abd: AbdState, { holders }: AbdOperation): boolean {
  * under one tag, and reads would take that for agreement.
  */
 function nextTag(abd: AbdState, key: Key, highest: LogicalTimestampTag): LogicalTimestampTag {
-  // Two writes at this member may have found the same highest tag. But each is kept here as soon as it has
+  // Two writes at this member may have found the same highest tag. But each is stored here as soon as it has
   // its tag, so the second one finds the first among the unsynced writes.
   // Mutant: abd-gives-counter-twice
   const own = abd.registers.newest(key).tag

@@ -6,7 +6,7 @@ const PROBE_MS = 100
 const SMOOTHING = 1 / 4
 
 /**
- * The state of a member's link to another member: how fast it answers, and which requests are in flight.
+ * The state of a member's link to a peer: how fast the peer answers, and which requests are in flight.
  * This decides only who is asked when. Safety does not depend on it.
  */
 export class PeerLinkState {
@@ -18,7 +18,7 @@ export class PeerLinkState {
   #settledSerial = 0
   #roundTripMs = 0
   #lastQuery = { serial: 0, sentAtMs: Number.NEGATIVE_INFINITY }
-  /** Since when the peer owes an answer and has given none, or null if it owes none. */
+  /** The time since which we have waited for an answer from the peer, or null if no query is open. */
   #silentSinceMs: number | null = null
   #isDown = false
 

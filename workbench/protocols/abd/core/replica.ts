@@ -1,6 +1,7 @@
 /**
- * A member as a replica: it shows its registers to a query, and keeps the higher tag at a store (Lynch and
- * Shvartsman 1997). It does not know which operation a request belongs to, or who else was asked.
+ * A member as a replica (Lynch and Shvartsman 1997). It answers a `query` request with its registers. On a
+ * `store` request, it keeps the register with the higher tag. It does not know which operation a request
+ * belongs to, or who else was asked.
  */
 import type { Key } from '../../../../protocol/ids.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
@@ -21,8 +22,8 @@ export function onQuery(
   for (const { key, known } of items) {
     const register = readSyncedRegister(abd.registers, key)
     const isNeeded = known !== null && isHigherTag(register.tag, known)
-    // The asker cannot know how large the answers will be. Too many large ones would overflow the link, and
-    // again each time that it asks. So this query is ignored, and the asker repeats it as a lost one.
+    // The asker cannot know how large the answers will be. Too many large answers would overflow the link,
+    // and so would every retry. So this query is ignored; the asker takes it for lost, and repeats it.
     if (isNeeded && bytes === 0 && out.queuedBytes(from) >= abd.limits.queuedBytesMax) return
     registers.push(isNeeded ? register : { tag: register.tag, value: null, isRmw: false })
     if (isNeeded) bytes += register.value?.length ?? 0
@@ -39,7 +40,7 @@ export function onStoreRequest(
   out: AbdOutbox,
 ): void {
   const held = abd.heldAcks[from]
-  // To the asker, a store that is ignored looks like a lost one. It sends it again if it still needs it.
+  // The asker takes an ignored `store` request for lost, and repeats it while its round is open.
   if (held === undefined || abd.registers.unsyncedBytes >= abd.limits.unsyncedBytesMax) return
   let syncPoint = 0
   for (const { key, register } of items)
@@ -49,7 +50,7 @@ export function onStoreRequest(
 }
 
 /** Sends the acks whose registers are synced now. */
-export function sendAcksForDurableWrites(abd: AbdState, out: AbdOutbox): void {
+export function sendAcksForSyncedWrites(abd: AbdState, out: AbdOutbox): void {
   for (const [asker, held] of abd.heldAcks.entries()) {
     const firstUnsynced = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
     const syncedCount = firstUnsynced === -1 ? held.length : firstUnsynced
@@ -69,8 +70,8 @@ export function readSyncedRegister(registers: RegisterStore, key: Key): TaggedRe
 }
 
 /**
- * Keeps a register unless this member has a higher one. Returns the sync point that the ack must wait for, or
- * 0 if it need not wait. The ack of a lower tag also waits, because it relies on the higher one.
+ * Stores a register unless this member has a higher tag. Returns the sync point that the ack must wait for,
+ * or 0 if the ack need not wait. The ack of a lower tag also waits, because it relies on the higher one.
  */
 export function storeIfNewer(registers: RegisterStore, key: Key, register: TaggedRegister): number {
   registers.put(key, register)

@@ -18,17 +18,17 @@ import {
   singleMemberBitmask,
 } from './state.ts'
 
-/** A peer counts as fast if its delay is within this factor and margin of what a majority needs anyway. */
+/** A peer counts as fast if its delay is within this factor and margin of the time that a majority needs. */
 const FAST_FACTOR = 1.25
 const FAST_MARGIN_MS = 1
 /** A query goes to all members once it has waited this many times the expected delay, plus the margin. */
 const WIDEN_FACTOR = 2
 const WIDEN_MARGIN_MS = 2
 /**
- * The bytes that a request counts towards a peer's window beside its keys and values. This bounds the number
- * of requests.
+ * The bytes that a request counts towards `inFlightBytesMax` in addition to its keys and values. This bounds
+ * the number of requests in flight.
  */
-const REQUEST_BYTES = 1024
+const REQUEST_OVERHEAD_BYTES = 1024
 /** Rounds count from 1, so this number in a header marks a probe. */
 const PROBE_ROUND = 0
 const NO_MEMBERS: MemberBitmask = 0
@@ -81,9 +81,7 @@ export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, ou
   sendRound(abd, round, abd.peers.filter(isDue), out)
 }
 
-/**
- * Sends an empty query to the peers that had none for a while. Its answer shows their speed, and any loss.
- */
+/** Probes the peers that got no query for a while. An answer shows a peer's speed, and what was lost. */
 export function probeIdlePeers(abd: AbdState, out: AbdOutbox): void {
   for (const peer of abd.peers) {
     if (!peer.needsProbe(abd.nowMs)) continue
@@ -101,15 +99,18 @@ function sendRound(
 ): void {
   if (peers.length === 0) return
   const header = nextHeader(abd, round.number)
-  // A member that has shown the register of a write-back does not get it again. All others share one request.
+  // A peer that already holds some of the registers gets a request without them. All others share one.
   const holders = round.phase === 'store' ? holdersOfAny(round) : NO_MEMBERS
   let shared: SizedRequest | null = null
   for (const peer of peers) {
     let sized: SizedRequest
     if (bitmaskHasMember(holders, peer.member))
-      sized = buildStore(round, header, singleMemberBitmask(peer.member))
+      sized = buildStoreRequest(round, header, singleMemberBitmask(peer.member))
     else {
-      shared ??= round.phase === 'query' ? buildQuery(round, header) : buildStore(round, header, NO_MEMBERS)
+      shared ??=
+        round.phase === 'query'
+          ? buildQueryRequest(round, header)
+          : buildStoreRequest(round, header, NO_MEMBERS)
       sized = shared
     }
     const { request, bytes } = sized
@@ -125,8 +126,8 @@ interface SizedRequest {
   readonly bytes: number
 }
 
-function buildQuery({ operations }: AbdQuorumRound, header: EchoedRequestHeader): SizedRequest {
-  let bytes = REQUEST_BYTES
+function buildQueryRequest({ operations }: AbdQuorumRound, header: EchoedRequestHeader): SizedRequest {
+  let bytes = REQUEST_OVERHEAD_BYTES
   const items = operations.map(({ key, isWrite, register }) => {
     bytes += key.length
     return { key, known: isWrite ? null : register.tag }
@@ -135,12 +136,12 @@ function buildQuery({ operations }: AbdQuorumRound, header: EchoedRequestHeader)
 }
 
 /** Returns the request to store the registers of a round, without those that the receiver holds. */
-function buildStore(
+function buildStoreRequest(
   { operations }: AbdQuorumRound,
   header: EchoedRequestHeader,
   receiver: MemberBitmask,
 ): SizedRequest {
-  let bytes = REQUEST_BYTES
+  let bytes = REQUEST_OVERHEAD_BYTES
   const items: KeyedRegister[] = []
   for (const { key, register, holders } of operations) {
     if ((holders & receiver) !== 0) continue
@@ -151,7 +152,7 @@ function buildStore(
 }
 
 const holdersOfAny = ({ operations }: AbdQuorumRound): MemberBitmask =>
-  operations.reduce((all, { holders }) => all | holders, 0)
+  operations.reduce((all, { holders }) => all | holders, NO_MEMBERS)
 
 const nextHeader = (abd: AbdState, round: number): EchoedRequestHeader => ({
   incarnation: abd.incarnation,

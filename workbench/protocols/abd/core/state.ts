@@ -15,9 +15,7 @@ import { ABD_LIMITS, type AbdLimits } from './limits.ts'
 import type { AbdMessage, EchoedRequestHeader } from './messages.ts'
 import { PeerLinkState } from './peer.ts'
 
-/**
- * A member is named by its position in the group, from 0. A set of members is a number with a bit for each.
- */
+/** A set of members, with one bit for each. A member is named by its position in the group, from 0. */
 export type MemberBitmask = number
 
 export type AbdEvent =
@@ -42,14 +40,12 @@ export type AbdEvent =
 export type AbdResult = ReadResult | WriteResult | Failure
 
 export interface AbdOutbox {
-  /** Members that get the same message get the same object in a row, so that it is encoded only once. */
+  /** Sends a message. Consecutive calls with the same message object encode it only once. */
   send(to: number, message: AbdMessage): void
   reply(request: RequestId, result: AbdResult): void
   /** Returns the bytes that were sent to a member and have not left this process yet. */
   queuedBytes(to: number): number
-  /**
-   * Called before an operation's clients learn that it has succeeded. The simulator checks invariants here.
-   */
+  /** Called before a successful operation's clients get replies. The simulator checks invariants here. */
   onSuccess?: (operation: Readonly<AbdOperation>) => void
 }
 
@@ -135,7 +131,7 @@ export interface AbdOptions {
   readonly limits?: Partial<AbdLimits>
 }
 
-/** The mark on the disk of a member. A group has only this one epoch. */
+/** The only epoch of a group. A member writes it to its disk as a mark, which a new disk lacks. */
 const MEMBER_EPOCH = asEpoch(1)
 
 /** A `MemberBitmask` and a tag have room for this many members. */
@@ -160,8 +156,7 @@ export function createAbdState(options: AbdOptions): AbdState {
     writesBack,
     limits,
     registers,
-    // Each member lists its peers from the next one on, so that equally fast members share the queries
-    // evenly.
+    // The list begins with the next member, so that equally fast members share the queries evenly.
     peers: Array.from(
       { length: memberCount - 1 },
       (_, i) => new PeerLinkState((self + 1 + i) % memberCount, limits.inFlightBytesMax),

@@ -14,7 +14,7 @@ import {
   onWrite,
   takeArrivals,
 } from './operations.ts'
-import { onQuery, onStoreRequest, sendAcksForDurableWrites } from './replica.ts'
+import { onQuery, onStoreRequest, sendAcksForSyncedWrites } from './replica.ts'
 import { openRound, probeIdlePeers, sendRoundToPendingPeers } from './rounds.ts'
 import { type AbdEvent, type AbdOutbox, type AbdState, bitmaskHasMember, peerLinkAt } from './state.ts'
 
@@ -79,10 +79,10 @@ function onReply(abd: AbdState, from: number, reply: AbdReply, out: AbdOutbox): 
 }
 
 function onDurable(abd: AbdState, out: AbdOutbox): void {
-  // A read that arrives from now on must see what was just synced, so it cannot share an older own answer.
+  // A read that arrives from now on must see what was just synced, so it cannot join an earlier read.
   // Mutant: abd-shares-old-answer
   abd.arrivals.reads.clear()
-  sendAcksForDurableWrites(abd, out)
+  sendAcksForSyncedWrites(abd, out)
   for (const [round, syncPoint] of abd.ownAcks) {
     if (syncPoint > abd.registers.durable) break
     abd.ownAcks.delete(round)
@@ -104,13 +104,13 @@ function onTick(abd: AbdState, out: AbdOutbox): void {
   probeIdlePeers(abd, out)
 }
 
-/** Widens the queries that have waited too long, and sends the requests that were lost or had no room. */
+/** Sends overdue queries to all peers, and sends the requests that were lost or met a full link. */
 function sendDueRequests(abd: AbdState, out: AbdOutbox): void {
   for (const round of abd.rounds.values())
     if (abd.nowMs >= round.widensAtMs) sendRoundToPendingPeers(abd, round, out)
 }
 
-/** Widens the queries that wait for this member at once. */
+/** Sends the queries that wait for the failed member to all other peers, without further delay. */
 function onPeerDown(abd: AbdState, member: number, out: AbdOutbox): void {
   peerLinkAt(abd, member)?.onDown()
   for (const round of abd.rounds.values())

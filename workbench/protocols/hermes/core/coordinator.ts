@@ -1,7 +1,7 @@
 /**
  * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). It waits until the key is
  * valid, stores the new value under a higher tag, and sends an INV to all. Once all have sent an ACK, it
- * answers and sends a VAL.
+ * answers and sends a VAL. This role has nothing to do with the coordinators of the ensemble.
  *
  * Departs: all waiting updates of a key share one round, so that a hot key takes more than one write in a
  * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may
@@ -110,16 +110,16 @@ function beginWrites(state: HermesState, busy: BusyKey): void {
 }
 
 /**
- * Evaluates the waiting read-modify-writes one after the other. Of the rounds that race from one value, that
- * with the highest tag wins. So a round gets higher counters the more often it was aborted. Otherwise the
- * same busy member could win every time.
+ * Evaluates the waiting read-modify-writes one after the other. If several members begin a round from the
+ * same value, the round with the highest tag wins. So a round gets higher counters the more often it was
+ * aborted. Otherwise the same member could win every time.
  */
 function beginRmws(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
   // After an abort, the round ends `RMWS_PER_ROUND_MAX + aborts` above the old counter if all updates write.
-  // That beats every first attempt, and stays below `TAG_COUNTER_STEP_PER_WRITE`, so a plain write still wins.
+  // That beats every first attempt. It is below `TAG_COUNTER_STEP_PER_WRITE`, so a plain write still wins.
   const retryBonus = aborts === 0 ? 0 : RMWS_PER_ROUND_MAX + aborts - updates.length
   let counter = register.tag.counter + retryBonus
   const answers: Answer[] = []
@@ -155,8 +155,8 @@ const evaluationContext = (
 
 /**
  * Returns a tag that no other write of the key has. It names the epoch, because a server that joins again has
- * forgotten its counters. The server's incarnation would not do: it can be dropped and join without a
- * restart.
+ * forgotten its counters. The server's incarnation is not enough, because a server can be dropped and join
+ * again without a restart.
  */
 function ownTag({ config, position }: HermesState, counter: number): LogicalTimestampTag {
   // Mutant: hermes-tag-without-epoch
@@ -242,7 +242,8 @@ export function onInvalidationAck(
 /**
  * Counts the ACK of a member that has a higher tag. The round then does not validate its key.
  *
- * Departs: in the paper, it does so unless the higher INV has reached the coordinator. That is too early:
+ * Departs: in the paper, the round validates its key unless the higher INV has reached the coordinator. That
+ * is too early:
  * 1. n1 writes x, and n2 writes y with a higher tag. n2 acknowledges x, but its INV of y to n1 is late.
  * 2. n1 validates x, and begins to increment it. That tag is higher than the tag of y.
  * 3. n1 acknowledges y as an older write. n2 validates y, and a client reads it.
@@ -283,7 +284,7 @@ export function answerUpdate(
 /**
  * Ends the round of a read-modify-write that a higher tag has overtaken (Hermes §3.6). Its clients are not
  * told. If the higher write dies with its members, another member may still replay the aborted one. Once the
- * key is valid here, that is over, and the updates are evaluated again.
+ * key is valid here, no such replay can commit, and the updates are evaluated again.
  */
 // Mutant: hermes-abort-is-told
 export function abortInvalidationRound(

@@ -15,8 +15,8 @@ import {
 
 /** Begins to copy into an empty store. */
 export function beginStoreCopy(state: HermesState): void {
-  // The store may hold a write of its earlier membership that never reached the others. They have gone on
-  // without it, but its tag may be higher than theirs.
+  // The store may hold a write from an earlier membership that never reached the other members. They have
+  // gone on without that write, but its tag may be higher than the tags of their later writes.
   // Mutant: hermes-joiner-keeps-store
   state.registers.clear()
   state.phase = 'copying'

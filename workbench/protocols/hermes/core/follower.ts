@@ -1,4 +1,4 @@
-/** Handles the INVs and VALs of other coordinators (Hermes §3.2, §3.6). */
+/** Handles the INVs and VALs of the writes that other members coordinate (Hermes §3.2, §3.6). */
 import type { Key } from '../../../../protocol/ids.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
 import { compareTags, sameTag } from '../../leaderless/tag.ts'
@@ -55,8 +55,8 @@ function onOlderInv(
   own: TaggedRegister,
   out: HermesOutbox,
 ): void {
-  // A read-modify-write must not commit, because the higher one may come from the same value. The INV of the
-  // higher one aborts it.
+  // The older read-modify-write must not commit, because the newer update may be based on the same value.
+  // So its sender gets the INV of the newer update, which aborts it.
   // Mutant: hermes-old-rmw-acked
   if (inv.register.isRmw)
     return sendInvalidation(state, peer, { number: NO_INVALIDATION_ROUND, key: inv.key, register: own }, out)

@@ -78,7 +78,7 @@ export function sendRoundInvalidations(
 
 /**
  * Sends the INVs that wait, as far as the limit on bytes in flight allows. In a new epoch they wait until all
- * peers have reached it, because a peer would drop them, and no round can end without it.
+ * peers have reached it, because a peer that is behind would drop them, and a round needs every ACK.
  */
 export function sendWaitingInvalidations(state: HermesState, out: HermesOutbox): void {
   if (state.unsent.length === 0 || !state.peers.every(({ hasReachedEpoch }) => hasReachedEpoch)) return
@@ -102,7 +102,7 @@ export function sendProbeToPeers(state: HermesState): void {
   }
 }
 
-/** Echoes a peer's newest probe, behind the ACKs that wait for a sync. */
+/** Echoes a peer's newest probe. The echo is sent after the ACKs that still wait for a sync. */
 export function echoNewestProbe(state: HermesState, peer: HermesPeer): void {
   if (peer.isEchoWaiting) return
   peer.isEchoWaiting = true

@@ -37,7 +37,7 @@ export function onConfig(state: HermesState, config: ChainConfig, out: HermesOut
   if (state.phase === 'out') return
   if (state.phase === 'serving') state.registers.setMemberEpoch(config.epoch)
   state.position = memberIndex(config, state.self)
-  state.peers = config.members.flatMap(({ server }, at) => (server === state.self ? [] : newPeer(server, at)))
+  state.peers = config.members.flatMap(({ server }, i) => (server === state.self ? [] : newPeer(server, i)))
   state.copy.openRequest = null
   restartRoundsInNewEpoch(state)
   sendProbeToPeers(state)
@@ -72,7 +72,7 @@ function updatePhase(
 
 /**
  * Whether a member serves in both configurations. If not, all members have failed in between, and one has
- * restarted the group alone. That has made writes valid which an earlier copy may lack.
+ * restarted the group alone. That member has made writes valid that an earlier copy may lack.
  */
 // Mutant: hermes-copy-outlives-return
 const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =>
@@ -89,7 +89,7 @@ const hasSurvivor = (before: ChainConfig | null, config: ChainConfig): boolean =
 const mayServeOwnStore = ({ registers }: HermesState, config: ChainConfig): boolean =>
   servingMembers(config).length === 1 || registers.syncPoint === 0
 
-/** Stops taking part, and fails all requests. Only a write that never had a round certainly has no effect. */
+/** Stops taking part, and fails all requests. A write fails definitely only if it never had a round. */
 export function stopServing(state: HermesState, reason: string, out: HermesOutbox): void {
   const message = `${state.self} ${reason} (${state.chain})`
   const refusal = newFailure('NOT_SERVING', message)
@@ -137,7 +137,7 @@ export function sendReportToManager(state: HermesState, out: HermesOutbox): void
 }
 
 function reportedState(state: HermesState): ReplicaReport['state'] | null {
-  // A copy is right only if all writes reach the new member meanwhile. So it asks to be a member at once.
+  // A copy is complete only if all writes reach the joiner meanwhile. So it asks to be a member at once.
   if (isSelfJoining(state)) return 'synced'
   const member = selfMember(state)
   if (member === null) return null

@@ -6,7 +6,7 @@ import type { LogicalTimestampTag } from '../../leaderless/tag.ts'
 
 /** An INV: the receiver takes the register if its tag is higher, and the key is then invalid there. */
 export interface Invalidation {
-  /** The sender's number for the round, which the ACK repeats. It is `NO_INVALIDATION_ROUND` if no ACK is wanted. */
+  /** The sender's number for the round, which the ACK repeats. `NO_INVALIDATION_ROUND` asks for no ACK. */
   readonly number: number
   readonly key: Key
   readonly register: TaggedRegister
@@ -28,7 +28,7 @@ export interface HermesBatch {
   readonly invs: readonly Invalidation[]
   /** The receiver's rounds whose registers the sender has synced. */
   readonly acks: readonly number[]
-  /** The receiver's rounds for whose keys the sender has synced a higher tag. */
+  /** The receiver's rounds that are overtaken: the sender has synced a higher tag for their keys. */
   readonly overtaken: readonly number[]
   /** All rounds of the sender below this number have ended. */
   readonly oldestOpen: number

@@ -1,5 +1,5 @@
 /**
- * The read path (Hermes §3.2). A member answers from its own store if the key is valid and its lease lives.
+ * The read path (Hermes §3.2). A member answers from its own store if the key is valid and it has a lease.
  * Every consistency level gets this linearizable read, because nothing is cheaper while the key is valid.
  */
 import { newFailure, validateReadFields } from '../../../../chain/commands/validation.ts'
@@ -42,7 +42,7 @@ export function onRead(
   state.waitingReads++
 }
 
-/** Refuses a request unless this member serves. One that leaves only finishes what it has begun. */
+/** Refuses a request unless this member serves. A leaving member takes no new requests. */
 export function refuseUnlessServing(state: HermesState): Failure | null {
   if (isServing(state) && state.config?.members[state.position]?.leaving === false) return null
   return newFailure('NOT_SERVING', `${state.self} does not serve ${state.chain} now`)
@@ -68,10 +68,10 @@ export function answerWaitingReads(state: HermesState, busy: BusyKey, out: Herme
 
 /**
  * Sends an answer that was read from a valid key. It is right only if this server was still a member then,
- * because the keys of a member that was dropped stay valid for ever. The lease proves that. Without one, the
- * answer waits until all peers have confirmed the epoch, which needs no clock (Hermes §8).
+ * because the keys of a member that was dropped stay valid for ever. A lease proves the membership. Without a
+ * lease, the answer waits until all peers have confirmed the epoch, which needs no clock (Hermes §8).
  *
- * @param update - the read-modify-write that gets the answer, because it has changed nothing.
+ * @param update - the read-modify-write that gets the answer and has changed nothing, or null for a read.
  */
 export function answerOnceMembershipConfirmed(
   state: HermesState,
@@ -103,7 +103,7 @@ export function sendMembershipConfirmedAnswers(state: HermesState, out: HermesOu
   sendProbeToPeers(state)
 }
 
-/** Gives back the memory that an update may use, because it gets its answer. */
+/** Stops counting an answered update towards the limits on waiting updates. */
 export function releaseUpdate(state: HermesState, { bytes }: PendingUpdate): void {
   state.updateCount--
   state.updateBytes -= bytes

@@ -1,4 +1,4 @@
-/** Recovers from lost messages and lost coordinators (Hermes §3.4). */
+/** Recovers from lost messages, and from the loss of a member that coordinates a write (Hermes §3.4). */
 import type { ServerId } from '../../../../protocol/ids.ts'
 import { openInvalidationRound, queueInvalidationRound } from './coordinator.ts'
 import { oldestInvalidationRound, sendInvalidation, sendProbeToPeers } from './links.ts'
@@ -43,8 +43,8 @@ export function onProbeEcho(state: HermesState, peer: HermesPeer, echo: number, 
  * Begins all open rounds again in a new epoch, and replays the other invalid keys, whose coordinators may be
  * gone. The ACKs of the old epoch are forgotten:
  * 1. n1 and n3 each append to the same value. The tag of n3 is higher, so n3 will never acknowledge n1's INV.
- * 2. n2 acknowledges the INV of n1, and then takes that of n3.
- * 3. n3 is dropped. With the old ACK, n1 commits its append. Then n2 replays that of n3, which replaces it.
+ * 2. n2 acknowledges the INV of n1, and then takes the INV of n3.
+ * 3. n3 is dropped. With the old ACK, n1 commits its append. Then n2 replays n3's append, and n1's is lost.
  */
 export function restartRoundsInNewEpoch(state: HermesState): void {
   state.unsent = []

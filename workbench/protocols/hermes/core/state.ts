@@ -33,7 +33,7 @@ export interface HermesOutbox {
   report(report: ReplicaReport): void
   /** Writes one line to the operator's log. */
   note(text: string): void
-  /** Has the same meaning as in a chain's `ReplicaOutbox`. */
+  /** Returns the time up to which what was sent to a server has arrived. See the chain's `ReplicaOutbox`. */
   deliveredUntilMs?(server: ServerId): number | null
 }
 
@@ -97,12 +97,13 @@ export interface HermesPeer {
   oldestOpen: number
   /** The newest of our probes that it has echoed. */
   echoed: number
-  /** Since when we have awaited its echo, or null. */
+  /** The time since which we have waited for its echo, or null if no probe is open. */
   echoAwaitedSinceMs: Millis | null
   /** The number of the last probe before INVs were last repeated to it. */
   repeatedAfterProbe: number
-  /** The newest of its own probes, and whether an echo waits for a sync. */
+  /** The newest probe that it has sent to us. */
   newestProbeReceived: number
+  /** Whether our echo to it waits for a sync. */
   isEchoWaiting: boolean
   /** The next batch for this peer, or null if there is nothing to send. */
   nextBatch: OutgoingPeerBatch | null
@@ -119,7 +120,7 @@ export interface OutgoingPeerBatch {
   bytes: number
 }
 
-/** An answer to a peer that may leave once the log has synced the record `syncPoint`. */
+/** A reply to a peer. It may be sent once the log has synced the record `syncPoint`. */
 export interface ReplyAwaitingSync {
   readonly type: 'ack' | 'overtaken' | 'echo'
   readonly peer: HermesPeer
@@ -128,7 +129,7 @@ export interface ReplyAwaitingSync {
   readonly syncPoint: number
 }
 
-/** The answer to a read that found no lease. It may leave once all peers have echoed `probe`. */
+/** The answer to a read that found no lease. It may be sent once all peers have echoed `probe`. */
 export interface UnconfirmedAnswer {
   readonly request: RequestId
   readonly result: ReadResult | WriteResult
@@ -139,6 +140,7 @@ export interface UnconfirmedAnswer {
 
 /** How far a new member has copied the store. */
 export interface StoreCopyProgress {
+  /** The last key that was copied, or null before the first page. */
   after: Key | null
   /** The open request for the next page, or null. */
   openRequest: { readonly source: HermesPeer; readonly atMs: Millis; readonly afterProbe: number } | null
@@ -158,6 +160,7 @@ export interface HermesState {
 
   config: ChainConfig | null
   /**
+   * This member's part in the group:
    * - `out`: it takes no part.
    * - `copying`: it acknowledges writes, and copies the store.
    * - `copied`: it has the whole store, and waits until the manager marks it as serving.
@@ -184,7 +187,7 @@ export interface HermesState {
   inFlightBytes: number
   /** The rounds that wait for this member's own sync, in the order of their sync points. */
   unsynced: { readonly round: InvalidationRound; readonly syncPoint: number }[]
-  /** The answers to peers that wait for a sync, in the order of their sync points. */
+  /** The replies to peers that wait for a sync, in the order of their sync points. */
   replies: ReplyAwaitingSync[]
   lastProbe: number
   unconfirmed: UnconfirmedAnswer[]
@@ -242,7 +245,7 @@ export const createHermesState = ({
   counters: { writes: 0, localReads: 0, barriers: 0, barrierReads: 0 },
 })
 
-/** Returns this run of the server in its configuration, or null if it is not a member. */
+/** Returns the configuration's entry for this incarnation of the server, or null if it is not a member. */
 export function selfMember({ config, self, incarnation, alive }: HermesState): Member | null {
   const member = config === null || !alive ? null : findMember(config, self)
   return member?.incarnation === incarnation ? member : null

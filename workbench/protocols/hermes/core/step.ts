@@ -29,8 +29,8 @@ import type { HermesOutbox, HermesPeer, HermesState } from './state.ts'
 export type HermesEvent = ProtocolEvent<HermesMessage>
 
 /**
- * Handles one event. The same state and event always give the same effects. The caller logs what
- * `state.registers` has taken after a `flush`, and tells it of a sync before the `durable` event.
+ * Handles one event. The same state and event always give the same effects. After a `flush` event, the
+ * caller logs the new records of `state.registers`. Before a `durable` event, it reports the sync there.
  */
 export function step(state: HermesState, event: HermesEvent, out: HermesOutbox): void {
   switch (event.type) {
@@ -108,8 +108,9 @@ function onMessage(state: HermesState, from: ServerId, message: HermesMessage, o
 }
 
 /**
- * Answers a message of another epoch, which is dropped. A sender that is behind gets the configuration. One
- * that is ahead gets an empty batch, and so sends its own. That works while the coordinators are down.
+ * Answers a message of another epoch, which is dropped. A sender that is behind gets our configuration. A
+ * sender that is ahead gets an empty batch of our epoch, and answers it with its own configuration. This
+ * works even while the ensemble is down.
  */
 function exchangeConfig(
   state: HermesState,
@@ -141,7 +142,7 @@ function onBatch(state: HermesState, peer: HermesPeer, batch: HermesBatch, out: 
     const round = state.rounds.get(number)
     if (round !== undefined) onAckWithHigherTag(state, round, peer.bit, out)
   }
-  // An echo may wait behind much data on a narrow link. The peer is not stalled while it acknowledges that.
+  // An echo may wait behind much data on a narrow link. A peer that still sends ACKs is not stalled.
   if (batch.acks.length > 0 && peer.echoAwaitedSinceMs !== null) peer.echoAwaitedSinceMs = state.nowMs
   if (batch.echo > 0) onProbeEcho(state, peer, batch.echo, out)
   if (batch.probe <= peer.newestProbeReceived) return

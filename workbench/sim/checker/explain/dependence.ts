@@ -12,7 +12,7 @@ export class WriteDependentsFinder {
   constructor(facts: readonly OperationFacts[]) {
     this.#facts = facts
     for (const [i, { writes, observations, ruledOut, opaqueKeys }] of facts.entries()) {
-      for (const { key, isAppend } of writes) if (isAppend) this.#readersOf(key).isAppended = true
+      for (const { key, isAppend } of writes) if (isAppend) this.#readersOf(key).hasAppends = true
       for (const { key, value } of observations) {
         const keyReaders = this.#readersOf(key)
         keyReaders.all.add(i)
@@ -44,7 +44,7 @@ export class WriteDependentsFinder {
     const known = this.#readersByKey.get(key)
     if (known !== undefined) return known
     const keyReaders: KeyReaders = {
-      isAppended: false,
+      hasAppends: false,
       all: new Set(),
       byValue: new Map(),
       ofUnknownValue: new Set(),
@@ -61,7 +61,7 @@ export class WriteDependentsFinder {
   *#candidates(writer: number): Iterable<number> {
     for (const { key, value } of this.#facts[writer]?.writes ?? []) {
       const keyReaders = this.#readersOf(key)
-      if (keyReaders.isAppended || value === undefined) yield* keyReaders.all
+      if (keyReaders.hasAppends || value === undefined) yield* keyReaders.all
       else {
         yield* keyReaders.byValue.get(value) ?? []
         yield* keyReaders.ofUnknownValue
@@ -74,14 +74,14 @@ export class WriteDependentsFinder {
     if (facts === undefined) return false
     return (this.#facts[writer]?.writes ?? []).some(({ key, value }) => {
       if (facts.opaqueKeys.includes(key)) return true
-      const { isAppended } = this.#readersOf(key)
-      const matchesAnyValue = value === undefined || (isAppended && (value === null || value === ''))
+      const { hasAppends } = this.#readersOf(key)
+      const matchesAnyValue = value === undefined || (hasAppends && (value === null || value === ''))
       const reflectsWrite = (observed: string | null) =>
-        matchesAnyValue || (isAppended ? (observed?.includes(value ?? '') ?? false) : observed === value)
+        matchesAnyValue || (hasAppends ? (observed?.includes(value ?? '') ?? false) : observed === value)
       return (
         facts.observations.some((observed) => observed.key === key && reflectsWrite(observed.value)) ||
         facts.ruledOut.some(
-          (excluded) => excluded.key === key && (matchesAnyValue || isAppended || excluded.value !== value),
+          (excluded) => excluded.key === key && (matchesAnyValue || hasAppends || excluded.value !== value),
         )
       )
     })
@@ -90,7 +90,7 @@ export class WriteDependentsFinder {
 
 /** Operations that read a key. */
 interface KeyReaders {
-  isAppended: boolean
+  hasAppends: boolean
   readonly all: Set<number>
   readonly byValue: Map<string | null, number[]>
   /** Operations whose answer does not reveal which value they found. */

@@ -17,7 +17,7 @@ export interface ObservedKeyValue {
 
 /**
  * The facts that an operation and its answer reveal about its keys, in a form common to all models. A history
- * of a single register is treated as one of the key ''.
+ * of a single register is treated as a history of the key ''.
  */
 export interface OperationFacts {
   /** The operation changed nothing, so removing it cannot make a correct history incorrect. */
@@ -87,6 +87,7 @@ export function extractOperationFacts(operation: HistoryOperation): OperationFac
       return { ...NO_FACTS, writes: [{ key: input.key, value: input.value, isAppend, ...versionField }] }
     }
     case 'delete':
+      // Version 0 means that the key did not exist, so the delete changed nothing.
       if (version === 0) return { ...NO_FACTS, isRead: true, observations: [{ key: input.key, value: null }] }
       return {
         ...NO_FACTS,
@@ -158,7 +159,7 @@ function factsOfHeldCondition(
     : { observations: [{ key, value: expect.value }], opaqueKeys: [] }
 }
 
-/** Pairs the keys with the values in an answer. A value is undefined if the answer does not include it. */
+/** Pairs the keys with the values in an answer. It skips a key whose value the answer does not include. */
 const observedValues = (
   keys: readonly string[],
   found: readonly (KvVersionedValue | null | undefined)[] = [],

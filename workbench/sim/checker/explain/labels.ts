@@ -54,24 +54,24 @@ export function operationLabel(operation: HistoryOperation): string {
 
 function keyValueLabel(input: KvInput, output: KvOutput | null): string {
   const answer: KvOutput = output ?? {}
-  const end = output === null ? ' → ?' : versionText(answer.version)
+  const suffix = output === null ? ' → ?' : versionText(answer.version)
   switch (input.f) {
     case 'get':
       return `get ${keyText(input.key)} → ${output === null ? '?' : versionedText(answer.found ?? null)}`
     case 'put':
-      return `put ${keyText(input.key)}=${formatLabelValue(input.value)}${end}`
+      return `put ${keyText(input.key)}=${formatLabelValue(input.value)}${suffix}`
     case 'append':
-      return `append ${keyText(input.key)}+=${formatLabelValue(input.value)}${end}`
+      return `append ${keyText(input.key)}+=${formatLabelValue(input.value)}${suffix}`
     case 'delete':
-      return `delete ${keyText(input.key)}${end}`
+      return `delete ${keyText(input.key)}${suffix}`
     case 'increment': {
       const sum = answer.number === undefined ? '' : ` → ${answer.number}`
-      return `increment ${keyText(input.key)} by ${input.by}${sum}${end}`
+      return `increment ${keyText(input.key)} by ${input.by}${sum}${suffix}`
     }
     case 'cas':
       return `cas ${keyText(input.key)} ${expectText(input.expect)}→${formatLabelValue(input.value)}${outcomeText(output)}${versionText(answer.version)}`
     case 'multi-get':
-      return `get ${keyList(input.keys, answer.values)}${output === null ? ' → ?' : ''}`
+      return `get ${keyList(input.keys, answer.values)}${missingAnswerText(output)}`
     case 'txn':
       return transactionLabel(input, output, answer.reads)
   }
@@ -111,8 +111,8 @@ function znodeLabel(input: ZnodeInput, output: unknown): string {
   const answer = output as ZnodeOutput | null
   const path = 'path' in input ? ` ${formatLabelValue(input.path)}` : ''
   const data = 'data' in input ? `=${formatLabelValue(input.data)}` : ''
-  const guard = 'version' in input && input.version >= 0 ? ` @v${input.version}` : ''
-  return `${input.f}${path}${data}${guard}${znodeAnswer(answer)}`
+  const condition = 'version' in input && input.version >= 0 ? ` @v${input.version}` : ''
+  return `${input.f}${path}${data}${condition}${znodeAnswer(answer)}`
 }
 
 function znodeAnswer(answer: ZnodeOutput | null): string {

@@ -111,8 +111,8 @@ function explainStaleRead(
 }
 
 /**
- * Describes a read that misses an append. If a key is only appended to, a read must return what earlier reads
- * returned, followed by every other append that completed before the read.
+ * Describes a read that misses an append. If a key is only appended to, the value that a read returns must
+ * begin with what earlier reads returned, and contain every append that completed before the read.
  */
 function explainMissedAppend(
   reader: OperationWithFacts,
@@ -211,11 +211,11 @@ function explainLostUpdate(
   shrunk: readonly OperationWithFacts[],
   all: readonly OperationWithFacts[],
 ): string | null {
-  const conditional = shrunk.filter(
+  const writers = shrunk.filter(
     ({ operation, facts }) => isOperationCompleted(operation) && facts.writes.length > 0,
   )
-  for (const [i, one] of conditional.entries())
-    for (const two of conditional.slice(i + 1)) {
+  for (const [i, one] of writers.entries())
+    for (const two of writers.slice(i + 1)) {
       const base = one.facts.observations.find(
         (observed) =>
           replaces(one, observed) &&

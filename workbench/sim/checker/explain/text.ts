@@ -11,6 +11,7 @@ const HTML_ENTITIES: Readonly<Record<string, string>> = {
   "'": '&#39;',
 }
 
+// Both match invisible characters, and a backslash that could be mistaken for the start of an escape.
 const ESCAPED_IN_BYTES = /[\p{C}\x80-\xff]|\\(?=[xun])/gu
 const ESCAPED_IN_TEXT = /[\p{C}\u2028\u2029]|\\(?=[xun])/gu
 const UTF8_CONTINUATION_BYTE = /[\x80-\xbf]/
@@ -39,12 +40,14 @@ export function escapeUnprintable(bytes: string): string {
 /** Truncates a text to `max` characters and marks the cut. Never splits a surrogate pair. */
 export function truncateText(text: string, max: number): string {
   if (text.length <= max) return text
+  // The slice keeps two extra code units, so that a surrogate pair at the cut stays whole.
   const points = [...text.slice(0, max + 2)]
   return points.length <= max && text.length <= max + 1 ? text : `${points.slice(0, max - 1).join('')}…`
 }
 
 const WORD_LENGTH_MAX = 60
 const KEPT_AT_EACH_END = 25
+const LABEL_VALUE_LENGTH_MAX = 40
 
 /**
  * Shortens long words in the middle, so that a very long key or value does not hide the rest of a message.
@@ -58,7 +61,7 @@ export function truncateLongWords(text: string): string {
 }
 
 /** Formats a value for a label: bare if it looks like a word, otherwise quoted. */
-export function formatLabelValue(value: string | number | null, max = 40): string {
+export function formatLabelValue(value: string | number | null, max = LABEL_VALUE_LENGTH_MAX): string {
   if (value === null) return 'absent'
   if (typeof value === 'number') return String(value)
   const text = truncateText(escapeUnprintable(utf8Prefix(value, max)), max)

@@ -12,7 +12,7 @@ export type OperationAnswer =
  * an unknown outcome. A call with the answer `fail` did not happen and is left out.
  */
 export class CallAnswerMatcher {
-  readonly #open = new Map<string | number, { invocation: Invocation; line: number }>()
+  readonly #pending = new Map<string | number, { invocation: Invocation; line: number }>()
   readonly #answerLines = new Map<string | number, number>()
   readonly #operations: HistoryOperation[] = []
   readonly #field: 'op' | 'process'
@@ -23,7 +23,7 @@ export class CallAnswerMatcher {
   }
 
   get count(): number {
-    return this.#operations.length + this.#open.size
+    return this.#operations.length + this.#pending.size
   }
 
   /**
@@ -33,23 +33,26 @@ export class CallAnswerMatcher {
   invoke(line: number, key: string | number, invocation: Invocation): void {
     const isKeyUnique = this.#field === 'op'
     const where = { line, field: this.#field }
-    const open = this.#open.get(key)
-    if (open !== undefined && isKeyUnique)
-      throw new HistoryError(where, `${key} was invoked before, in line ${open.line}`)
-    if (open !== undefined)
-      throw new HistoryError(where, `${key} calls again, but the call of line ${open.line} has no answer yet`)
+    const pending = this.#pending.get(key)
+    if (pending !== undefined && isKeyUnique)
+      throw new HistoryError(where, `${key} was invoked before, in line ${pending.line}`)
+    if (pending !== undefined)
+      throw new HistoryError(
+        where,
+        `${key} calls again, but the call of line ${pending.line} has no answer yet`,
+      )
     if (isKeyUnique && this.#answerLines.has(key))
       throw new HistoryError(
         where,
         `${key} is used a second time; it was answered in line ${this.#answerLines.get(key)}`,
       )
-    this.#open.set(key, { invocation, line })
+    this.#pending.set(key, { invocation, line })
   }
 
   /** Finds the call that an answer belongs to. The caller checks that the answer fits it. */
   invocationOf(line: number, key: string | number): Invocation {
-    const open = this.#open.get(key)
-    if (open !== undefined) return open.invocation
+    const pending = this.#pending.get(key)
+    if (pending !== undefined) return pending.invocation
     const answerLine = this.#answerLines.get(key)
     const what =
       answerLine === undefined ? 'no invoke' : `no open invoke; its answer was in line ${answerLine}`
@@ -60,15 +63,15 @@ export class CallAnswerMatcher {
     const invocation = this.invocationOf(line, key)
     if (time < invocation.call)
       throw new HistoryError({ line, field: 'time' }, `${time} is before its invoke at ${invocation.call}`)
-    this.#open.delete(key)
+    this.#pending.delete(key)
     this.#answerLines.set(key, line)
     if (answer.type === 'ok') this.#operations.push({ ...invocation, output: answer.output, return: time })
     if (answer.type === 'info') this.#operations.push(openOperation(invocation))
   }
 
-  /** Operations in the order of their calls. */
+  /** Returns the operations in the order of their calls. */
   operations(): readonly HistoryOperation[] {
-    const open = [...this.#open.values()].map(({ invocation }) => openOperation(invocation))
+    const open = [...this.#pending.values()].map(({ invocation }) => openOperation(invocation))
     return [...this.#operations, ...open].sort((a, b) => a.call - b.call || a.id - b.id)
   }
 }

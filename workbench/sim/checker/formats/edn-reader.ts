@@ -1,4 +1,4 @@
-/** Reads EDN (https://github.com/edn-format/edn) as far as Jepsen uses it. */
+/** Reads the subset of EDN (https://github.com/edn-format/edn) that Jepsen uses. */
 import { HistoryError, truncateForErrorMessage } from './history.ts'
 
 /** A keyword (`:ok`) or a symbol: a name, as opposed to a string. */
@@ -15,7 +15,7 @@ export class EdnSymbol {
  * sets become arrays.
  */
 export type EdnValue = number | string | boolean | null | EdnSymbol | readonly EdnValue[] | EdnMap
-/** A map. Only entries whose key is a keyword are kept. */
+/** A map. Only entries whose key is a keyword or a symbol are kept. */
 export type EdnMap = ReadonlyMap<string, EdnValue>
 
 interface Form {
@@ -49,7 +49,7 @@ export class EdnReader {
   readonly #text: string
   #offset = 0
   #line = 1
-  #countedTo = 0
+  #linesCountedTo = 0
 
   constructor(text: string) {
     this.#text = text
@@ -129,15 +129,16 @@ export class EdnReader {
 
   /** Returns the line number of an offset. Offsets only grow, so each newline is counted once. */
   #lineAt(offset: number): number {
-    for (let end = this.#text.indexOf('\n', this.#countedTo); end >= 0 && end < offset; ) {
+    for (let end = this.#text.indexOf('\n', this.#linesCountedTo); end >= 0 && end < offset; ) {
       this.#line++
-      this.#countedTo = end + 1
-      end = this.#text.indexOf('\n', this.#countedTo)
+      this.#linesCountedTo = end + 1
+      end = this.#text.indexOf('\n', this.#linesCountedTo)
     }
     return this.#line
   }
 }
 
+/** Parses a number. The suffixes `M` and `N` only request arbitrary precision, and are ignored. */
 function parseNumber(token: string): number | string {
   const number = Number(token.replace(/[MN]$/, ''))
   return Number.isInteger(number) && !Number.isSafeInteger(number) ? token : number

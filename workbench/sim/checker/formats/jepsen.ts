@@ -15,7 +15,7 @@ import { HistoryError, type HistoryLine, type ParsedHistory, truncateForErrorMes
 export type JepsenNilReadMeaning = 'absent' | 'unknown'
 
 /** A call or an answer of one client, in the form that all formats share. */
-interface Event {
+interface JepsenEvent {
   readonly line: number
   readonly process: string
   readonly type: string
@@ -37,14 +37,14 @@ export const isJepsenLog = (lines: readonly HistoryLine[]): boolean =>
   lines.some(({ text }) => OPERATION.test(text))
 export const isEdn = (line: string): boolean => /^\s*[{[(#;]/.test(line)
 
-/** Reads `history.txt` or a log. If it has no timestamps, line numbers are used as times. */
+/** Reads `history.txt` or a log. Line numbers are used as times. */
 export function parseJepsenLog(lines: readonly HistoryLine[], nil: JepsenNilReadMeaning): ParsedHistory {
-  const events: Event[] = []
+  const events: JepsenEvent[] = []
   for (const { number, text } of lines) {
     const [, process, type = '', f = '', rest = ''] = OPERATION.exec(text) ?? []
     if (process === undefined || process === ':nemesis') continue
     const value = new EdnReader(rest).next()?.value ?? null
-    events.push(withKey({ line: number, process, type, f, key: null, value }))
+    events.push(splitOffKey({ line: number, process, type, f, key: null, value }))
   }
   const last = lines.at(-1)
   const isTruncated = last?.isUnfinished === true && !OPERATION.test(last.text) && CUT_OFF.test(last.text)
@@ -56,7 +56,7 @@ export function parseJepsenLog(lines: readonly HistoryLine[], nil: JepsenNilRead
  * key starts with the value "".
  */
 export function parseEdnHistory(text: string, nil: JepsenNilReadMeaning): ParsedHistory {
-  const events: Event[] = []
+  const events: JepsenEvent[] = []
   const reader = new EdnReader(text)
   let isTruncated = false
   let initial: string | null = null
@@ -64,7 +64,7 @@ export function parseEdnHistory(text: string, nil: JepsenNilReadMeaning): Parsed
     for (let form = reader.nextInside(); form !== null; form = reader.nextInside()) {
       if (!(form.value instanceof Map))
         throw new HistoryError({ line: form.line }, 'an event of a history is a map of keywords')
-      if (form.value.has('key')) initial = ''
+      if ((form.value.get('key') ?? null) !== null) initial = ''
       const event = parseEvent(form.line, form.value)
       if (event !== null) events.push(event)
     }
@@ -75,7 +75,7 @@ export function parseEdnHistory(text: string, nil: JepsenNilReadMeaning): Parsed
   return { ...buildHistory(events, initial, nil), format: 'edn', isTruncated }
 }
 
-function parseEvent(line: number, fields: EdnMap): Event | null {
+function parseEvent(line: number, fields: EdnMap): JepsenEvent | null {
   const requireField = (name: string): EdnValue => {
     const value = fields.get(name)
     if (value === undefined) throw new HistoryError({ line, field: name }, 'is missing')
@@ -97,15 +97,15 @@ function parseEvent(line: number, fields: EdnMap): Event | null {
     f: requireKeyword('f'),
     value: fields.get('value') ?? null,
   }
-  const key = fields.get('key')
-  return key === undefined ? withKey({ ...event, key: null }) : { ...event, key: valueToText(line, key) }
+  const key = fields.get('key') ?? null
+  return key === null ? splitOffKey({ ...event, key: null }) : { ...event, key: valueToText(line, key) }
 }
 
 /**
- * Jepsen's tests of many registers put the key before the value: `[key value]`, and `[key [old new]]` for a
- * cas.
+ * Splits the key off an event's value, if the value has one. Jepsen's tests of many registers write
+ * `[key value]`, and `[key [old new]]` for a cas.
  */
-function withKey(event: Event): Event {
+function splitOffKey(event: JepsenEvent): JepsenEvent {
   const { f, value, line } = event
   if (!Array.isArray(value) || value.length !== 2) return event
   const [key, innerValue] = value as readonly EdnValue[]
@@ -114,7 +114,7 @@ function withKey(event: Event): Event {
   return { ...event, key: valueToText(line, key), value: innerValue }
 }
 
-function buildHistory(events: readonly Event[], initial: string | null, nil: JepsenNilReadMeaning) {
+function buildHistory(events: readonly JepsenEvent[], initial: string | null, nil: JepsenNilReadMeaning) {
   const matcher = new CallAnswerMatcher('process')
   const calls = events.filter(({ type }) => type === 'invoke')
   const isKeyed = calls.some(({ key }) => key !== null)
@@ -151,7 +151,7 @@ const FUNCTIONS = new Map<string, 'read' | 'write' | 'append' | 'cas'>([
   ['cas', 'cas'],
 ])
 
-function parseInput({ line, f, key, value }: Event): KvInput | RegisterInput {
+function parseInput({ line, f, key, value }: JepsenEvent): KvInput | RegisterInput {
   switch (FUNCTIONS.get(f)) {
     case 'read':
       return key === null ? { f: 'read' } : { f: 'get', key }
@@ -181,7 +181,10 @@ function parseInput({ line, f, key, value }: Event): KvInput | RegisterInput {
  * Converts a Jepsen event into an answer. An operation marked as failed is treated as if it had never
  * happened. That includes a failed compare-and-set, which does not prove that the register had another value.
  */
-function parseAnswer({ line, type, f, key, value }: Event, input: KvInput | RegisterInput): OperationAnswer {
+function parseAnswer(
+  { line, type, f, key, value }: JepsenEvent,
+  input: KvInput | RegisterInput,
+): OperationAnswer {
   if (FUNCTIONS.get(f) !== FUNCTIONS.get(input.f))
     throw new HistoryError(
       { line, field: 'f' },

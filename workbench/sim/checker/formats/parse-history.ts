@@ -3,7 +3,7 @@ import { isEdn, isJepsenLog, type JepsenNilReadMeaning, parseEdnHistory, parseJe
 import { isNdjson, parseNdjsonHistory } from './ndjson.ts'
 
 /**
- * Reads a history in any of the formats that docs/learning/CHECKER.md shows, and recognises the format.
+ * Detects the format of a history and reads it. docs/learning/CHECKER.md shows the formats.
  *
  * @param nil - the meaning of a read with the answer `nil` in Jepsen's formats.
  * @throws {HistoryError} the text has none of the formats, or is broken: an answer without its call, an id
@@ -14,13 +14,13 @@ import { isNdjson, parseNdjsonHistory } from './ndjson.ts'
  * const verdict = checkLinearizability(operations, { model, initial })
  */
 export function parseHistoryInAnyFormat(text: string, nil: JepsenNilReadMeaning = 'absent'): ParsedHistory {
-  const whole = text.startsWith('\uFEFF') ? text.slice(1) : text
-  const lines = splitHistoryLines(whole)
+  const withoutBom = text.startsWith('\uFEFF') ? text.slice(1) : text
+  const lines = splitHistoryLines(withoutBom)
   const first = lines[0]
   if (first === undefined) throw new HistoryError({ line: 1 }, 'nothing is there')
   if (isNdjson(first.text)) return parseNdjsonHistory(lines)
   if (isJepsenLog(lines)) return parseJepsenLog(lines, nil)
-  if (isEdn(first.text)) return parseEdnHistory(whole, nil)
+  if (isEdn(first.text)) return parseEdnHistory(withoutBom, nil)
   throw new HistoryError(
     { line: first.number },
     `no format that is known begins like this: ${truncateForErrorMessage(first.text)}`,

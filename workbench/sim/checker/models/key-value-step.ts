@@ -59,6 +59,7 @@ function stepKey(
     case 'append':
       return write(keyState, `${keyState.value ?? ''}${input.value}`, version)
     case 'delete':
+      // A delete reports version 0 exactly if the key did not exist.
       if (keyState.value === null) return version === undefined || version === 0 ? keyState : null
       return version === 0 ? null : write(keyState, null, version)
     case 'increment': {

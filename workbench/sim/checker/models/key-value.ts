@@ -19,13 +19,13 @@ export const keyValueModel: SequentialModel = {
   machine: (operations, initial) => new KeyValueMachine(operations.map(toKeyValueOperation), initial),
 }
 
-/** One value with the operations read, write and compare-and-set. */
+/** The model of a single value with the operations read, write and compare-and-set. */
 export const registerModel: SequentialModel = {
   partition: (operations) => [{ name: 'all', operations }],
   machine: keyValueModel.machine,
 }
 
-/** Returns a function that maps all keys that operations connect, directly or indirectly, to one of them. */
+/** Groups the keys that operations connect. Returns a function that maps a key to its group's root key. */
 function connectKeys(operations: readonly KvOperation[]): (key: string) => string {
   // This is a union-find structure over the keys, with path compression.
   const parents = new Map<string, string>()
@@ -101,6 +101,7 @@ class KeyValueMachine implements ModelStateMachine {
     this.#observedValues = new ObservedValues(operations)
     this.#hasMultiKeyOperations = this.#positions.some((each) => each.length > 1)
     this.#isVersioned = operations.some(mentionsVersions)
+    // An absent key starts at version 0. The version of an initial value is unknown.
     const isExact = this.#isVersioned && initial === null
     const initialId = this.#keyStateId({ value: initial, version: 0, isExact })
     this.start = this.#stateId(new Int32Array(this.#keys.length).fill(initialId))
@@ -120,6 +121,7 @@ class KeyValueMachine implements ModelStateMachine {
 
   mayObserve(next: number, open: number): boolean {
     const positions = this.#positions[open] ?? []
+    // A put overwrites the key without reading it.
     if (!this.#hasMultiKeyOperations && this.#operations[next]?.input.f === 'put') return false
     if (positions.some((position) => this.#positions[next]?.includes(position))) return true
     // Normally an operation with an unknown outcome is tried only just before an operation that can observe

@@ -1,7 +1,7 @@
 import type { ModelStateMachine } from '../machine.ts'
 import type { HistoryOperation } from '../operations.ts'
 
-/** Operations that are checked together: the operations of one key, or all. */
+/** Operations that are checked together: those of one key, of several connected keys, or all. */
 export interface HistoryPartition {
   readonly name: string
   readonly operations: readonly HistoryOperation[]
@@ -13,8 +13,8 @@ export interface HistoryPartition {
  */
 export interface SequentialModel {
   /**
-   * Splits a history into parts without common state. It is linearizable if each of them is (Herlihy & Wing
-   * 1990, locality).
+   * Splits a history into parts without common state. The history is linearizable if each part is
+   * (Herlihy & Wing 1990, locality).
    */
   partition(operations: readonly HistoryOperation[]): readonly HistoryPartition[]
   /**

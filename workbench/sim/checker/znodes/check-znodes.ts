@@ -73,10 +73,10 @@ function checkTree(
   const machine = new ZnodeTreeStateMachine(ordered)
   const result = searchLinearization(indexedHistory, machine, budget, name)
   const explanation =
-    result.outcome === 'not-linearizable' ? explain(operations, ordered, machine, result) : null
+    result.conclusion === 'not-linearizable' ? explain(operations, ordered, machine, result) : null
   return {
     name,
-    conclusion: result.outcome,
+    conclusion: result.conclusion,
     reason: result.limit ?? explanation?.reason ?? null,
     operations,
     longestPrefix: result.path.map((index) => ordered[index]?.id ?? -1),
@@ -87,7 +87,7 @@ function checkTree(
 }
 
 /**
- * Rewrites the history with zxids (ZooKeeper's transaction ids) in place of times. An answered operation
+ * Rewrites the times of the history, so that they follow the order of the zxids. An answered operation
  * happens exactly at its zxid. A write with an unknown outcome may never happen, or may happen after the
  * greatest zxid that any client had seen before its call.
  */
@@ -103,7 +103,8 @@ function inZxidOrder(
         Number(isSuccessfulWrite(b)) - Number(isSuccessfulWrite(a)) ||
         a.call - b.call,
     )
-  // The i-th answered operation lasts from 2i to 2i + 1. An open write is called in the gap before one.
+  // The i-th answered operation lasts from 2i to 2i + 1. An open write is called in the gap before the
+  // first answered operation whose zxid is above the write's lower bound.
   const sequential = answered.map((operation, i) => ({ ...operation, call: 2 * i, return: 2 * i + 1 }))
   const open = operations
     .filter((operation) => operation.output === null && isZnodeWrite(operation))
@@ -115,7 +116,7 @@ function inZxidOrder(
   return [...sequential, ...open]
 }
 
-/** Number of operations with this zxid or a smaller one. */
+/** Counts the operations with this zxid or a smaller one. `answered` must be sorted by zxid. */
 function countUpTo(answered: readonly ZnodeOperation[], zxid: number): number {
   let low = 0
   let high = answered.length

@@ -6,7 +6,7 @@ import { isOperationCompleted } from '../event-list.ts'
 import { operationLabel } from '../explain/labels.ts'
 import type { ZnodeOperation } from './tree-machine.ts'
 
-/** Two operations that contradict each other, with the reason. */
+/** Operations that contradict each other, with the reason. */
 export interface ZxidOrderViolation {
   readonly reason: string
   readonly operations: readonly ZnodeOperation[]
@@ -33,8 +33,8 @@ export function findZxidOrderViolation(
 }
 
 /**
- * Maps each operation X to the operation with the greatest zxid among those that were answered before X was
- * called.
+ * Maps the id of each operation X to the operation with the greatest zxid among those that were answered
+ * before X was called.
  */
 export type ZxidLowerBounds = ReadonlyMap<number, ZnodeOperation>
 
@@ -75,8 +75,7 @@ function findSessionOrderViolation(completed: readonly ZnodeOperation[]): ZxidOr
   const newest = new Map<string, ZnodeOperation>()
   for (const operation of [...completed].sort(byCall)) {
     const before = newest.get(operation.process)
-    const isOld = before !== undefined && operationZxid(operation) < operationZxid(before)
-    if (isOld)
+    if (before !== undefined && operationZxid(operation) < operationZxid(before))
       return violation(
         `${describeZnodeOperation(operation)} was answered at zxid ${operationZxid(operation)}, although its session had seen zxid ${operationZxid(before)} by ${describeZnodeOperation(before)}`,
         before,

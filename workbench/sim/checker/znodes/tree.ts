@@ -1,3 +1,4 @@
+import { ANY_VERSION } from '../../../../protocol/zookeeper/ops.ts'
 import type { ZnodeInput, ZnodeOutput } from '../operations.ts'
 
 /**
@@ -21,7 +22,6 @@ export const INITIAL_MODEL_ZNODE_TREE: ModelZnodeTree = new Map(
   ]),
 )
 
-const ANY_VERSION = -1
 /** The name of a sequential znode ends with a number of this many digits, as in ZooKeeper. */
 const SEQUENCE_DIGITS = 10
 /** Errors that this model predicts. Other errors, about permissions or arguments, are accepted as no-ops. */
@@ -71,14 +71,15 @@ export function modelOutcomeMatchesAnswer(outcome: ModelZnodeOutcome, reported: 
   if (reported.path !== undefined && path !== undefined && reported.path !== path) return false
   if (reported.version !== undefined && version !== undefined && reported.version !== version) return false
   if (reported.data !== undefined && reported.data !== data) return false
-  return (
-    reported.children === undefined || sortedNames(reported.children).join('/') === (children ?? []).join('/')
-  )
+  return reported.children === undefined || comparableNames(reported.children) === comparableNames(children)
 }
 
-/** Sorts the names of children. It omits the built-in `zookeeper`, so that a history may list it or not. */
-const sortedNames = (names: readonly string[]): readonly string[] =>
-  names.filter((name) => name !== 'zookeeper').sort()
+/** Joins the sorted names of children. It omits `zookeeper`, so that a history may list that name or not. */
+const comparableNames = (names: readonly string[] = []): string =>
+  names
+    .filter((name) => name !== 'zookeeper')
+    .sort()
+    .join('/')
 
 export function parentZnodePath(path: string): string {
   const slash = path.lastIndexOf('/')
@@ -114,13 +115,14 @@ function remove(
   return { tree: next, errors: [], answer: {} }
 }
 
+/** Returns the sorted names of a znode's children, without the built-in `/zookeeper`. */
 function childrenOf(tree: ModelZnodeTree, path: string): readonly string[] {
-  const start = path === '/' ? '/' : `${path}/`
+  const prefix = path === '/' ? '/' : `${path}/`
   const names = []
   for (const each of tree.keys())
-    if (each.startsWith(start) && each.length > start.length && !each.includes('/', start.length))
-      names.push(each.slice(start.length))
-  return sortedNames(names)
+    if (each.startsWith(prefix) && each.length > prefix.length && !each.includes('/', prefix.length))
+      names.push(each.slice(prefix.length))
+  return names.filter((name) => `${prefix}${name}` !== '/zookeeper').sort()
 }
 
 const versionMatches = (version: number, node: ModelZnode) =>

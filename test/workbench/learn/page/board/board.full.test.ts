@@ -88,7 +88,7 @@ describe('a run', () => {
     expect(board.view).toBe(board.view)
   })
 
-  test('is the same again from its link, and from its scenario', async () => {
+  test('is reproduced exactly from its share link, and from its exported scenario', async () => {
     const board = await runCrashAndRestart()
     expect(answers(board).at(-1)).toMatch(/^get x at n2: 6/)
     expect(board.verdict).toMatchObject({ conclusion: 'linearizable', violations: [] })
@@ -116,7 +116,7 @@ describe('a run', () => {
       expect.arrayContaining(['action', 'crash', 'reconfiguration']),
     )
 
-    // The past shows the crashed server, and accepts no action.
+    // A view of the past shows the crashed server, and the board then accepts no action.
     const crashedAtMs = marks.find(({ kind }) => kind === 'crash')?.atMs ?? 0
     board.seek(crashedAtMs + 1000)
     expect(board.isLive).toBe(false)
@@ -128,10 +128,10 @@ describe('a run', () => {
     await board.resume()
     expect(board.isLive).toBe(true)
     expect(board.view).toMatchObject({ events, atMs })
-    const untouched = await Board.open(board.options, board.actions, {
+    const neverRewound = await Board.open(board.options, board.actions, {
       untilMs: board.view.atMs,
     })
-    expect(untouched.hash).toBe(board.hash)
+    expect(neverRewound.hash).toBe(board.hash)
     expect(board.timeline.spanMs).toBeLessThan(spanMs)
 
     // A time beyond the end selects the present.
@@ -146,7 +146,7 @@ describe('a run', () => {
     await board.runFor(4000)
     expect(board.view.clients).not.toEqual([])
     for (const { name, operations } of board.view.clients) expect(operations.length, name).toBeGreaterThan(2)
-    expect(board.verdict.operations).toBeGreaterThan(6)
+    expect(board.verdict.operations, 'more than two for each client').toBeGreaterThan(6)
     expect(board.verdict.conclusion).toBe('linearizable')
   })
 })
@@ -192,9 +192,9 @@ const REFUSED_ACTIONS: [VisitorAction, RegExp][] = [
   [{ type: 'nonsense' } as unknown as VisitorAction, /type must be one of/],
 ]
 
-describe('what a visitor does', () => {
-  test('each action is carried out, or refused with a reason', async () => {
-    // Each valid action is recorded, and has its effect.
+describe('the actions of a visitor', () => {
+  test('valid ones are accepted, and invalid ones are refused with a reason', async () => {
+    // Each valid action is recorded. The effects of some are checked too.
     const board = await Board.open({ seed: 2, servers: 4 })
     for (const action of VALID_ACTIONS) {
       expectAccepted(board, action)
@@ -222,18 +222,18 @@ describe('what a visitor does', () => {
 
   test('a message can be held, delayed, dropped and delivered', async () => {
     const board = await Board.open({ seed: 5 })
-    const append = (to: string) =>
+    const findAppend = (to: string) =>
       board.view.messages.find((one) => one.to === to && one.kind === 'append' && !one.routine)
     const untilAppend = async (to: string) => {
-      for (let i = 0; i < 100 && append(to) === undefined; i++) await board.step({ everything: true })
-      return append(to)?.id ?? expect.fail(`no append was sent to ${to}`)
+      for (let i = 0; i < 100 && findAppend(to) === undefined; i++) await board.step({ everything: true })
+      return findAppend(to)?.id ?? expect.fail(`no append was sent to ${to}`)
     }
 
     // A held append keeps the write open until it is delivered.
     expectAccepted(board, put('x', '1'))
     const id = await untilAppend('n3')
     expectAccepted(board, { type: 'message', id, do: 'hold' })
-    expect(append('n3')).toMatchObject({ held: 'visitor', dueMs: null })
+    expect(findAppend('n3')).toMatchObject({ held: 'visitor', dueMs: null })
     await board.runFor(300)
     expect(isDirtyAtMiddle(board)).toBe(true)
     expect(isFirstOperationOpen(board)).toBe(true)
@@ -262,11 +262,11 @@ describe('what a visitor does', () => {
 })
 
 test('every caption names a function that exists', () => {
-  const all = [
+  const captions = [
     ...Object.values(MESSAGE_HANDLER_CAPTIONS).flatMap((kinds) => Object.values(kinds)),
     ...Object.values(TIMER_AND_DISK_HANDLER_CAPTIONS),
   ]
-  for (const { handler, file } of all) {
+  for (const { handler, file } of captions) {
     const source = readFileSync(new URL(`../../../../../${file}`, import.meta.url), 'utf8')
     expect(source, `${handler} in ${file}`).toMatch(new RegExp(`(function |^  )${handler}\\(`, 'm'))
   }

@@ -1,24 +1,26 @@
 import { expect, test } from 'vitest'
 import { Board } from '../../../../../workbench/learn/page/board/board.ts'
 import { TimeSliderFrameStore } from '../../../../../workbench/learn/page/board/frames.ts'
-import type { SimulatedClusterView } from '../../../../../workbench/learn/page/board/view.ts'
+import {
+  MESSAGES_SHOWN_MAX,
+  type SimulatedClusterView,
+} from '../../../../../workbench/learn/page/board/view.ts'
 
 const HOUR_MS = 3_600_000
-const MESSAGES_SHOWN_MAX = 400
 
-test('the time slider keeps a bounded number of frames for an hour, and finds one near any time', () => {
+test('the time slider keeps under 8,000 frames for an hour, and finds one within 2 s of a given time', () => {
   const frames = new TimeSliderFrameStore()
   for (let ms = 0; ms < HOUR_MS; ms += 20)
     if (frames.isDue(ms)) frames.add({ view: { atMs: ms } as SimulatedClusterView, actions: 0 })
   expect(frames.length).toBeLessThan(8_000)
   for (const ms of [0, 1, 99, 1_234_567, HOUR_MS - 1]) {
-    const found = frames.at(ms)?.view.atMs ?? expect.fail(`no frame at ${ms} ms`)
-    expect(found).toBeLessThanOrEqual(ms)
-    expect(ms - found).toBeLessThan(2_000)
+    const foundMs = frames.at(ms)?.view.atMs ?? expect.fail(`no frame at ${ms} ms`)
+    expect(foundMs).toBeLessThanOrEqual(ms)
+    expect(ms - foundMs).toBeLessThan(2_000)
   }
 })
 
-test('seeking is quick in a run with five servers', async () => {
+test('a seek takes less than 200 ms of CPU time in a run with five servers', async () => {
   const board = await Board.open({ seed: 4, servers: 5, replicationFactor: 5, clients: 6 })
   const runMs = 8_000
   await board.runFor(runMs)
@@ -35,7 +37,7 @@ test('seeking is quick in a run with five servers', async () => {
   expect(seekMs).toBeLessThan(200)
 })
 
-test('with thousands of messages in flight, the view stays small, and says how many it hides', async () => {
+test('with 1,900 reads in flight, the view shows a bounded number of messages, and counts the rest', async () => {
   const board = await Board.open({ seed: 4 })
   expect(board.act({ type: 'cut', from: 'client-1', to: 'n2', both: false })).toBeNull()
   const readCount = 1_900

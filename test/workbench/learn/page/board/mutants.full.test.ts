@@ -14,10 +14,7 @@ const RECONFIGURATION_TIMEOUT_MS = 30_000
 const POLLS_MAX = 2_000
 const STEPS_UNTIL_MESSAGE_MAX = 300
 
-/**
- * Wraps a board (the teaching page's simulated cluster, driven by hand) with helper methods for the scenarios
- * below.
- */
+/** Wraps a board (the teaching page's simulated cluster) with helper methods for the scenarios below. */
 class BoardDriver {
   readonly board: Board
 
@@ -49,9 +46,9 @@ class BoardDriver {
     for (const other of others) this.act({ type: 'cut', from: node, to: other, both: true })
   }
 
-  async until(holds: () => boolean, { stepMs = 5 } = {}): Promise<void> {
-    for (let i = 0; i < POLLS_MAX && !holds(); i++) await this.board.runFor(stepMs)
-    expect(holds()).toBe(true)
+  async until(isReached: () => boolean, { stepMs = 5 } = {}): Promise<void> {
+    for (let i = 0; i < POLLS_MAX && !isReached(); i++) await this.board.runFor(stepMs)
+    expect(isReached()).toBe(true)
   }
 
   async untilReconfigured(): Promise<void> {
@@ -63,7 +60,7 @@ class BoardDriver {
     await this.untilReconfigured() // the member is dropped
   }
 
-  /** Holds back the next such message, and returns its id. */
+  /** Holds back the next message of this kind and seq to the server `to`, and returns its id. */
   async hold({ kind, seq, to }: { kind: string; seq: number; to: string }): Promise<number> {
     const label = `${kind} ${seq}`
     const findMessage = () =>
@@ -98,7 +95,7 @@ interface Scenario {
   readonly options?: Partial<BoardOptions>
   /** The expected failure: the conclusion `not-linearizable`, or the name of a violated invariant. */
   readonly failure: string
-  /** Whether to check that the scenario passes with the rule in place. If not, the simulator checks that. */
+  /** Whether to also run the scenario with the rule in place, and to check that it then passes. */
   readonly hasControlRun?: boolean
   run(driver: BoardDriver): Promise<void>
 }
@@ -122,13 +119,13 @@ const SCENARIOS: Record<DemonstratedMutantName, Scenario> = {
   },
   'tail-without-lease': {
     hasControlRun: true,
-    // No read is stale here. For that, n1 would have to miss the epoch in which n3 is marked as leaving.
+    // No read is stale here. A stale read would need n1 to miss the epoch that marks n3 as leaving.
     failure: 'ReadUnderLease',
     async run(driver) {
       const { board } = driver
       await driver.writeFirstValue()
 
-      // The tail cannot renew its lease, and then gets a version query from n1.
+      // The tail's lease expires, because it cannot be renewed. The tail then gets a version query from n1.
       driver.cutFrom('n3', COORDINATORS)
       await board.runFor(1_900)
       driver.put('2')

@@ -8,13 +8,13 @@ import { Rng } from '../../../../../workbench/sim/kernel/rng.ts'
 import { VirtualTimeScheduler } from '../../../../../workbench/sim/kernel/scheduler.ts'
 import { HashedEventTrace } from '../../../../../workbench/sim/kernel/trace.ts'
 
-/** A link from `a` to `b` that never breaks. It records the delivered messages. */
-class OneLink {
+/** A connection from `a` to `b` that never breaks. It records the delivered messages. */
+class TestConnection {
   readonly scheduler = new VirtualTimeScheduler()
   readonly network: Network
   readonly received: number[] = []
-  readonly lost = new Set<number>()
-  readonly #link: SimConnectionEndpoint
+  readonly dropped = new Set<number>()
+  readonly #endpoint: SimConnectionEndpoint
   #sent = 0
 
   constructor(seed: number) {
@@ -34,13 +34,13 @@ class OneLink {
       dialTimeoutUs: 1_000,
     })
     const [a, b] = ['a', 'b'].map((name) => new SimProcess(kernel, name, new Rng(seed).fork(name)))
-    if (a === undefined || b === undefined) throw new Error('two processes')
-    for (const next of [a, b]) next.start(() => {})
+    if (a === undefined || b === undefined) throw new Error('a process is missing')
+    for (const simProcess of [a, b]) simProcess.start(() => {})
     this.network.listen(b, 'listener', () => ({
       onReceive: (payload) => this.received.push(payload as number),
       onDown: () => {},
     }))
-    this.#link = this.network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
+    this.#endpoint = this.network.dial(a, 'b', 'listener', { onReceive: () => {}, onDown: () => {} })
   }
 
   get sent(): number {
@@ -48,7 +48,7 @@ class OneLink {
   }
 
   send(): void {
-    this.#link.send(++this.#sent)
+    this.#endpoint.send(++this.#sent)
   }
 
   /** Applies a fault to the message in flight that `index` selects. */
@@ -56,46 +56,47 @@ class OneLink {
     const messagesInFlight = this.network.messagesInFlight()
     const inFlight = messagesInFlight[index % Math.max(1, messagesInFlight.length)]
     if (inFlight === undefined) return
-    // `byHand` returns null if it has applied the fault.
-    if (this.network.byHand(inFlight.id, fault) === null && fault.type === 'drop')
-      this.lost.add(inFlight.payload as number)
+    // `applyManualAction` returns null if it has applied the fault.
+    if (this.network.applyManualAction(inFlight.id, fault) === null && fault.type === 'drop')
+      this.dropped.add(inFlight.payload as number)
   }
 
-  async pass(us: number): Promise<void> {
+  async runForUs(us: number): Promise<void> {
     await this.scheduler.runUntil(this.scheduler.nowUs + us)
   }
 }
 
-const fault: fc.Arbitrary<InFlightMessageAction> = fc.oneof(
+const arbitraryFault: fc.Arbitrary<InFlightMessageAction> = fc.oneof(
   fc.constantFrom({ type: 'drop' } as const, { type: 'hold' } as const, { type: 'deliver' } as const),
   fc.nat(4_000).map((byUs) => ({ type: 'delay', byUs }) as const),
 )
-const step = fc.oneof(
+const arbitraryStep = fc.oneof(
   fc.record({ type: fc.constant('send' as const) }),
   fc.record({ type: fc.constantFrom('cut' as const, 'heal' as const) }),
-  fc.record({ type: fc.constant('fault' as const), index: fc.nat(20), fault }),
+  fc.record({ type: fc.constant('fault' as const), index: fc.nat(20), fault: arbitraryFault }),
 )
 
 test('with manual or automatic delivery, messages keep their order, arrive once, and are lost only if dropped', async () => {
   await fc.assert(
     fc.asyncProperty(
       fc.nat(1_000),
-      fc.array(fc.tuple(step, fc.nat(1_500)), { maxLength: 80 }),
+      fc.array(fc.tuple(arbitraryStep, fc.nat(1_500)), { maxLength: 80 }),
       async (seed, steps) => {
-        const link = new OneLink(seed)
-        await link.pass(10_000)
-        for (const [next, us] of steps) {
-          if (next.type === 'send') link.send()
-          else if (next.type === 'fault') link.applyFault(next.index, next.fault)
-          else link.network[next.type]('a', 'b')
-          await link.pass(us)
+        const connection = new TestConnection(seed)
+        await connection.runForUs(10_000)
+        for (const [step, pauseUs] of steps) {
+          if (step.type === 'send') connection.send()
+          else if (step.type === 'fault') connection.applyFault(step.index, step.fault)
+          else connection.network[step.type]('a', 'b')
+          await connection.runForUs(pauseUs)
         }
-        link.network.healAll()
-        await link.pass(20_000)
-        for (const { id } of link.network.messagesInFlight()) link.network.byHand(id, { type: 'deliver' })
-        await link.pass(20_000)
-        const all = Array.from({ length: link.sent }, (_, i) => i + 1)
-        expect(link.received).toEqual(all.filter((n) => !link.lost.has(n)))
+        connection.network.healAll()
+        await connection.runForUs(20_000)
+        for (const { id } of connection.network.messagesInFlight())
+          connection.network.applyManualAction(id, { type: 'deliver' })
+        await connection.runForUs(20_000)
+        const all = Array.from({ length: connection.sent }, (_, i) => i + 1)
+        expect(connection.received).toEqual(all.filter((n) => !connection.dropped.has(n)))
       },
     ),
     { numRuns: 150 },

@@ -66,7 +66,7 @@ const verdict = {
 } as const
 
 describe('links and scenarios', () => {
-  test('encode a whole run', () => {
+  test('preserve the options, the actions and the end time of a run', () => {
     fc.assert(
       fc.property(fc.nat(2 ** 32 - 1), steps, (seed, relativeSteps) => {
         const actions = toTimedActions(relativeSteps)
@@ -87,7 +87,7 @@ describe('links and scenarios', () => {
   const randomText = fc.string({ maxLength: 40 })
   const WHOLE_SENTENCE = /\.$/
 
-  test('report a random or truncated link in a whole sentence', () => {
+  test('give an error in a whole sentence for a random or truncated link', () => {
     fc.assert(
       fc.property(randomText, fc.nat(link.length - 1), (text, keptLength) => {
         for (const broken of [text, `1.${text}`, link.slice(0, keptLength)])
@@ -118,7 +118,7 @@ describe('the error message', () => {
     `1.${btoa(JSON.stringify(data)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')}`
   const errorOf = (data: unknown) => (decodeRunRecordingFromUrl(linkOf(data)) as { error?: string }).error
 
-  test('names an invalid option', () => {
+  test('explains an invalid or unknown option', () => {
     expect(errorOf([{ servers: 900 }, [], 0])).toBe(
       'This run cannot be shown: servers must be a whole number from 1 to 7.',
     )

@@ -23,6 +23,7 @@ interface ScenarioOutcome {
   answersTo(text: string): readonly string[]
   /** Returns the first of those answers. */
   answerTo(text: string): string | undefined
+  /** Returns the durations of the operations with this text. An unanswered one has an infinite duration. */
   tookMs(text: string): readonly number[]
   /** Returns the view `ms` milliseconds after the start of the scenario. */
   viewAt(ms: number): SimulatedClusterView
@@ -55,9 +56,9 @@ async function simulate({ options, actions, untilMs }: BoardScenario): Promise<S
   const operations = view.clients
     .flatMap((client) => client.operations)
     .sort((a, b) => a.calledMs - b.calledMs || Math.abs(a.id) - Math.abs(b.id))
-  const ofText = (text: string) => operations.filter((each) => each.text === text)
+  const operationsWithText = (text: string) => operations.filter((each) => each.text === text)
   const answersTo = (text: string) =>
-    ofText(text).map(({ answer, state }) => (state === 'ok' ? (answer ?? '') : state))
+    operationsWithText(text).map(({ answer, state }) => (state === 'ok' ? (answer ?? '') : state))
   return {
     board,
     view,
@@ -65,7 +66,7 @@ async function simulate({ options, actions, untilMs }: BoardScenario): Promise<S
     answersTo,
     answerTo: (text) => answersTo(text)[0],
     tookMs: (text) =>
-      ofText(text).map(({ calledMs, returnedMs }) => (returnedMs ?? Number.POSITIVE_INFINITY) - calledMs),
+      operationsWithText(text).map(({ calledMs, returnedMs }) => (returnedMs ?? Infinity) - calledMs),
     viewAt(ms) {
       board.seek(SCENARIO_START_MS + ms)
       const shown = board.view
@@ -90,7 +91,7 @@ const boardScenarios = CHAPTERS.flatMap(({ id, scenarios }) =>
 )
 
 test.each(boardScenarios)(
-  '$name: the checker and the observer say what the chapter says',
+  '$name: the verdict and the violated invariants are those that the chapter states',
   async ({ scenario }) => {
     const { board } = await cachedOutcome(scenario)
     expect(board.verdict.conclusion).toBe(scenario.expect.verdict)
@@ -136,7 +137,8 @@ describe('the boards show what their chapters say', () => {
         board.timeline.marks.findLast(({ kind }) => kind === 'reconfiguration')?.atMs ?? 0
       // The scenario calls this write 1000 ms after its start.
       const answeredAtMs = 1000 + SCENARIO_START_MS + (tookMs('put x=B')[0] ?? 0)
-      expect(answeredAtMs > reconfiguredAtMs, 'only the tail answers before its death').toBe(role !== 'tail')
+      // The tail answers the write before it dies. After any other death, the answer needs the new epoch.
+      expect(answeredAtMs > reconfiguredAtMs).toBe(role !== 'tail')
       expect(answerTo('get x')).toMatch(/^B /)
       if (role === 'tail') expect(answerTo('get x at n3')).toMatch(/^B /)
 
@@ -172,9 +174,9 @@ describe('the boards show what their chapters say', () => {
     const craq = await cachedOutcome(scenarioOf(6, 'craq'))
     expect(craq.answerTo('get y at n2')).toMatch(/^A /)
     expect(craq.answerTo('get x at n2')).toMatch(/^[AB] /)
-    const [clean = 0] = craq.tookMs('get y at n2')
-    const [dirty = 0] = craq.tookMs('get x at n2')
-    expect(dirty, 'a message takes at least 10 ms').toBeGreaterThan(clean + 20)
+    const [cleanMs = 0] = craq.tookMs('get y at n2')
+    const [dirtyMs = 0] = craq.tookMs('get x at n2')
+    expect(dirtyMs, 'a version query adds two messages of at least 10 ms').toBeGreaterThan(cleanMs + 20)
     expect(craq.board.timeline.marks.filter(({ kind }) => kind === 'dirty-read')).toHaveLength(1)
   })
 
@@ -196,7 +198,7 @@ describe('the boards show what their chapters say', () => {
     expect(reconfigurations.at(-1)).toMatch(/: n\d > n\d$/)
   })
 
-  test('chapter 8: the message of the old epoch’s head is refused, and the new head completes the write', async () => {
+  test('chapter 8: the dropped head cannot commit a write, and the new head completes it', async () => {
     const outcome = await cachedOutcome(scenarioOf(8, 'old-head'))
     // At this time, n1 has been dropped but does not know it yet.
     const before = outcome.viewAt(5900)
@@ -222,7 +224,7 @@ describe('the boards show what their chapters say', () => {
     expect(leaseEndsMs).toBeLessThan(newEpochMs)
   })
 
-  test('chapter 10: a read returns B after C was acknowledged, but with the handoff it is refused and then gets C', async () => {
+  test('chapter 10: a new tail returns the stale B, but with the handoff it first refuses and then returns C', async () => {
     const unsafe = await cachedOutcome(scenarioOf(10, 'no-handoff'))
     expect(unsafe.answerTo('put x=C')).toMatch(ACKNOWLEDGED)
     expect(unsafe.answerTo('get x at n3')).toMatch(/^B /)
@@ -249,19 +251,19 @@ describe('the boards show what their chapters say', () => {
     expect(disk.answerTo('get x')).toMatch(/^[AB] /)
   })
 
-  test('chapter 15: a slow member slows every write, and more members add hops', async () => {
-    const [slow = 0] = (await cachedOutcome(scenarioOf(15, 'slow-member'))).tookMs('put x=B')
-    const [three = 0] = (await cachedOutcome(scenarioOf(15, 'three'))).tookMs('put x=B')
-    const [five = 0] = (await cachedOutcome(scenarioOf(15, 'five'))).tookMs('put x=B')
+  test('chapter 15: a slow member slows a write, and more members add hops', async () => {
+    const [slowMemberMs = 0] = (await cachedOutcome(scenarioOf(15, 'slow-member'))).tookMs('put x=B')
+    const [threeMembersMs = 0] = (await cachedOutcome(scenarioOf(15, 'three'))).tookMs('put x=B')
+    const [fiveMembersMs = 0] = (await cachedOutcome(scenarioOf(15, 'five'))).tookMs('put x=B')
     // A message takes 10 to 30 ms. A write needs one message to each member and one to the client, which is
     // about 80 ms with three members, and about 120 ms with five.
-    expect(three).toBeGreaterThan(60)
-    expect(three).toBeLessThan(110)
-    expect(five).toBeGreaterThan(100)
-    expect(five).toBeLessThan(160)
+    expect(threeMembersMs).toBeGreaterThan(60)
+    expect(threeMembersMs).toBeLessThan(110)
+    expect(fiveMembersMs).toBeGreaterThan(100)
+    expect(fiveMembersMs).toBeLessThan(160)
     // The chapter says that this write takes longer than half a second. The slow member spends 40 ms on each
     // message, and so also on each probe that arrives meanwhile.
-    expect(slow).toBeGreaterThan(600)
-    expect(slow).toBeLessThan(1000)
+    expect(slowMemberMs).toBeGreaterThan(600)
+    expect(slowMemberMs).toBeLessThan(1000)
   })
 })

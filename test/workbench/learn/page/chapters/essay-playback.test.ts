@@ -15,35 +15,35 @@ const timelineOf = (...sentences: string[]): Timeline => ({
   advance: ({ nowMs, realMs }) => nowMs + realMs,
 })
 
-/** Plays for a minute. @returns the playback at the end, and each run and sentence that it has come to. */
+/** Plays for at most a minute. In the result, `seen` lists each run and sentence shown, as `run 0: A.` */
 function play(from: Playback, timeline: Timeline): { playback: Playback; seen: string[] } {
   let playback = from
   const seen: string[] = []
   for (let frame = 0; frame < 600 && playback.isPlaying; frame++) {
-    const shown = `${playback.chosen} ${playbackPosition(playback, timeline).sentence}`
+    const shown = `run ${playback.chosen}: ${playbackPosition(playback, timeline).sentence}`
     if (seen.at(-1) !== shown) seen.push(shown)
     playback = advancePlayback(playback, timeline, { realMs: 100, runCount: 2 })
   }
   return { playback, seen }
 }
 
-test('a figure that nobody has touched plays all its runs in a loop', () => {
+test('a figure plays all its runs in a loop if the reader has chosen none', () => {
   const { seen } = play(startPlayback({ chosen: 0, isPlaying: true, playsAll: true }), timelineOf('A.', 'B.'))
-  expect(seen.slice(0, 5)).toEqual(['0 A.', '0 B.', '1 A.', '1 B.', '0 A.'])
+  expect(seen.slice(0, 5)).toEqual(['run 0: A.', 'run 0: B.', 'run 1: A.', 'run 1: B.', 'run 0: A.'])
 })
 
 test('a run that the reader has chosen stays at its end, and Play begins it again', () => {
   const timeline = timelineOf('A.', 'B.')
   const start = startPlayback({ chosen: 1, isPlaying: true, playsAll: false })
   const { playback, seen } = play(start, timeline)
-  expect(seen).toEqual(['1 A.', '1 B.'])
+  expect(seen).toEqual(['run 1: A.', 'run 1: B.'])
   expect(togglePlayback(playback, timeline)).toEqual(start)
 })
 
-test('playback does not pass a question by itself', () => {
+test('playback waits at a question until the answer is revealed', () => {
   const timeline = timelineOf('A.', 'What now?', 'B.')
   const { playback, seen } = play(startPlayback({ chosen: 0, isPlaying: true, playsAll: true }), timeline)
-  expect(seen).toEqual(['0 A.', '0 What now?'])
-  expect(play(revealAnswer(playback, timeline, { jumps: false }), timeline).seen.at(-1)).toBe('0 B.')
+  expect(seen).toEqual(['run 0: A.', 'run 0: What now?'])
+  expect(play(revealAnswer(playback, timeline, { jumps: false }), timeline).seen.at(-1)).toBe('run 0: B.')
   expect(revealAnswer(playback, timeline, { jumps: true })).toMatchObject({ ms: 2000, isPlaying: false })
 })

@@ -38,7 +38,7 @@ test.each(ESSAY_SCENARIOS)('$title: every sentence is true at its stop', async (
   }
 })
 
-/** Returns the median time and the busy shares of each protocol, at the moment of the verdict. */
+/** Returns the median latency and the busy shares of each protocol, at the end of the race. */
 async function resultsOf(load: EssayLoad) {
   const nowMs = ESSAY_RACE_TIME_RANGE_MS.until
   return (await recordLoad(load)).map(({ record }) => ({
@@ -57,14 +57,14 @@ test('the tail keeps up with 100 reads a second but not with 500, and the others
 })
 
 test.each([
-  { load: CRAQ_VERSUS_RAFT_LOADS[0], winner: 'CRAQ', times: 3 },
-  { load: CRAQ_VERSUS_RAFT_LOADS[1], winner: 'Raft', times: 1.05 },
-  { load: CRAQ_VERSUS_RAFT_LOADS[2], winner: 'Raft', times: 2 },
-])('$load.title: $winner is $times times as fast', async ({ load, winner, times }) => {
+  { load: CRAQ_VERSUS_RAFT_LOADS[0], winner: 'CRAQ', factor: 3 },
+  { load: CRAQ_VERSUS_RAFT_LOADS[1], winner: 'Raft', factor: 1.05 },
+  { load: CRAQ_VERSUS_RAFT_LOADS[2], winner: 'Raft', factor: 2 },
+])('$load.title: $winner is more than $factor times as fast', async ({ load, winner, factor }) => {
   const [craq = Number.NaN, raft = Number.NaN] = (await resultsOf(load)).map(({ medianMs }) => medianMs)
   expect(load.verdict).toMatch(new RegExp(`^${winner} wins`))
   expect(load.quiz?.winner).toBe(winner === 'CRAQ' ? 'craq' : 'raft-lease')
-  expect(winner === 'CRAQ' ? raft / craq : craq / raft).toBeGreaterThan(times)
+  expect(winner === 'CRAQ' ? raft / craq : craq / raft).toBeGreaterThan(factor)
 })
 
 describe('the figure with the slider', () => {
@@ -74,7 +74,7 @@ describe('the figure with the slider', () => {
     for (const writesPerSecond of GAIN_WRITE_RATES) runs.push(await recordGainRun(writesPerSecond))
   })
 
-  test('at each further position, the gain is smaller, and more reads are dirty until all are', () => {
+  test('at each higher write rate, the gain is smaller, and more reads are dirty until all are', () => {
     const gains = runs.map(({ gain }) => gain)
     const dirtyShares = runs.map(({ dirtyShare }) => dirtyShare)
     const partlyDirtyShares = dirtyShares.filter((share) => share < 1)
@@ -99,7 +99,7 @@ describe('the figure with the slider', () => {
       const { flights, requests } = craq.lane.record
       const queries = flights.filter(({ from, to }) => from === HEAD && to === TAIL)
       const reads = requests.filter(({ kind }) => kind === 'read')
-      // While the head keeps it waiting, the client may hedge its reads at the middle. So the two can differ.
+      // A client that waits for the head may hedge its read at the middle, so the shares can differ a little.
       expect(queries.length / reads.length).toBeCloseTo(dirtyShare, 1)
     }
   })

@@ -29,24 +29,24 @@ describe.each(histories)('$scenario.title', ({ scenario, file }) => {
     name === 'value' ? 'CAB'.indexOf(value) : value,
   )
 
-  test('is the one in docs/examples', () => {
+  test('is the same history as in its file in docs/examples', () => {
     const example = parseHistoryInAnyFormat(readFileSync(join(EXAMPLES, file), 'utf8'))
     expect(new Set(operations)).toEqual(new Set(example.operations))
   })
 
-  test('the checker says what the chapter says', () => {
+  test('the checker reaches the verdict that the chapter states', () => {
     expect(checkBarsLinearizable(scenario.bars).isLinearizable).toBe(scenario.expect === 'linearizable')
   })
 
-  test('wherever a bar is dragged, the checker marks culprits, or finds ordered linearization points', () => {
-    for (const [moved, bar] of scenario.bars.entries())
+  test('after a bar is dragged, the checker marks culprits, or finds ordered linearization points', () => {
+    for (const [barIndex, bar] of scenario.bars.entries())
       for (let by = -16; by <= 16; by += 8) {
-        const bars = scenario.bars.with(moved, dragOperationBar(bar, 'whole', by))
+        const bars = scenario.bars.with(barIndex, dragOperationBar(bar, 'whole', by))
         const { isLinearizable, points, culprits } = checkBarsLinearizable(bars)
-        const inside = bars.filter(({ from, to }, i) =>
+        const barsWithPoint = bars.filter(({ from, to }, i) =>
           points.some(({ index, at }) => index === i && from <= at && at <= to),
         )
-        expect(inside).toEqual(isLinearizable ? bars : [])
+        expect(barsWithPoint).toEqual(isLinearizable ? bars : [])
         expect(culprits.length === 0).toBe(isLinearizable)
         expect(points).toEqual(points.toSorted((a, b) => a.at - b.at))
       }

@@ -11,7 +11,7 @@ import {
   parseMapChoice,
 } from '../../../../../workbench/learn/page/map/choice.ts'
 
-/** Each control of the map at each of its values. */
+/** Changes that each set one control of the map to one of its values. */
 const CHANGES: readonly Partial<MapChoice>[] = [
   { rival: 'raft-quorum-leases' },
   ...PUBLISHED_WORKLOAD_NAMES.map((workload) => ({ load: { workload } })),
@@ -21,7 +21,7 @@ const CHANGES: readonly Partial<MapChoice>[] = [
   ),
 ]
 
-test('every choice has an estimate for each protocol, and a URL that leads back to it', () => {
+test('each setting of a control has an estimate for three protocols, and a URL that restores it', () => {
   for (const change of CHANGES) {
     const choice = { ...FIRST_MAP_CHOICE, ...change }
     const text = formatMapChoice(choice)

@@ -3,6 +3,7 @@ import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { expect, test } from 'vitest'
 import type { CoordinatorClient } from '../../../../../client/coordinator/api.ts'
+import { ANY_VERSION } from '../../../../../protocol/zookeeper/ops.ts'
 import { Ensemble } from '../../../sim/ensemble.ts'
 
 const REQUESTS = 60
@@ -29,7 +30,7 @@ async function measureWork(size: number, call: (client: CoordinatorClient) => Pr
   await ensemble.runForSeconds(0.3)
   expect(ensemble.bugs).toEqual([])
   const fromLeader = ensemble.lines.filter((line) => line.includes(` hears ${leader}: `)).join('\n')
-  // A set has one element if all members have done the same amount of work.
+  // Gives one number if all members have done the same amount of work, and otherwise a text like `20 or 21`.
   const perMember = (work: (start: (typeof before)[number]) => number) =>
     [...new Set(before.map(work))].join(' or ')
   return {
@@ -45,8 +46,8 @@ async function measureWork(size: number, call: (client: CoordinatorClient) => Pr
 
 test.each([
   ['reads', (client: CoordinatorClient) => client.getData('/x')],
-  ['writes', (client: CoordinatorClient) => client.setData('/x', 'new', -1)],
-] as const)('the table has the work that %s cause at 1, 3 and 5 coordinators', async (kind, call) => {
+  ['writes', (client: CoordinatorClient) => client.setData('/x', 'new', ANY_VERSION)],
+] as const)('the guide states the work that %s cause at 1, 3 and 5 coordinators', async (kind, call) => {
   const rows: string[] = []
   for (const size of SIZES) {
     const { replies, applied, copies } = await measureWork(size, call)

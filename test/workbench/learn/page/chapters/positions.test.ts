@@ -17,6 +17,7 @@ function positionOf(fragment: string): GuidePosition {
 
 test('every slide has a fragment that leads back to it, and every chapter has its answer', () => {
   for (const chapter of CHAPTERS) {
+    // The question and at least one scenario come before the answer.
     expect(chapterSlides(chapter).indexOf('answer'), chapter.id).toBeGreaterThan(1)
     for (const slide of chapterSlides(chapter))
       expect(positionOf(formatGuideUrlFragment({ chapter, slide, stop: 0 })).slide).toBe(slide)
@@ -33,7 +34,7 @@ test.each([
   expect(formatGuideUrlFragment(positionOf(typed))).toBe(meant)
 })
 
-test('the error for a wrong fragment lists the valid ones', () => {
+test('the error for an unknown slide lists the valid ones, and an unknown chapter has its own error', () => {
   expect(() => positionOf('7/nothing')).toThrow('question, old-clean, answer, ask')
   expect(() => positionOf('%')).toThrow('no such chapter')
 })

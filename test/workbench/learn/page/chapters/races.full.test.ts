@@ -43,8 +43,8 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
   const { figures, members, busy, flying } = lane.viewAt(nowMs)
   const { replicas } = conditions
   const answersSoFar = record.answers.filter(({ atMs }) => atMs <= nowMs)
-  // Look at one second of requests, none from before a crash. Those of the last 100 ms may still be in
-  // flight.
+  // A request is recent if it was sent between 1100 and 100 ms ago, and not before a crash. A newer one may
+  // still be in flight.
   const isRecent = (kind: RaceWorkloadRequest['kind']) => (request: RaceWorkloadRequest) =>
     request.kind === kind &&
     request.atMs > Math.max(nowMs - 1100, conditions.crash?.atMs ?? 0) &&
@@ -64,7 +64,7 @@ function viewOf(lane: SimulatedLane, nowMs: number) {
     // `write 0>1` is a write in flight from replica 0 (the head or leader) to replica 1.
     flying: flying.map(({ from, to, purpose }) => `${purpose} ${from}>${to}`),
     // These replicas have been sent a write directly by replica 0.
-    valuesTo: [
+    writeReceivers: [
       ...new Set(
         record.flights
           .filter(
@@ -84,9 +84,9 @@ const within = (min: number, max: number) =>
   )
 const about = (ms: number) => within(0.9 * ms, 1.1 * ms)
 const median = (ms: number) => ({ median: about(ms) })
-// These match the share of its time that a replica is busy.
+// These matchers are for the share of time for which a replica is busy.
 const [FULL, HALF, IDLE] = [within(0.95, 1.001), within(0.3, 0.7), within(0, 0.28)]
-// These match latencies in milliseconds. A failover takes longer if it must wait for a lease to expire.
+// These matchers are for latencies in milliseconds. A failover takes longer if it must wait for a lease.
 const [FAILOVER_MS, FAILOVER_WITH_LEASE_MS] = [within(80, 200), within(250, 500)]
 const [OVERLOADED, PROMPT] = [within(150, 5000), within(20, 60)]
 const [ALL, CHAINS, LEADER_BASED] = ['chain craq raft backup', 'chain craq', 'raft backup']
@@ -96,9 +96,9 @@ const SHORT_NAMES: Partial<Record<RaceProtocolName, string>> = {
   'primary-backup': 'backup',
   'primary-backup-local': 'local',
 }
-const HEALTHY = experimentToRaceConditions(fileOf('healthy'))
+const HEALTHY = experimentToRaceConditions(readExperiment('healthy'))
 
-function fileOf(id: string): ExperimentDescription {
+function readExperiment(id: string): ExperimentDescription {
   const path = new URL(`../../../../../workbench/compare/experiments/race/${id}.json`, import.meta.url)
   return parseExperimentDescription(JSON.parse(readFileSync(path, 'utf8')))
 }
@@ -113,7 +113,7 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
     'the same write': { [ALL]: { write: { median: null }, members: [0, 1, 2] } },
     'to all other replicas at once': {
       [LEADER_BASED]: { flying: expect.arrayContaining(['write 0>1', 'write 0>2']) },
-      [CHAINS]: { flying: expect.arrayContaining(['write 0>1']), valuesTo: [1] },
+      [CHAINS]: { flying: expect.arrayContaining(['write 0>1']), writeReceivers: [1] },
     },
     'after four message delays': {
       [LEADER_BASED]: { write: { median: within(40, 58) } },
@@ -148,10 +148,10 @@ const CLAIMS: Record<string, Record<string, Record<string, object>>> = {
       [LEADER_BASED]: { write: { median: within(50, 65) } },
     },
     'no time to send each value four times': {
-      [CHAINS]: { write: median(90), valuesTo: [1] },
+      [CHAINS]: { write: median(90), writeReceivers: [1] },
       [LEADER_BASED]: {
         write: { median: OVERLOADED },
-        valuesTo: [1, 2, 3, 4],
+        writeReceivers: [1, 2, 3, 4],
         busy: [FULL, IDLE, IDLE, IDLE, IDLE],
       },
     },
@@ -249,7 +249,7 @@ const CONDITIONS: Record<string, readonly [string, Partial<RaceConditions>]> = {
 }
 
 test.each(PROTOCOL_RACE_SCENARIOS)(
-  '$title: the verdict begins with its condition',
+  '$title: the verdict begins with the condition under which it holds',
   ({ id, outcome, conditions }) => {
     const [words, settings] = CONDITIONS[id] ?? expect.fail(`no condition for ${id}`)
     expect(outcome.slice(0, words.length)).toBe(words)
@@ -280,7 +280,7 @@ test.each([
     mediansMs: { chain: 21, craq: 21, 'raft-lease': 21, 'raft-followers': 42 },
   },
 ] as const)(
-  '$id with $changes has the other result that its verdict names',
+  '$id with $changes has the result that its verdict predicts for that change',
   async ({ id, changes, phrase, kind, mediansMs }) => {
     const race = PROTOCOL_RACE_SCENARIOS.find((each) => each.id === id) ?? expect.fail(`no race ${id}`)
     expect(race.outcome).toContain(phrase)
@@ -315,7 +315,7 @@ test.each(PROTOCOL_RACE_SCENARIOS)(
 test.each(PROTOCOL_RACE_SCENARIOS)(
   '$title: the page simulates what the experiment file describes',
   ({ id, conditions }) => {
-    const { contenders, points, costs } = buildExperiment(fileOf(id))
+    const { contenders, points, costs } = buildExperiment(readExperiment(id))
     expect(
       conditions.protocols.map((protocol) => raceConditionsToTestbedOptions(protocol, conditions)),
     ).toEqual(contenders.map((contender) => ({ contender, point: points[0], costs })))
@@ -337,15 +337,15 @@ test('a slow leader makes Raft slow, too', async () => {
   expect(laneStatisticsAtTime(record, 200).write.median).toBeGreaterThan(100)
 })
 
-test('a crash leaves the race before it as it was', async () => {
-  const before = async (crash: RaceConditions['crash']) =>
+test('a scheduled crash does not change the messages that are sent before it', async () => {
+  const flightsBeforeCrash = async (crash: RaceConditions['crash']) =>
     (await run('craq', { ...HEALTHY, crash }, 1100)).record.flights.filter(({ sentMs }) => sentMs < 1050)
-  const flightsWithoutCrash = await before(null)
+  const flightsWithoutCrash = await flightsBeforeCrash(null)
   expect(flightsWithoutCrash).not.toEqual([])
-  expect(await before({ position: 'first', atMs: 1050 })).toEqual(flightsWithoutCrash)
+  expect(await flightsBeforeCrash({ position: 'first', atMs: 1050 })).toEqual(flightsWithoutCrash)
 })
 
-test('the address holds all changes of the conditions, and nonsense in it changes nothing', () => {
+test('the URL encodes the changes between any two races, and invalid settings in it are ignored', () => {
   for (const { conditions: from } of PROTOCOL_RACE_SCENARIOS)
     for (const { conditions: to } of PROTOCOL_RACE_SCENARIOS)
       expect(applyRaceSettingChanges(from, encodeRaceSettingChanges({ from, to }))).toEqual(to)
@@ -365,13 +365,15 @@ function encodeStills({ stops }: ProtocolRaceScenario, lanes: readonly Simulated
   const roundNumbers = (name: string, value: unknown) =>
     typeof value === 'number' ? Number(value.toFixed(digitsOf(name, value))) : value
   // A dot of the chart cannot show a difference of 5 %, and fewer distinct numbers make the page smaller.
-  const coarse = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
+  const roundCoarsely = (ms: number) => Math.round(1.1 ** Math.round(Math.log(ms) / Math.log(1.1)))
   const lines = lanes.map((lane): RaceStills => {
-    const took = new Map(lane.record.answers.map(({ request, tookMs }) => [request, coarse(tookMs)]))
+    const latencies = new Map(
+      lane.record.answers.map(({ request, tookMs }) => [request, roundCoarsely(tookMs)]),
+    )
     return {
       protocol: lane.protocol,
       views: stops.map(({ atMs }) => lane.viewAt(atMs)),
-      timesMs: lane.record.requests.map((request) => took.get(request) ?? null),
+      timesMs: lane.record.requests.map((request) => latencies.get(request) ?? null),
     }
   })
   return lines.map((line) => `${JSON.stringify(line, roundNumbers)}\n`).join('')

@@ -47,7 +47,7 @@ const logOf = (frame: SlideshowFrame, id: string) =>
 const captions = (frames: readonly SlideshowFrame[]) => frames.map(({ caption }) => caption).join('\n')
 
 describe.each(slideshows)('$name', ({ frames, expect: expected }) => {
-  test('the checker says what the chapter says', () => {
+  test('the checker reaches the verdict that the chapter states', () => {
     expect(checkSlideshowLinearizable(frames())?.conclusion ?? null).toBe(expected)
   })
 
@@ -81,7 +81,7 @@ test('a reply leaves after its request has arrived', () => {
 })
 
 describe('Raft', () => {
-  test('the longest log wins: S1 is elected without what was committed, and a core stops', () => {
+  test('if the longest log wins, S1 is elected without a committed entry, and S3 stops', () => {
     const frames = longestLogMustNotWinSlideshow({ longestLogWins: true })
     const end = lastFrame(frames)
     expect(end.tone).toBe('bad')
@@ -91,7 +91,7 @@ describe('Raft', () => {
     expect(nodeOf(end, 'S3').log.every(({ mark }) => mark === 'committed')).toBe(true)
   })
 
-  test('the higher last term wins: S3 is elected, and S1 drops 6 and 7', () => {
+  test('if the higher last term wins, S3 is elected, and S1 drops its entries of terms 6 and 7', () => {
     const frames = longestLogMustNotWinSlideshow({ longestLogWins: false })
     expect(frames.some((frame) => nodeOf(frame, 'S1').role === 'leader')).toBe(false)
     const dropped = frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))
@@ -105,9 +105,9 @@ describe('Raft', () => {
     ['leader-has-term', ['4', '4']],
     ['log-too-short', []],
   ] as const)(
-    'fast backup, %s: after one refusal, the leader sends all entries from index 2',
-    (which, dropped) => {
-      const frames = fastLogBacktrackingSlideshow(which)
+    'fast backup, %s: after one refusal, the follower gets the leader’s whole log',
+    (variant, dropped) => {
+      const frames = fastLogBacktrackingSlideshow(variant)
       const refusals = frames.flatMap(({ arrows }) => arrows.filter(({ outcome }) => outcome === 'refused'))
       expect(refusals).toHaveLength(1)
       expect(frames.flatMap((frame) => nodeOf(frame, 'S1').dropped.map(({ text }) => text))).toEqual(dropped)
@@ -167,16 +167,16 @@ describe('Raft', () => {
 })
 
 describe('znodes', () => {
-  const reader = (frames: readonly SlideshowFrame[]) => nodeOf(lastFrame(frames), 'reader').notes
+  const readerNotes = (frames: readonly SlideshowFrame[]) => nodeOf(lastFrame(frames), 'reader').notes
 
   test('the reader of the ready znode sees a mixed configuration without a watch, and a whole one with it', () => {
-    expect(reader(readyZnodeUnwatchedSlideshow())).toEqual(['a = old', 'b = new'])
+    expect(readerNotes(readyZnodeUnwatchedSlideshow())).toEqual(['a = old', 'b = new'])
     expect(lastFrame(readyZnodeUnwatchedSlideshow()).tone).toBe('bad')
-    expect(reader(readyZnodeWatchedSlideshow())).toEqual(['a = new', 'b = new'])
-    expect(reader(readyZnodeRecreatedSlideshow())).toEqual(['a = new', 'b = new'])
+    expect(readerNotes(readyZnodeWatchedSlideshow())).toEqual(['a = new', 'b = new'])
+    expect(readerNotes(readyZnodeRecreatedSlideshow())).toEqual(['a = new', 'b = new'])
   })
 
-  test('the event comes before the reader has seen anything new', () => {
+  test('the watch event reaches the reader before any new value', () => {
     const frames = readyZnodeWatchedSlideshow()
     const watchEventFrame = frames.findIndex(({ arrows }) =>
       arrows.some(({ label }) => label === 'watch: /ready deleted'),
@@ -190,15 +190,15 @@ describe('znodes', () => {
 
   test('a member that is behind gives a stale read, which sync prevents', () => {
     const frames = staleReadsSlideshow()
-    const read = frames.flatMap(({ arrows }) =>
+    const valuesRead = frames.flatMap(({ arrows }) =>
       arrows.filter(({ to, label }) => to === 'Bob' && /^[A-Z]$/.test(label)).map(({ label }) => label),
     )
-    expect(read).toEqual(['A', 'B'])
+    expect(valuesRead).toEqual(['A', 'B'])
     expect(captions(frames)).toContain('Z2 serves her only when it has applied that change')
   })
 
-  test('a lock causes six wake-ups with a herd, and three without', () => {
-    // Three clients wait. In a herd, each release wakes all that still wait: 3 + 2 + 1.
+  test('a lock causes six wake-ups with the herd effect, and three without it', () => {
+    // Three clients wait. With the herd effect, each release wakes all that still wait: 3 + 2 + 1.
     expect(lockWithHerdEffectSlideshow().wakeUps).toBe(6)
     expect(lockWithoutHerdEffectSlideshow().wakeUps).toBe(3)
   })

@@ -16,7 +16,7 @@ const boards = CHAPTERS.flatMap(({ number, scenarios }) =>
   ),
 )
 
-test.each(boards)('$name: each stop says what the cores hold at that moment', async ({ scenario }) => {
+test.each(boards)('$name: the sentence of each stop is true at that moment', async ({ scenario }) => {
   const { board, stops } = await recordGuidedRun(scenario)
   expect(stops.length).toBeGreaterThanOrEqual(5)
   expect(stops.length).toBeLessThanOrEqual(8)
@@ -39,6 +39,7 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
     for (const name of highlights) expect.soft(drawn, sentence).toContain(name)
     expect(sentence.length, sentence).toBeLessThanOrEqual(CHARACTERS_MAX)
   }
+  // The guided run must stop at every violation.
   for (const { kind, text, atMs } of board.timeline.marks)
     if (kind === 'violation' || kind === 'not-linearizable')
       expect(
@@ -47,7 +48,7 @@ test.each(boards)('$name: each stop says what the cores hold at that moment', as
       ).toContain(atMs)
 })
 
-test('a stop that the cores never reach is refused', async () => {
+test('recording fails if the condition of a stop never becomes true', async () => {
   const stops = [
     createStop({
       sentence: 'x is 5.',

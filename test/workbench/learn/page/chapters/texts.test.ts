@@ -6,7 +6,7 @@ import { CHAPTERS } from '../../../../../workbench/learn/page/chapters/chapters.
 const GUIDE = join(import.meta.dirname, '../../../../../docs/learning/guide')
 const textOf = (file: string) => readFileSync(join(GUIDE, file), 'utf8')
 
-test('there are sixteen numbered chapters, each with its text', () => {
+test('there are sixteen chapters, and the id of each begins with its number', () => {
   expect(CHAPTERS.map(({ number }) => number)).toEqual(Array.from({ length: 16 }, (_, i) => i + 1))
   for (const { id, number } of CHAPTERS) {
     expect(id.startsWith(String(number).padStart(2, '0'))).toBe(true)
@@ -31,6 +31,7 @@ test('the right choice is not usually the longest or the shortest', () => {
   }))
   const longest = lengths.filter(({ right, others }) => right > Math.max(...others))
   const shortest = lengths.filter(({ right, others }) => right < Math.min(...others))
+  // By chance, each would be so in about a third of the sixteen questions.
   expect(longest.length).toBeLessThanOrEqual(6)
   expect(shortest.length).toBeLessThanOrEqual(6)
 })
@@ -52,7 +53,7 @@ describe.each(CHAPTERS)('$id', (chapter) => {
     expect(text).not.toMatch(/^[ \t]+<\/?details>/m)
   })
 
-  test('is short, and cites a source', () => {
+  test('the text has 300 to 800 words, and cites a source unless it is the first chapter', () => {
     const words = text.split(/\s+/).length
     expect(words).toBeGreaterThan(300)
     expect(words).toBeLessThan(800)
@@ -60,7 +61,7 @@ describe.each(CHAPTERS)('$id', (chapter) => {
     if (chapter.number > 1) expect(text).toMatch(/(CR|CRAQ|Raft|ZooKeeper) §|Herlihy/)
   })
 
-  test('the question has an answer', () => {
+  test('the question has distinct choices, a right one, and an explanation', () => {
     const { choices, answer, because, text: asked } = chapter.question
     expect(choices.length).toBeGreaterThanOrEqual(2)
     expect(new Set(choices).size).toBe(choices.length)
@@ -69,7 +70,7 @@ describe.each(CHAPTERS)('$id', (chapter) => {
     expect(asked.endsWith('?')).toBe(true)
   })
 
-  test('scenarios have unique names, and say what to watch', () => {
+  test('scenarios have unique ids, say what to watch, and list their actions in time order', () => {
     expect(chapter.scenarios.length).toBeGreaterThan(0)
     expect(new Set(chapter.scenarios.map(({ id }) => id)).size).toBe(chapter.scenarios.length)
     for (const scenario of chapter.scenarios) {
@@ -85,7 +86,7 @@ describe.each(CHAPTERS)('$id', (chapter) => {
   })
 })
 
-test('every link of the guide leads somewhere', () => {
+test('every relative link of the guide leads to a file that exists', () => {
   for (const file of readdirSync(GUIDE))
     for (const [, target = ''] of textOf(file).matchAll(/\]\(([^)#]+)(?:#[^)]*)?\)/g))
       if (!target.includes('://')) expect(existsSync(join(GUIDE, target)), `${file}: ${target}`).toBe(true)

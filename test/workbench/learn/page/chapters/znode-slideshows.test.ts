@@ -32,7 +32,7 @@ const factsOf = ({ notes, znodes = [] }: SlideshowNode) => [
   ]),
 ]
 
-/** Lists, for each frame, the nodes that show this fact. */
+/** Lists, for each frame, the nodes that show this fact, separated by spaces. */
 const nodesShowing = (frames: readonly SlideshowFrame[], fact: string) =>
   frames.map(({ nodes }) =>
     nodes.flatMap((node) => (factsOf(node).includes(fact) ? [node.id] : [])).join(' '),
@@ -44,7 +44,7 @@ test.each(ZOOKEEPER_CHAPTER.scenarios)('$id has five to eight frames', (scenario
   expect(frameCount).toBeLessThanOrEqual(8)
 })
 
-test('of two writes with one version, the second is refused, and its retry succeeds', () => {
+test('if two writes expect the same version, the second is refused, and its retry succeeds', () => {
   const frames = znodeCounterSlideshow()
   expect(received(frames, 'Ann')).toEqual([[], ['10, version 0'], ['version 1'], [], [], []])
   expect(received(frames, 'Bob')).toEqual([
@@ -68,7 +68,7 @@ test('a watch is lost with its connection, and reports the missed change when it
   expect(received(frames, 'Bob')).toEqual([['A'], [], [], [], ['watch: /x changed', 'ok'], ['B']])
 })
 
-test('in the herd, all waiting clients wake up, and one of them gets the lock', () => {
+test('with the herd effect, all waiting clients wake up, and one of them gets the lock', () => {
   const { frames } = lockWithHerdEffectSlideshow()
   expect(nodesShowing(frames, 'has the lock')).toEqual(['Ann', 'Ann', '', 'Bob', '', 'Cy', 'Dan', 'Dan'])
   expect(nodesShowing(frames, 'wakes up')).toEqual(['', '', 'Bob Cy Dan', '', 'Cy Dan', '', '', ''])
@@ -89,7 +89,7 @@ test('the lock of a dead holder ends with its session, and its half-done work st
   ])
 })
 
-test('of two clients that both read that a znode is absent, only one can create it', () => {
+test('if two clients both read that a znode is absent, only one can create it', () => {
   const frames = testAndSetSlideshow()
   expect(received(frames, 'primary')).toEqual([[], ['NoNode'], ['created /active'], [], []])
   expect(received(frames, 'backup')).toEqual([[], ['NoNode'], [], ['NoNode'], ['NodeExists']])

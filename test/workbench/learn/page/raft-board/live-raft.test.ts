@@ -1,4 +1,4 @@
-/** Tests what a student reads in the live Raft of chapter 12, and how a run goes back. */
+/** Tests what a student reads in the live Raft simulation of chapter 12, and how a run is rewound. */
 import { expect, test } from 'vitest'
 import type { LiveRaftAction } from '../../../../../workbench/learn/page/raft-board/live-raft-cluster.ts'
 import { LIVE_STEPS_MAX, LiveRaftRun } from '../../../../../workbench/learn/page/raft-board/live-raft-run.ts'
@@ -109,10 +109,10 @@ const DEFEATS: readonly Defeat[] = [
 ]
 
 test.each(DEFEATS)('the sentences explain a defeat by $cause', ({ setup, script, sentences }) => {
-  const told = play(new LiveRaftRun(setup), script)
+  const shownSentences = play(new LiveRaftRun(setup), script)
   expect(
-    told.filter((sentence) => sentences.includes(sentence)),
-    told.join('\n'),
+    shownSentences.filter((sentence) => sentences.includes(sentence)),
+    shownSentences.join('\n'),
   ).toEqual(sentences)
 })
 
@@ -130,8 +130,8 @@ test('a pre-vote that reaches its candidate is not called a vote', () => {
 })
 
 test('a leader says why it does not commit an older entry that a majority has (Raft §5.4.2)', () => {
-  const told = play(new LiveRaftRun(LOST_MAJORITY_ENTRY), `time-out S1${', advance'.repeat(8)}`)
-  expect(told.filter((sentence) => sentence.includes('commit'))).toEqual([
+  const shownSentences = play(new LiveRaftRun(LOST_MAJORITY_ENTRY), `time-out S1${', advance'.repeat(8)}`)
+  expect(shownSentences.filter((sentence) => sentence.includes('commit'))).toEqual([
     'A majority has entry 2, but S1 does not commit it: it is from term 2, and S1 leads term 4.',
     'S1 commits entries 1 to 3: S1, S2 and S3 have entry 3, and are a majority.',
   ])
@@ -157,7 +157,7 @@ test('an action at an earlier step replaces the later ones, as if they had never
   for (let i = 0; i < 3; i++) run.goBack()
   play(run, 'start S1')
   run.goForward()
-  expect(run.at).toBe(4)
+  expect(run.at, 'the four actions of the direct run').toBe(4)
   expect(run.step).toEqual(direct.step)
 })
 

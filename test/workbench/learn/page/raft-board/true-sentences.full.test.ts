@@ -1,6 +1,6 @@
 /**
- * Drives the live Raft at random, and checks its sentences against the cores. The test records the state of a
- * core before each event by itself, and uses nothing of what the narrator has seen or concluded.
+ * Drives the live Raft simulation at random, and checks its sentences against the cores. The test makes its
+ * own record of each core's state around each message, so it does not depend on the code that writes them.
  */
 import { expect, onTestFinished, test, vi } from 'vitest'
 import type { RaftMessage } from '../../../../../coordinator/raft/messages.ts'
@@ -91,10 +91,12 @@ const isVoteRequest = (message: RaftMessage) =>
   message.type === 'vote-request' || message.type === 'pre-vote-request'
 const isGranted = ({ answer }: Delivery) => answer !== undefined && 'granted' in answer && answer.granted
 
-/** A reason to refuse a vote. Its patterns match the end of a refusal, and of a clause of a defeat. */
+/** A reason to refuse a vote. */
 interface RefusalReason {
   readonly name: string
+  /** A pattern for the end of the sentence that reports the refusal. */
   readonly inRefusal: string
+  /** A pattern for the end of the clause that gives this reason for a defeat. */
   readonly inDefeat: string
 }
 
@@ -150,19 +152,19 @@ function trueReasons({ to, message, before: voter }: Delivery): RefusalReason[] 
   ].filter(({ isTrue }) => isTrue)
 }
 
-/** Checks the steps of one run. Each check adds the kinds of sentence that it has met to `met`. */
+/** Checks the steps of one run. Each check adds the kinds of sentence that it has seen to `seenKinds`. */
 class RunChecker {
-  readonly #met: Set<string>
+  readonly #seenKinds: Set<string>
   /** Every request for a vote that has arrived. */
   readonly #requests: Delivery[] = []
   /** The lost messages, each as its sender, its receiver and the cause: `S1 S2 cut`. */
   readonly #losses = new Set<string>()
-  /** The elections that were called lost, as `S1 3` for the candidate S1 of term 3. */
+  /** The elections that a sentence has reported as lost, such as `S1 3` for the candidate S1 of term 3. */
   readonly #defeats = new Set<string>()
   readonly #victories = new Set<string>()
 
-  constructor(met: Set<string>) {
-    this.#met = met
+  constructor(seenKinds: Set<string>) {
+    this.#seenKinds = seenKinds
   }
 
   check(
@@ -172,6 +174,7 @@ class RunChecker {
     deliveries: readonly Delivery[],
   ): void {
     expect(step.rules.length).toBeGreaterThan(0)
+    // The caption ends with a full stop, and contains no unexpanded template.
     expect(step.frame.caption).toMatch(/^[^{}|]+\.$/)
     if (action.type === 'advance') expect(step.frame.caption).not.toBe(previous.frame.caption)
     // The order matters. A defeat is checked against the losses and requests that are recorded here, and the
@@ -216,7 +219,7 @@ class RunChecker {
       const reason = trueReasons(request).find(({ inRefusal }) =>
         new RegExp(`${inRefusal}\\.$`).test(sentence),
       )
-      if (reason !== undefined) this.#met.add(request.answer === undefined ? 'ignored' : reason.name)
+      if (reason !== undefined) this.#seenKinds.add(request.answer === undefined ? 'ignored' : reason.name)
       return reason !== undefined
     }
     expect(claims.filter((claim) => !requests.some((request) => describes(claim, request)))).toEqual([])
@@ -227,7 +230,7 @@ class RunChecker {
     const [, split = '', splitTerm] =
       /^The vote is split between (.*), and .* term (\d+)/.exec(sentence) ?? []
     for (const candidate of serversIn(split)) this.#defeats.add(`${candidate} ${splitTerm}`)
-    if (split !== '') this.#met.add('split')
+    if (split !== '') this.#seenKinds.add('split')
   }
 
   #checkNoMajority(sentence: string, { frame }: LiveRaftStep): void {
@@ -235,7 +238,7 @@ class RunChecker {
     if (sentence.includes('nobody can get a majority')) {
       expect(sentence).toContain(`With ${upCount} of`)
       expect(2 * upCount).toBeLessThan(frame.nodes.length)
-      this.#met.add('no majority')
+      this.#seenKinds.add('no majority')
     }
   }
 
@@ -260,11 +263,11 @@ class RunChecker {
     }
   }
 
-  /** @returns the voters that this part of a defeat's sentence is about. */
+  /** Checks one of the reasons that a sentence gives for a defeat. Returns the voters that it names. */
   #checkMissingVotes(reason: string, candidate: string, term: string | undefined): readonly string[] {
     const voters = serversIn(reason.replace(/(for|leader|follows?) S\d$/, ''))
     const cause = /(down|cut|dropped|lost)$/.exec(reason)?.[1]
-    if (cause !== undefined) this.#met.add(cause)
+    if (cause !== undefined) this.#seenKinds.add(cause)
     const isOfThisElection = ({ from, message }: Delivery) =>
       from === candidate &&
       (term === undefined
@@ -272,22 +275,22 @@ class RunChecker {
         : message.type === 'vote-request' && message.term === Number(term))
     for (const voter of voters) {
       const requests = this.#requests.filter((request) => request.to === voter && isOfThisElection(request))
-      const message = `${candidate}, ${voter}: ${reason}`
+      const label = `${candidate}, ${voter}: ${reason}`
       if (cause === undefined) {
         const reasons = requests.filter((each) => !isGranted(each)).flatMap(trueReasons)
         expect(
           reasons.some(({ inDefeat }) => new RegExp(`${inDefeat}$`).test(reason)),
-          message,
+          label,
         ).toBe(true)
       } else if (cause === 'lost') {
-        expect(requests.some(isGranted), message).toBe(true)
+        expect(requests.some(isGranted), label).toBe(true)
         expect(
           [...this.#losses].some((loss) => loss.startsWith(`${voter} ${candidate}`)),
-          message,
+          label,
         ).toBe(true)
       } else {
-        expect(this.#losses.has(`${candidate} ${voter} ${cause}`), message).toBe(true)
-        if (term !== undefined) expect(requests, message).toEqual([])
+        expect(this.#losses.has(`${candidate} ${voter} ${cause}`), label).toBe(true)
+        if (term !== undefined) expect(requests, label).toEqual([])
       }
     }
     return voters
@@ -309,7 +312,7 @@ class RunChecker {
         answer.outcome.type === 'conflict' &&
         found === (before.lastIndex < message.prevIndex ? 'no entry' : `term ${answer.outcome.xTerm}`)
       expect(deliveries.some(isConflict), sentence).toBe(true)
-      this.#met.add('conflict')
+      this.#seenKinds.add('conflict')
     }
     const [, committer, last] = /^(S\d) commits .*?(\d+):/.exec(sentence) ?? []
     const hasCommitted = ({ to, before, after }: Delivery) =>
@@ -317,7 +320,7 @@ class RunChecker {
     if (committer !== undefined) expect(deliveries.some(hasCommitted), sentence).toBe(true)
   }
 
-  /** Every election that ends is called won or lost, and no candidate that was called a loser wins. */
+  /** Every election that ends is reported as won or lost, and none is reported as both. */
   #checkOutcomes(previous: LiveRaftStep, { frame }: LiveRaftStep, deliveries: readonly Delivery[]): void {
     for (const { to, before, after } of deliveries) {
       if (before.role !== 'candidate' || after.role !== 'leader') continue
@@ -326,22 +329,22 @@ class RunChecker {
     }
     expect([...this.#victories].filter((election) => this.#defeats.has(election))).toEqual([])
     for (const [i, { id, role, term }] of previous.frame.nodes.entries()) {
-      const now = frame.nodes[i]
+      const current = frame.nodes[i]
       const hasEnded =
-        role === 'candidate' && (now?.role !== role || now.term !== term || frame.arrows.length === 0)
-      const isTold = this.#defeats.has(`${id} ${term}`) || this.#victories.has(`${id} ${term}`)
-      if (hasEnded) expect(isTold, `the election of ${id} in term ${term}`).toBe(true)
+        role === 'candidate' && (current?.role !== role || current.term !== term || frame.arrows.length === 0)
+      const isReported = this.#defeats.has(`${id} ${term}`) || this.#victories.has(`${id} ${term}`)
+      if (hasEnded) expect(isReported, `the election of ${id} in term ${term}`).toBe(true)
     }
   }
 }
 
-test(`in ${SEED_COUNT} random runs, every vote and every defeat is told, and with a true reason`, () => {
+test(`in ${SEED_COUNT} random runs, every vote and every defeat is reported with a true reason`, () => {
   const deliveries = recordDeliveries()
-  const met = new Set<string>()
+  const seenKinds = new Set<string>()
   for (let seed = 1; seed <= SEED_COUNT; seed++) {
     const rng = new Rng(seed)
     const cluster = new LiveRaftCluster(rng.pick(SETUPS))
-    const checker = new RunChecker(met)
+    const checker = new RunChecker(seenKinds)
     let previous = cluster.firstStep
     for (let i = 1; i <= STEP_COUNT; i++) {
       deliveries.length = 0
@@ -357,5 +360,5 @@ test(`in ${SEED_COUNT} random runs, every vote and every defeat is told, and wit
   }
   const refusals = ['higherTerm', 'leads', 'hearsLeader', 'ignored', 'voted', 'follows', 'lastTerm', 'length']
   const otherDefeats = ['split', 'no majority', 'down', 'cut', 'dropped', 'lost']
-  expect([...met].sort()).toEqual([...refusals, ...otherDefeats, 'conflict'].sort())
+  expect([...seenKinds].sort()).toEqual([...refusals, ...otherDefeats, 'conflict'].sort())
 })

@@ -32,7 +32,7 @@ beforeAll(async () => {
 })
 afterAll(() => browser?.close())
 
-/** Serves the page for a cluster of fake processes, of which it may kill and restart only n2. */
+/** Serves the page for a cluster of fake processes, of which the page may kill and restart only n2. */
 async function serveFakeCluster() {
   const [n1, n2, n3, coordinator] = await Promise.all([
     fakeProcess(serverStatus('n1')),
@@ -53,7 +53,7 @@ async function serveFakeCluster() {
       rows: [['n1', 'has a lease']],
       problems: ['n2 does not answer: start it'],
     }),
-    // The cluster's tab uses no keys, but its table of clients is served beside them.
+    // The Cluster tab reads no keys, but the server offers the table of clients only if `keys` is set.
     keys: { connect: async () => ({ close: async () => {} }) as Client, areOpen: true },
     activity: async () => ({
       unanswered: [],
@@ -135,8 +135,10 @@ test('the page shows a live cluster, reports a death, and kills a process by its
   await page.close()
 })
 
-async function openBoard(file: string) {
-  const backend = new LabPageBackend(() => loadSubmission(file, LONG_TIMEOUT_MS), 2)
+/** Serves and opens the page on which a student tries out this file. */
+async function openStudentPage(file: string) {
+  const seedCount = 2
+  const backend = new LabPageBackend(() => loadSubmission(file, LONG_TIMEOUT_MS), seedCount)
   const lab = await startLabServer({
     port: 0,
     pageDirectory: `${PAGE}../student-page`,
@@ -151,9 +153,9 @@ async function openBoard(file: string) {
   return { lab, page, box, press }
 }
 
-test('a student delivers messages by hand, sees a stale read, corrects the file, and sees it pass', async () => {
+test('a student delivers messages one by one, sees a stale read, corrects the file, and sees it pass', async () => {
   const file = handIn('replica.py', solved('lab-2.py').replace('if is_dirty:', 'if False:'))
-  const { lab, page, box, press } = await openBoard(file)
+  const { lab, page, box, press } = await openStudentPage(file)
   await page.getByText('55 of 100 points').waitFor()
 
   await box('n1').getByRole('button', { name: 'put x' }).click()
@@ -177,8 +179,8 @@ test('a student delivers messages by hand, sees a stale read, corrects the file,
   await page.getByText('100 of 100 points').waitFor()
   await page.getByText('violated no property').waitFor()
 
-  const foreign = await fetch(`${lab.url}student`, { method: 'POST', body: '{"type":"load"}' })
-  expect(foreign.status, 'a form of another site cannot start the file').toBe(403)
+  const foreignPost = await fetch(`${lab.url}student`, { method: 'POST', body: '{"type":"load"}' })
+  expect(foreignPost.status, 'a form of another site cannot start the file').toBe(403)
 })
 
 /** A wrong solution: its leader backs up one entry at a time, and its follower accepts stale messages. */
@@ -191,8 +193,8 @@ export function onAppendEntries(log, { prevIndex, prevTerm, entries }) {
   return { log: success ? [...log.slice(0, prevIndex), ...entries] : log, reply: { success } }
 }`
 
-test('lab 4 is on the board, with every line of console.log beside the step that printed it', async () => {
-  const { page, box, press } = await openBoard(handIn('backup.ts', WRONG_LAB_4_SOLUTION))
+test('lab 4 can be stepped through, and each line of console.log is beside the step that printed it', async () => {
+  const { page, box, press } = await openStudentPage(handIn('backup.ts', WRONG_LAB_4_SOLUTION))
   await press('the follower has 4 5 5')
   await press('Deliver from the leader')
   await press('Deliver from the follower')
@@ -213,8 +215,8 @@ test('lab 4 is on the board, with every line of console.log beside the step that
   await page.getByText('Step 1 of').waitFor()
 })
 
-test('a file with a syntax error gets no points, although the compiler writes a script for it', async () => {
+test('a file with a syntax error is reported as unreadable, although the compiler emits a script for it', async () => {
   // Cut off the closing brace.
-  const { page } = await openBoard(handIn('backup.ts', WRONG_LAB_4_SOLUTION.slice(0, -1)))
+  const { page } = await openStudentPage(handIn('backup.ts', WRONG_LAB_4_SOLUTION.slice(0, -1)))
   expect(await page.locator('.notice, h2').textContent()).toMatch(/cannot read it|cannot be loaded/)
 })

@@ -28,7 +28,7 @@ function newFolder(): string {
   return folder
 }
 
-/** Returns the different permissions that occur in a folder, its own included. */
+/** Returns the distinct permissions of a folder and of everything in it, as octal numbers. */
 function modesIn(folder: string): string[] {
   const names = ['.', ...readdirSync(folder, { recursive: true, encoding: 'utf8' })]
   return [...new Set(names.map((name) => (statSync(join(folder, name)).mode & 0o777).toString(8)))].sort()
@@ -73,9 +73,9 @@ describe('the exported site', () => {
   test('has no scripts and no broken links', () => {
     for (const name of readdirSync(join(site, 'guide'))) {
       expect(read(name)).not.toContain('<script')
-      for (const [, file = '', address] of read(name).matchAll(LOCAL_LINK)) {
+      for (const [, file = '', fragment] of read(name).matchAll(LOCAL_LINK)) {
         expect(existsSync(join(site, 'guide', file)), `${name}: ${file}`).toBe(true)
-        if (address) expect(parseGuideUrlFragment(address).type).toBe('valid')
+        if (fragment) expect(parseGuideUrlFragment(fragment).type).toBe('valid')
       }
     }
   })
@@ -120,7 +120,7 @@ test('an image that a text refers to is part of the exported text', () => {
   expect(html.includes(`<img src="data:image/png;base64,${bytes}" alt="a race">`)).toBe(true)
 })
 
-test('the files and folders follow the umask, also over an earlier export', async () => {
+test('the files and folders follow the umask, even when they replace an earlier export', async () => {
   const site = newFolder()
   await exportSite(site, { pageDirectory, chapters: [], umask: 0o077 })
   expect(modesIn(site)).toEqual(['600', '700'])

@@ -15,7 +15,7 @@ import { coordinatorStatus, fakeProcess, serverStatus } from '../../../console/f
 
 const cleanups: (() => Promise<void> | void)[] = []
 afterEach(async () => {
-  for (const end of cleanups.splice(0).reverse()) await end()
+  for (const cleanup of cleanups.splice(0).reverse()) await cleanup()
 })
 
 async function startLab(options: Partial<LabServerOptions>): Promise<RunningLabServer> {
@@ -66,7 +66,7 @@ async function waitForEvent(
         if (wanted(event)) return event
       }
     }
-    throw new Error('the stream ended, or showed nothing of the kind')
+    throw new Error('the stream ended, or had no matching event')
   } finally {
     controller.abort()
   }
@@ -74,7 +74,7 @@ async function waitForEvent(
 
 const nextEvent = (lab: RunningLabServer) => waitForEvent(lab, () => true)
 
-/** Sends a header that fetch would not let us write. */
+/** Returns the HTTP status of a request with this Host header, which `fetch` does not let us set. */
 function statusWithHost(port: number, host: string): Promise<number> {
   return new Promise((resolve, reject) => {
     const sent = request({ host: '127.0.0.1', port, path: '/', headers: { host } }, (response) => {
@@ -86,7 +86,7 @@ function statusWithHost(port: number, host: string): Promise<number> {
 }
 
 describe('the page', () => {
-  test('is served on loopback, and no other file of the machine', async () => {
+  test('is served, but paths outside its folder and other methods are refused', async () => {
     const { port, url } = await startLab({})
     expect(await (await fetch(url)).text()).toContain('the page')
     for (const path of ['/..%2f..%2fetc/passwd', '/%2e%2e/package.json', '//etc/passwd', '/nothing'])
@@ -119,7 +119,7 @@ describe('the page', () => {
 })
 
 describe('a cluster', () => {
-  test('is shown: servers, coordinators, chains, and the story so far', async () => {
+  test('is shown with its servers, its coordinators and the story of its events', async () => {
     const { addresses } = await startFakeCluster()
     const lab = await startLab({ watch: { addresses } })
     const { snapshot, story, controls } = await nextEvent(lab)
@@ -155,16 +155,16 @@ describe('a cluster', () => {
     ])
   })
 
-  test('shows a process that answers late as failed only after some time', async () => {
+  test('shows a hanging process as late at first, and as silent after three missed polls', async () => {
     const { 'coordinator-1': coordinator } = await startFakeCluster()
-    const watch = new ClusterStatusPoller({ addresses: [coordinator.address] })
-    await expect.poll(async () => (await watch.poll()).snapshot.coordinators).toHaveLength(1)
+    const poller = new ClusterStatusPoller({ addresses: [coordinator.address] })
+    await expect.poll(async () => (await poller.poll()).snapshot.coordinators).toHaveLength(1)
     coordinator.hangs = true
-    const late = await watch.poll()
+    const late = await poller.poll()
     expect(late.snapshot.coordinators).toMatchObject([{ answers: true, isLate: true, role: 'leader' }])
     expect(late.story.filter(({ kind }) => kind === 'bad')).toEqual([])
-    expect((await watch.poll()).story).toEqual([])
-    const silent = await watch.poll()
+    expect((await poller.poll()).story).toEqual([])
+    const silent = await poller.poll()
     expect(silent.story.map(({ text }) => text)).toContain('coordinator-1 no longer answers')
   })
 
@@ -194,13 +194,13 @@ describe('a cluster', () => {
 })
 
 describe('buttons', () => {
-  const acts: string[] = []
+  const controlCalls: string[] = []
   let busy: string | null = null
   const controls = {
     busy: () => busy,
     processes: () => [{ name: 'n1', runs: true }],
-    kill: async (name: string) => void acts.push(`kill ${name}`),
-    restart: async (name: string) => void acts.push(`restart ${name}`),
+    kill: async (name: string) => void controlCalls.push(`kill ${name}`),
+    restart: async (name: string) => void controlCalls.push(`restart ${name}`),
   }
   const post = (lab: RunningLabServer, body: unknown) =>
     fetch(`http://127.0.0.1:${lab.port}/live/act`, {
@@ -214,7 +214,7 @@ describe('buttons', () => {
     const token = (await nextEvent(lab)).controls?.token
     expect((await post(lab, { token, process: 'n1', do: 'kill' })).status).toBe(204)
     expect((await post(lab, { token, process: 'n1', do: 'restart' })).status).toBe(204)
-    expect(acts).toEqual(['kill n1', 'restart n1'])
+    expect(controlCalls).toEqual(['kill n1', 'restart n1'])
 
     const badRequests: [status: number, body: unknown][] = [
       [403, { token: 'x', process: 'n1', do: 'kill' }],
@@ -228,7 +228,7 @@ describe('buttons', () => {
 
     busy = 'just now'
     expect((await post(lab, { token, process: 'n1', do: 'kill' })).status).toBe(409)
-    expect(acts).toHaveLength(2)
+    expect(controlCalls).toHaveLength(2)
     expect((await fetch(`http://127.0.0.1:${lab.port}/live/act`)).status).toBe(405)
   })
 

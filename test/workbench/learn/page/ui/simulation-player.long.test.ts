@@ -36,7 +36,7 @@ const WAYS_TO_ADVANCE: Readonly<Record<string, (player: SimulationPlayer, toMs: 
   stepped: async (player, toMs) => {
     while (player.nowMs < toMs) await player.step()
   },
-  scrubbed: async (player, toMs) => {
+  rewound: async (player, toMs) => {
     for (const atMs of [Infinity, toMs / 2, toMs]) await player.seek(atMs)
   },
 }
@@ -62,7 +62,7 @@ const SCENARIOS = CHAPTERS.flatMap(({ id, scenarios }) =>
 )
 
 test.each(SCENARIOS)(
-  '$name has the same stops and outcome when played, stepped or scrubbed',
+  '$name has the same stops and outcome when played, stepped or rewound',
   async ({ scenario }) => {
     const player = new SimulationPlayer()
     await player.loadGuidedRun(scenario, 0)
@@ -71,10 +71,10 @@ test.each(SCENARIOS)(
     expect(laterMs, 'the stops after the first').not.toEqual([])
     const plain = await plainRun(scenario, player.timeline.spanMs)
     expect(plain.verdict.conclusion).toBe(scenario.expect.verdict)
-    for (const [name, way] of Object.entries(WAYS_TO_ADVANCE)) {
+    for (const [name, advance] of Object.entries(WAYS_TO_ADVANCE)) {
       await player.goTo(firstMs)
       for (const toMs of laterMs) {
-        await way(player, toMs)
+        await advance(player, toMs)
         expect(player.nowMs, name).toBe(toMs)
       }
       expect(outcomeOn(player.board), name).toEqual(outcomeOn(plain))
@@ -88,11 +88,12 @@ test('a guided run that the visitor changes loses its stops, but still runs its 
   const player = new SimulationPlayer()
   player.prepare(scenario)
   await player.loadGuidedRun(scenario, 0)
+  // A clock rate of 1 changes nothing, but any action of the visitor ends the guided run.
   await player.act({ type: 'skew', node: 'n3', rate: 1 })
   expect(player.guidedRun).toBeNull()
   while (player.nowMs < scenario.untilMs) await player.step()
-  const done = player.board?.actions.filter(({ action }) => action.type !== 'skew')
-  expect(done).toMatchObject(scenario.actions)
+  const scriptedActions = player.board?.actions.filter(({ action }) => action.type !== 'skew')
+  expect(scriptedActions).toMatchObject(scenario.actions)
   expect(player.board?.verdict.conclusion).toBe('not-linearizable')
   // Loading the scenario again must give its original actions, without the one that the visitor added.
   await player.loadGuidedRun(scenario, 0)

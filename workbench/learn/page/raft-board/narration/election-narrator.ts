@@ -1,5 +1,5 @@
 /**
- * Tells the elections of a live run. The core's messages and state say what happened. This class only
+ * Narrates the elections of a live run. The core's messages and state say what happened. This class only
  * remembers why each vote is missing, so that it can say in one sentence why a candidate has lost.
  */
 
@@ -18,11 +18,11 @@ import type { ScriptedRaftCluster } from '../scripted-raft-cluster.ts'
 import { decisive, type Fact, mergeStatements, news, routine } from './facts.ts'
 import { explainRefusal, type Refusal } from './refusals.ts'
 
-/** A server's attempt to win a pre-vote or an election, until it has won or its defeat has been told. */
+/** A server's attempt to win a pre-vote or an election, until it has won or its defeat has been reported. */
 interface Candidacy {
   readonly term: number
   readonly isPreVote: boolean
-  /** Why the vote of a server is missing, by that server. */
+  /** The reason for each missing vote, by the name of the voter. */
   readonly missingVotes: Map<string, Pick<Refusal, 'summary' | 'rival'>>
 }
 
@@ -39,7 +39,7 @@ interface VoteCount {
   /** The servers that have voted for it, or whose answer has not arrived yet. */
   readonly possibleVoters: ReadonlySet<string>
   readonly votesNeeded: number
-  /** Whether no answer is on its way any longer. */
+  /** Whether all answers have arrived or are lost. */
   readonly isFinal: boolean
 }
 
@@ -77,7 +77,7 @@ export class ElectionNarrator {
     this.#candidacyOf(exchange)?.missingVotes.set(exchange.voter, { summary })
   }
 
-  /** Returns a fact for each candidate that can no longer get a majority. Each defeat is told once. */
+  /** Returns a fact for each candidate that can no longer get a majority. Each defeat is reported once. */
   factsOfDefeats(cluster: ScriptedRaftCluster): Fact[] {
     const exchangesInFlight = cluster.inFlight.flatMap((each) => voteExchangeOf(each) ?? [])
     const facts: Fact[] = []
@@ -110,7 +110,7 @@ export class ElectionNarrator {
       const template = `With ${upCount} of ${raft.voters.length} servers up, nobody can get a majority.`
       return [decisive(candidate, template, 'majority')]
     }
-    // A rival that is still a candidate of this term has not won it. If it has no candidacy, it has lost.
+    // A rival has lost if its role is still candidate in this term, but its `Candidacy` has ended.
     const hasLost = (rival: string) =>
       cluster.raft(rival).role.type === 'candidate' &&
       cluster.raft(rival).term === term &&
@@ -204,15 +204,15 @@ export class ElectionNarrator {
     const { before, after } = handled
     const { self: candidate, term } = after
     const votes = [...before.votes, voter].toSorted()
-    const majority = `${listOf(votes)}, which are ${votes.length} of ${after.voters.length}`
+    const supporters = `${listOf(votes)}, which are ${votes.length} of ${after.voters.length}`
     if (before.role === 'candidate' && after.role.type === 'leader') {
       this.#candidacies.delete(candidate)
-      const template = `{who} wins term ${term} with the votes of ${majority}. It begins its term with an empty entry.`
+      const template = `{who} wins term ${term} with the votes of ${supporters}. It begins its term with an empty entry.`
       return decisive(candidate, template, 'majority')
     }
     if (before.role === 'pre-candidate' && after.role.type === 'candidate') {
       this.#beginCandidacy(handled)
-      const template = `{who} {has|have} the pre-votes of ${majority}, so {it asks|they ask} for real votes in term ${term}.`
+      const template = `{who} {has|have} the pre-votes of ${supporters}, so {it asks|they ask} for real votes in term ${term}.`
       return decisive(candidate, template, 'preVote')
     }
     const vote = reply.type === 'vote-reply' ? '{vote|votes}' : '{pre-vote|pre-votes}'

@@ -3,8 +3,8 @@ import { listOf } from '../../../../../runtime/list-text.ts'
 import { RAFT_RULES, type RaftRule, type RaftRuleName } from './rules.ts'
 
 /**
- * A `routine` fact, such as a heartbeat, is told only if the step has no other. The rules of `decisive` facts
- * are named before those of `news`.
+ * A `routine` fact, such as a heartbeat, is shown only if the step has no other kind. The rules of `decisive`
+ * facts are named before those of `news`.
  */
 type Importance = 'decisive' | 'news' | 'routine'
 
@@ -24,7 +24,7 @@ export interface Fact extends Statement {
 
 export interface Narration {
   readonly sentences: readonly string[]
-  /** The rules by which the most important of these things happened. */
+  /** The rules of Raft that explain the most important sentences. */
   readonly rules: readonly RaftRule[]
 }
 
@@ -43,12 +43,12 @@ export const decisive = factCreator('decisive')
 export const news = factCreator('news')
 export const routine = factCreator('routine')
 
-/** @param previous - the facts of the step before. */
+/** Returns the sentences and the rules of one step. `previous` holds the facts of the step before it. */
 export function narrate(facts: readonly Fact[], previous: readonly Fact[]): Narration {
-  const told = chooseFacts(facts, previous)
-  const ranked = [...told.filter(({ importance }) => importance === 'decisive'), ...told]
+  const shown = chooseFacts(facts, previous)
+  const ranked = [...shown.filter(({ importance }) => importance === 'decisive'), ...shown]
   return {
-    sentences: mergeStatements(told),
+    sentences: mergeStatements(shown),
     rules: [...new Set(ranked.map(({ rule }) => rule))].slice(0, RULES_MAX),
   }
 }

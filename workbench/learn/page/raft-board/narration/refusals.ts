@@ -5,7 +5,7 @@ import type { RaftNodeState } from '../../../../../coordinator/raft/state.ts'
 import { countEntries } from './facts.ts'
 import type { RaftRuleName } from './rules.ts'
 
-/** Both texts are templates about the voter, as in a `Statement`. */
+/** The reason for a missing vote. Both texts are templates about the voter, as in a `Statement`. */
 export interface Refusal {
   /** The reason, for the step in which the voter refuses. */
   readonly reason: string
@@ -17,11 +17,11 @@ export interface Refusal {
 }
 
 /**
- * Returns the first rule that stands against the request, in the order in which the core checks them
+ * Returns the first rule that forbids the vote, in the order in which the core checks them
  * (coordinator/raft/election.ts).
  *
- * @param voter - the state after the request. A refusal changes it only by taking over a higher term.
- * @throws {Error} no rule stands against it, so the core has a rule that this function lacks.
+ * @param voter - the state after the request. A refusal changes it only by adopting a higher term.
+ * @throws {Error} no rule forbids the vote, so the core has a rule that this function lacks.
  */
 export function explainRefusal(voter: RaftNodeState, request: VoteRequest | PreVoteRequest): Refusal {
   const { term, votedFor, leader, self } = voter
@@ -31,9 +31,9 @@ export function explainRefusal(voter: RaftNodeState, request: VoteRequest | PreV
       summary: `{who} {is|are} in the higher term ${term}`,
       rule: 'staleTerm',
     }
-  // The core looks at its leader in a pre-vote, and before it takes over the term of a real election.
-  const asksAboutLeader = request.type === 'pre-vote-request' || request.term > term
-  if (asksAboutLeader && hasLiveLeader(voter)) {
+  // The core checks for a live leader in a pre-vote, and before it adopts the term of a real election.
+  const checksForLeader = request.type === 'pre-vote-request' || request.term > term
+  if (checksForLeader && hasLiveLeader(voter)) {
     const rule = 'liveLeader'
     if (leader === self) return { reason: `it still leads term ${term}`, summary: '{who} still leads', rule }
     return {

@@ -1,4 +1,4 @@
-/** Tells what a leader and its followers do with entries and heartbeats (Raft §5.3). */
+/** Narrates what a leader and its followers do with entries and heartbeats (Raft §5.3). */
 
 import { asLogIndex } from '../../../../../coordinator/raft/ids.ts'
 import type { AppendEntries, AppendReply } from '../../../../../coordinator/raft/messages.ts'
@@ -82,30 +82,31 @@ function factsOfAppend(
 
 function factOfReply({ before, after }: HandledEvent, who: string, reply: AppendReply): Fact {
   const { self: leader, commit, term } = after
-  const known = before.followers.get(who)
-  const now = copyRaftState(after).followers.get(who)
+  const oldProgress = before.followers.get(who)
+  const progress = copyRaftState(after).followers.get(who)
   const replies = 'the {reply|replies} of {who}'
   if (reply.term < term)
     return routine(who, `${leader} ignores ${replies} from term ${reply.term}.`, 'staleTerm')
-  if (known === undefined || now === undefined)
+  if (oldProgress === undefined || progress === undefined)
     return routine(who, `${leader} no longer leads, and ignores ${replies}.`, 'matchIndex')
-  if (now.next < known.next) {
-    const template = `${leader} sets its nextIndex for {who} back from ${known.next} to ${now.next}, and sends from there.`
+  if (progress.next < oldProgress.next) {
+    const template = `${leader} sets its nextIndex for {who} back from ${oldProgress.next} to ${progress.next}, and sends from there.`
     return news(who, template, 'backUp')
   }
   if (commit > before.commit) {
     const template = `{who} commits ${entriesName(before.commit + 1, commit)}: ${listOf(holdersOf(after, commit))} have entry ${commit}, and are a majority.`
     return decisive(leader, template, 'commit')
   }
-  if (now.match === known.match) return routine(who, `${leader} gets ${replies}.`, 'matchIndex')
-  if (now.match > commit && holdersOf(after, now.match).length === quorumSize(after)) {
-    const entryTerm = after.log.termAt(asLogIndex(now.match))
-    const template = `A majority has entry ${now.match}, but {who} does not commit it: it is from term ${entryTerm}, and {who} leads term ${term}.`
+  if (progress.match === oldProgress.match) return routine(who, `${leader} gets ${replies}.`, 'matchIndex')
+  // If this reply completes a majority but commits nothing, the entry is from an earlier term (Raft §5.4.2).
+  if (progress.match > commit && holdersOf(after, progress.match).length === quorumSize(after)) {
+    const entryTerm = after.log.termAt(asLogIndex(progress.match))
+    const template = `A majority has entry ${progress.match}, but {who} does not commit it: it is from term ${entryTerm}, and {who} leads term ${term}.`
     return decisive(leader, template, 'olderTerm')
   }
   return routine(
     who,
-    `${leader} learns that {who} {has|have} its log up to entry ${now.match}.`,
+    `${leader} learns that {who} {has|have} its log up to entry ${progress.match}.`,
     'matchIndex',
   )
 }

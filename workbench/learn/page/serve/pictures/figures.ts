@@ -70,7 +70,7 @@ export function renderRacePictures(race: ProtocolRaceScenario, stills: string): 
   })
 }
 
-/** Returns the median times of the reads and the writes: for each site, if there are two. */
+/** Returns the median latencies of the reads and the writes. With two sites, each site has its own. */
 function mediansOf(lane: RaceLane) {
   const { figures } = lane.viewAt(lane.recordedMs)
   return (['read', 'write'] as const).flatMap((kind) => {

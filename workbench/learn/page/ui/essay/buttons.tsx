@@ -4,7 +4,7 @@ interface ChoiceButtonsProps {
   readonly onChoose: (index: number) => void
 }
 
-/** The things that a reader can try in a figure. Pressing a button again plays it again. */
+/** One button for each run that a figure can play. Pressing the chosen button again restarts its run. */
 export function ChoiceButtons({ choices, chosen, onChoose }: ChoiceButtonsProps) {
   return (
     <div class="pills choice-buttons">
@@ -24,7 +24,7 @@ interface PlayButtonProps {
   readonly onReveal?: (() => void) | undefined
 }
 
-/** Pauses and resumes a figure. It is one button for all its purposes, so that it keeps the keyboard's focus. */
+/** Pauses, resumes, or reveals an answer. One button does all three, so that the keyboard's focus stays. */
 export function PlayButton({ isPlaying, onToggle, onReveal }: PlayButtonProps) {
   const toggleText = isPlaying ? 'Pause' : 'Play'
   return (

@@ -26,16 +26,16 @@ import { createRecordingHook, type Recorded } from './use-recording.ts'
 
 /** The speed of playback. A message of 20 ms travels for 0.8 s. */
 const SPEED = 1 / 40
-/** The opening rests at its last stop for this long, in real time, before it begins again. */
+/** The opening figure rests at its last stop for this long, in real time, before it begins again. */
 const OPENING_REST_MS = 1500
 const OPENING_DIRTY_READ_STOP = 1
 
-// The reader is waiting for the opening, so nothing may interrupt its recording.
+// The reader is waiting for the opening figure, so its recording does not yield to the browser.
 const useGuidedRun = createRecordingHook((scenario: EssayScenario) =>
   recordGuidedRun(scenario, scenario === OPENING_FIGURE_SCENARIO ? null : yieldToBrowser),
 )
 
-/** Plays one write and one dirty read again and again. With reduced motion, it stands at the dirty read. */
+/** Plays one write and one dirty read again and again. With reduced motion, it only shows the dirty read. */
 export function OpeningFigure() {
   const { element, isInView } = useVisibility()
   const shown = useGuidedRun(OPENING_FIGURE_SCENARIO)
@@ -63,7 +63,7 @@ interface ChainFigureProps {
   readonly layers?: Layers
 }
 
-/** A figure with one button for each scenario. While it is in view, it plays one after the other. */
+/** A figure with one button for each scenario. While it is in view, it plays the scenarios in order. */
 export function ChainFigure({ scenarios, layers = {} }: ChainFigureProps) {
   const { element, isNearViewport, isInView } = useVisibility()
   const start = (chosen: number, { playsAll = false } = {}) =>
@@ -131,7 +131,7 @@ function Scene({ shown, nowMs, layers, showsHighlights = false }: SceneProps) {
     () => stops.map(({ view }) => essayPicture(withoutPreparation(view, fromMs), { nowMs, layers })),
     [shown],
   )
-  // This moves the shared board, so it must come before `board.view` and `board.verdict` are read.
+  // `seek` changes the board's state, so it must come before `board.view` and `board.verdict` are read.
   board?.seek(nowMs)
   const stop = stops[stopIndexAt(stops, nowMs)]
   const picture = essayPicture(board === undefined ? FIRST_CLUSTER : withoutPreparation(board.view, fromMs), {

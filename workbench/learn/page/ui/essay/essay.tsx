@@ -24,7 +24,7 @@ import './essay.css'
 /** The address of the essay's first section. */
 export const ESSAY_URL_FRAGMENT = 'five-minutes'
 
-/** A word in the colour of the thing that it names in the figures. */
+/** Creates a component that shows a word in the colour that the figures use for the same thing. */
 const word = (tone: string) => (props: { readonly children: ComponentChildren }) => (
   <span class={`word is-${tone}`}>{props.children}</span>
 )
@@ -66,13 +66,13 @@ export const CraqIntroEssay = memo(() => {
         </nav>
       </header>
       <main>
-        <Chain />
-        <Reads />
-        <Gain />
-        <Failures />
-        <Mirror />
-        <Quorum />
-        <Touch />
+        <ChainSections />
+        <ReadSections />
+        <GainSection />
+        <FailureSections />
+        <MirrorSection />
+        <QuorumSection />
+        <YourTurnSection />
         <Questions />
         <NextSteps />
       </main>
@@ -80,7 +80,7 @@ export const CraqIntroEssay = memo(() => {
   )
 })
 
-const Chain = () => (
+const ChainSections = () => (
   <>
     <section id={ESSAY_URL_FRAGMENT}>
       <h2>A chain of copies</h2>
@@ -112,7 +112,7 @@ const Chain = () => (
   </>
 )
 
-const Reads = () => (
+const ReadSections = () => (
   <>
     <section>
       <h2>Clean and dirty</h2>
@@ -153,7 +153,7 @@ const Reads = () => (
   </>
 )
 
-const Gain = () => (
+const GainSection = () => (
   <section>
     <h2>More writes, less gain</h2>
     <p>
@@ -172,7 +172,7 @@ const Gain = () => (
   </section>
 )
 
-const Failures = () => (
+const FailureSections = () => (
   <>
     <section>
       <h2>A server dies</h2>
@@ -203,7 +203,7 @@ const Failures = () => (
   </>
 )
 
-const Mirror = () => (
+const MirrorSection = () => (
   <section>
     <h2>One more copy, inside the application</h2>
     <p>
@@ -219,7 +219,7 @@ const Mirror = () => (
   </section>
 )
 
-const Quorum = () => (
+const QuorumSection = () => (
   <section>
     <h2>Against a quorum</h2>
     <p>
@@ -243,7 +243,7 @@ const Quorum = () => (
   </section>
 )
 
-function Touch() {
+function YourTurnSection() {
   const page = usePageStore()
   const { element, isNearViewport } = useVisibility()
   const [isStarted, setStarted] = useState(false)

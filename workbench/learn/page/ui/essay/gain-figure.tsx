@@ -1,4 +1,4 @@
-/** The figure of the essay in which a slider sets the writes, and CRAQ's gain over a plain chain shrinks. */
+/** The essay's figure of how CRAQ's gain over a plain chain shrinks as a slider raises the write rate. */
 import { useState } from 'preact/hooks'
 import {
   describeGain,
@@ -21,8 +21,8 @@ import { createRecordingHook } from './use-recording.ts'
 
 /** The speed of playback. A message of 10 ms travels for a quarter of a second. */
 const SPEED = 1 / 25
-const FIRST_WRITES_PER_SECOND = 2
-/** Playback begins here, because a write is then under way at every rate but 0. So a still picture shows one. */
+const INITIAL_WRITES_PER_SECOND = 2
+/** Playback begins at this time, so that even a paused figure shows a write under way (at any rate but 0). */
 const FIRST_SHOWN_MS = 50
 /** A bar of this many milliseconds fills the width of the figure. */
 const FULL_BAR_MS = 120
@@ -33,7 +33,7 @@ const useGainRun = createRecordingHook((writesPerSecond: number) =>
 
 export function GainFigure() {
   const { element, isNearViewport, isInView } = useVisibility()
-  const [writesPerSecond, setWritesPerSecond] = useState(FIRST_WRITES_PER_SECOND)
+  const [writesPerSecond, setWritesPerSecond] = useState(INITIAL_WRITES_PER_SECOND)
   const [isPlaying, setPlaying] = useState(!prefersReducedMotion())
   const [nowMs, setNowMs] = useState(FIRST_SHOWN_MS)
   const shown = useGainRun(isNearViewport ? writesPerSecond : null)

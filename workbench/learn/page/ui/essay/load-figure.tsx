@@ -26,15 +26,15 @@ import { createRecordingHook } from './use-recording.ts'
 
 /** The speed of playback. A message of 10 ms travels for a tenth of a second. */
 const SPEED = 1 / 10
-/** A server's bar shows how busy it was during this time. */
+/** A server's bar shows how busy the server was in a sliding window of this length. */
 const BUSY_WINDOW_MS = 150
-/** The numbers are computed again after this much virtual time, so that they stay readable. */
+/** The statistics change only at this interval of virtual time, so that they stay readable. */
 const STATISTICS_EVERY_MS = 25
 
 const useLanes = createRecordingHook((load: EssayLoad) => recordLoad(load, yieldToBrowser))
 
 /**
- * A figure with one button for each load. While it is in view, it plays one after the other. A load with a
+ * A figure with one button for each load. While it is in view, it plays the loads in order. A load with a
  * question plays only after the reader has guessed its winner.
  */
 export function LoadFigure({ loads }: { readonly loads: readonly [EssayLoad, ...EssayLoad[]] }) {
@@ -117,7 +117,7 @@ const timelineOf = ({ quiz, verdict }: EssayLoad): Timeline => ({
   advance: ({ nowMs, realMs }) => Math.min(ESSAY_RACE_TIME_RANGE_MS.until, nowMs + realMs * SPEED),
 })
 
-/** The essay has only one kind of Raft, so it leaves out the part of a title that tells the kinds apart. */
+/** The essay has only one kind of Raft, so a title ends before the comma that introduces the kind. */
 const shortTitleOf = (protocol: RaceProtocolName): string => RACE_PROTOCOLS[protocol].title.replace(/,.*/, '')
 
 interface LaneProps {

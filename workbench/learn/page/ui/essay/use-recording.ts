@@ -6,10 +6,10 @@ export interface Recorded<Script, Recording> {
 }
 
 /**
- * Creates a hook that simulates a script in the background, and keeps the recording for later. Until that is
- * done, or while the script is null, the hook returns the previous recording. It throws if a simulation fails.
+ * Creates a hook that simulates a script in the background, and caches the recording. Until that is done, or
+ * while the script is null, the hook returns the previous recording. The hook throws if a simulation fails.
  *
- * A figure runs one simulation at a time, and skips the scripts that a dragged slider has passed meanwhile.
+ * A figure runs one simulation at a time. It skips a script that is replaced before its simulation begins.
  */
 export function createRecordingHook<Script, Recording>(record: (script: Script) => Promise<Recording>) {
   const recordings = new Map<Script, Recording>()

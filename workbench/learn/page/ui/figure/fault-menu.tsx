@@ -5,7 +5,8 @@ import { MenuItem, MenuPanel } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
-const SLOW_MS = 50
+const SLOW_COST_MS = 50
+const SLOW_CLOCK_RATE = 0.7
 
 function LinkFaults({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
   const { view } = usePageStore().player
@@ -43,6 +44,8 @@ interface FaultMenuProps {
 export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
   const { player } = usePageStore()
   const { name, state, slowMs, clockRate } = node
+  const isSlow = slowMs > 0
+  const toggledClockRate = clockRate === 1 ? SLOW_CLOCK_RATE : 1
   const act = (action: VisitorAction) => void player.act(action)
   return (
     <MenuPanel onClose={onClose}>
@@ -61,10 +64,10 @@ export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
           <MenuItem danger onChoose={() => act({ type: 'power-cut', node: name })}>
             Power cut
           </MenuItem>
-          <MenuItem onChoose={() => act({ type: 'slow', node: name, costMs: slowMs > 0 ? 0 : SLOW_MS })}>
-            {slowMs > 0 ? 'Normal speed again' : 'Slow'}
+          <MenuItem onChoose={() => act({ type: 'slow', node: name, costMs: isSlow ? 0 : SLOW_COST_MS })}>
+            {isSlow ? 'Normal speed again' : 'Slow'}
           </MenuItem>
-          <MenuItem onChoose={() => act({ type: 'skew', node: name, rate: clockRate === 1 ? 0.7 : 1 })}>
+          <MenuItem onChoose={() => act({ type: 'skew', node: name, rate: toggledClockRate })}>
             {clockRate === 1 ? 'Clock 30 % too slow' : 'Normal clock again'}
           </MenuItem>
         </>

@@ -12,10 +12,11 @@ interface FigureProps {
   readonly picture: Picture
   /** The description of the picture, for screen readers. */
   readonly label: string
-  /** Default: on a phone. */
+  /** Whether to use the layout for narrow screens. By default, only phones use it. */
   readonly isNarrow?: boolean
-  /** Further pictures of the same story. The boxes are high enough for all of them. */
+  /** The other pictures of the same run. Each box is made tall enough for all of them. */
   readonly relatedPictures?: readonly Picture[] | undefined
+  /** The initial heights of the boxes. They replace those computed from `relatedPictures`. */
   readonly heights?: Heights
   /** Draws something above the picture, such as a menu. */
   readonly renderOverlay?: (layout: Layout) => ComponentChildren
@@ -30,7 +31,7 @@ export function Figure({
   heights,
   renderOverlay,
 }: FigureProps) {
-  // Each render stores its heights in this object, so boxes only grow. A changed dependency starts afresh.
+  // Each render stores its heights in this object, so boxes only grow. A changed dependency resets them.
   const tallest = useMemo(
     () => ({ heights: heights ?? heightsForAll(relatedPictures ?? [], isNarrow) }),
     [relatedPictures, heights, isNarrow, picture.isDetailed],

@@ -3,10 +3,10 @@ import type { MessageView } from '../../board/view.ts'
 import { usePageStore } from '../run/page-store.ts'
 
 const FIELDS_MAX = 14
-const OTHERS_MAX = 8
+const LISTED_MAX = 8
 
 /**
- * Shows all fields of a message. If the visitor has pinned the message, it also offers actions,
+ * Shows the fields of a message. If the visitor has pinned the message, it also offers actions,
  * such as dropping it.
  */
 export function MessageInspector(props: {
@@ -16,7 +16,7 @@ export function MessageInspector(props: {
   readonly pinned: boolean
 }) {
   const { message, all, pinned } = props
-  const others = all.filter(({ from, to, routine }) => from === message.from && to === message.to && !routine)
+  const onLink = all.filter(({ from, to, routine }) => from === message.from && to === message.to && !routine)
   return (
     <>
       <p class="inspector-title">
@@ -45,7 +45,7 @@ export function MessageInspector(props: {
       ) : (
         <p class="hint">Click it, or press Enter, to stop, delay or drop it.</p>
       )}
-      {pinned && <OtherMessagesOnLink messages={others.filter(({ id }) => id !== message.id)} />}
+      {pinned && <OtherMessagesOnLink messages={onLink.filter(({ id }) => id !== message.id)} />}
     </>
   )
 }
@@ -55,7 +55,7 @@ function heldSuffix({ held }: MessageView): string {
   return held === 'visitor' ? ', held by you' : `, waits: ${held}`
 }
 
-/** Offers the actions for the message that the visitor has selected, such as dropping it. */
+/** Offers the actions for the message that the visitor has pinned, such as dropping it. */
 function MessageActions({ id }: Pick<MessageView, 'id'>) {
   const page = usePageStore()
   const { player } = page
@@ -89,12 +89,12 @@ function OtherMessagesOnLink({ messages }: { readonly messages: readonly Message
   return (
     <div class="choices">
       <span class="hint">also on this way:</span>
-      {messages.slice(0, OTHERS_MAX).map(({ id, label }) => (
+      {messages.slice(0, LISTED_MAX).map(({ id, label }) => (
         <button key={id} type="button" class="link" onClick={() => page.set({ pinned: id })}>
           {label}
         </button>
       ))}
-      {messages.length > OTHERS_MAX && <span class="hint">and {messages.length - OTHERS_MAX} more</span>}
+      {messages.length > LISTED_MAX && <span class="hint">and {messages.length - LISTED_MAX} more</span>}
     </div>
   )
 }

@@ -2,7 +2,7 @@
 import { useEffect, useState } from 'preact/hooks'
 import type { SimulatedClusterView } from '../../board/view.ts'
 import { type ClusterPictureOptions, clusterPicture } from '../../drawing/cluster-picture.ts'
-import { type Heights, type Layout, pointOnWay, wayBetween } from '../../drawing/layout.ts'
+import { curveBetween, type Heights, type Layout, pointOnCurve } from '../../drawing/layout.ts'
 import type { Control, Item, Machine, Message, Picture } from '../../drawing/picture.ts'
 import { usePageStore, useShownTime } from '../run/page-store.ts'
 import { FaultMenu } from './fault-menu.tsx'
@@ -17,13 +17,14 @@ interface RunFigureProps extends Omit<ClusterPictureOptions, 'nowMs' | 'culprits
   readonly isNarrow?: boolean
   readonly relatedPictures?: readonly Picture[] | undefined
   readonly heights?: Heights
-  /** Makes a machine or a message something to press. With all details, a message opens its inspector. */
-  readonly touchMachine?: (machine: Machine, view: SimulatedClusterView) => Machine
-  readonly touchMessage?: (message: Message) => Control
+  /** Returns the machine with the caller's buttons added. */
+  readonly withControls?: (machine: Machine, view: SimulatedClusterView) => Machine
+  /** Returns what pressing a message does. The detailed view ignores it, and opens the inspector instead. */
+  readonly messageControl?: (message: Message) => Control
 }
 
 export function RunFigure(props: RunFigureProps) {
-  const { layers, touchMachine = (machine) => machine, touchMessage } = props
+  const { layers, withControls = (machine) => machine, messageControl } = props
   const page = usePageStore()
   const { board } = page.player
   const { pinned, routine } = page.state
@@ -67,11 +68,11 @@ export function RunFigure(props: RunFigureProps) {
     press: () => page.set({ pinned: id === pinned ? null : Number(id) }),
     hover: (isOver) => setHovered(isOver ? Number(id) : null),
   })
-  const controlOf = isDetailed ? inspectorControl : touchMessage
+  const controlOf = isDetailed ? inspectorControl : messageControl
   const picture: Picture = {
     ...basePicture,
     machines: basePicture.machines
-      .map((each) => touchMachine(each, view))
+      .map((each) => withControls(each, view))
       .map((each) => (isDetailed ? withDetailControls(each) : each)),
     messages: basePicture.messages.map((message) =>
       controlOf ? { ...message, control: controlOf(message) } : message,
@@ -82,7 +83,7 @@ export function RunFigure(props: RunFigureProps) {
     const message = findMessage(pinned) ?? findMessage(hovered)
     const from = layout.boxes.get(message?.from ?? '')
     const to = layout.boxes.get(message?.to ?? '')
-    const middle = from && to && pointOnWay(wayBetween(layout, from, to), 0.5)
+    const middle = from && to && pointOnCurve(curveBetween(layout, from, to), 0.5)
     const node = [...view.servers, ...view.coordinators].find(({ name }) => name === menuOwner)
     const box = layout.boxes.get(menuOwner ?? '')
     return (

@@ -20,7 +20,9 @@ const BARS_MAX = 9
 const NEW_BAR = { value: 'A', from: 17, to: 23 }
 /** A linearization point is drawn this far down its row, as a share of the row's height. */
 const POINT_OFFSET_IN_ROW = 0.82
+const AXIS_LABELS = [0, 4, 8, 12, 16, 20, TIME_AXIS_END]
 const VALUES = ['A', 'B', 'C', 'D']
+/** The parts of a bar that can be dragged, each with the beginning of its label for screen readers. */
 const DRAG_HANDLES = [
   ['from', 'the call of '],
   ['whole', ''],
@@ -37,6 +39,7 @@ const percent = (time: number) => `${(100 * time) / TIME_AXIS_END}%`
 export function DraggableHistoryView({ scenario }: { readonly scenario: DraggableHistoryScenario }) {
   const [bars, setBars] = useState(scenario.bars)
   const page = usePageStore()
+  // The slide has two stops: the question, and the verdict.
   const showsVerdict = page.state.stopIndex > 0
   const showVerdict = () => page.set({ stopIndex: 1 })
   const verdict = useMemo(() => (showsVerdict ? checkBarsLinearizable(bars) : null), [bars, showsVerdict])
@@ -60,7 +63,7 @@ export function DraggableHistoryView({ scenario }: { readonly scenario: Draggabl
         count={2}
         onGo={(stopIndex) => page.set({ stopIndex })}
         tone={toneOf(verdict)}
-        details="Change the history"
+        detailsTitle="Change the history"
       >
         <Verdict verdict={verdict} />
       </NarrationBar>
@@ -107,7 +110,7 @@ export function HistoryBars({ bars, verdict, onChange }: HistoryBarsProps) {
         <LinearizationLine points={verdict?.points ?? []} rows={bars.length} />
       </div>
       <p class="bars-axis" aria-hidden="true">
-        {[0, 4, 8, 12, 16, 20, 24].map((time) => (
+        {AXIS_LABELS.map((time) => (
           <span key={time}>{time}</span>
         ))}
       </p>
@@ -168,13 +171,13 @@ function Row({ bar, isCulprit, onChange, onRemove }: RowProps) {
         >
           {onChange === undefined && formatOperationBarLabel(bar)}
           {onChange &&
-            DRAG_HANDLES.map(([handle, part]) => (
+            DRAG_HANDLES.map(([handle, labelPrefix]) => (
               <span
                 key={handle}
                 role="slider"
                 tabIndex={0}
                 data-grip={handle}
-                aria-label={part + name}
+                aria-label={labelPrefix + name}
                 aria-valuemax={TIME_AXIS_END}
                 aria-valuenow={handle === 'to' ? bar.to : bar.from}
                 onKeyDown={(event) => onKey(event, handle)}

@@ -5,8 +5,8 @@ import { Popover } from '../figure/figure.tsx'
 import { MenuItem, MenuPanel } from '../parts/menu.tsx'
 
 /**
- * The server `from` if `to` is null, and otherwise its messages to that server. They cover each other in the
- * figure, so they share a menu.
+ * The thing that a menu acts on. If `to` is null, it is the server `from`. Otherwise it is all messages from
+ * `from` to `to`, which share one menu because they cover each other in the figure.
  */
 export interface MenuSubject {
   readonly from: string

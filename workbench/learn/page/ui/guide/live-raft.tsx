@@ -13,17 +13,17 @@ import { Checkbox } from '../parts/checkbox.tsx'
 import { LiveRaftMenu, type MenuSubject } from './live-raft-menu.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 
-/** While the run plays, a step takes this long, and longer for each character that there is to read. */
+/** During playback, a step takes `STEP_MS`, plus `CHARACTER_MS` for each character of its caption. */
 const STEP_MS = 600
 const CHARACTER_MS = 25
-/** While time stands still, the messages rest at this share of their way. */
+/** While playback is paused, each message is drawn at this share of its way. */
 const RESTING_SHARE = 0.4
 
 export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; readonly title: string }) {
   const { challenge } = setup
   const [run, setRun] = useState(() => new LiveRaftRun(setup))
   const [wantsToPlay, setWantsToPlay] = useState(challenge === undefined && !prefersReducedMotion())
-  // Each change sets a new object, so the figure is drawn again.
+  // `run` changes in place. Setting a new object here redraws the figure, even if `share` stays the same.
   const [{ share }, setMotion] = useState({ share: RESTING_SHARE })
   const [menuSubject, setMenuSubject] = useState<MenuSubject | null>(null)
   const [showsNextIndex, setShowsNextIndex] = useState(false)
@@ -60,7 +60,7 @@ export function LiveRaft({ setup, title }: { readonly setup: LiveRaftSetup; read
     const isOn = menuSubject?.from === subject.from && menuSubject.to === subject.to
     return { label, isOn, isDisabled: isFull, press: () => setMenuSubject(isOn ? null : subject) }
   }
-  // Without messages, a step lets many ticks pass. The timers must not run ahead while the run stands still.
+  // A step without messages animates the timers. While playback is paused, show them at the step's start.
   const picture = framePicture({ ...frame, showsNextIndex }, isPlaying || frame.arrows.length > 0 ? share : 0)
   const machines = picture.machines.map((machine) => ({
     ...machine,

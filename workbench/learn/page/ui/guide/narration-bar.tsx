@@ -15,7 +15,7 @@ interface NarrationBarProps {
   readonly at?: number
   readonly count?: number
   /**
-   * Whether the reader makes the stops, so that there is no last one. The main button then only steps, and a
+   * Whether each step adds a stop, so that there is no last one. The main button then only steps, and a
    * second button leads to the next slide.
    */
   readonly isOpenEnded?: boolean
@@ -29,7 +29,7 @@ interface NarrationBarProps {
   readonly onPlay?: () => void
   readonly tone?: Tone
   /** The title of the button that shows all details and controls. Without it, there is no such button. */
-  readonly details?: string
+  readonly detailsTitle?: string
   /** The sentence that explains the current stop of the scenario. */
   readonly children?: ComponentChildren
 }
@@ -37,10 +37,10 @@ interface NarrationBarProps {
 /** Up to this many stops get a numbered button each. With more stops, a slider is shown instead. */
 const NUMBERED_MAX = 8
 /**
- * The page simulates a neighbouring slide's scenario in the background, but only after this delay. So a
- * reader who pages quickly through the slides starts no needless simulations.
+ * The page records a neighbouring slide's scenario in the background, but only after this delay. So a
+ * reader who pages quickly through the slides starts no needless recordings.
  */
-const PREPARE_AFTER_MS = 150
+const RECORD_AFTER_MS = 150
 
 const nameOf = ({ chapter, slide }: GuidePosition): string =>
   slide === 'question' ? `Chapter ${chapter.number}` : slideTitle(slide)
@@ -65,15 +65,15 @@ export function NarrationBar(props: NarrationBarProps) {
     playing,
     onPlay,
     tone = 'plain',
-    details,
+    detailsTitle,
     children,
   } = props
   const page = usePageStore()
   const previousSlide = slidePositionAdjacentToCurrent(page, -1)
   const nextSlide = slidePositionAdjacentToCurrent(page, 1)
   const isLast = at >= count - 1
-  const openSlide = (slide: GuidePosition | null) => {
-    if (slide !== null) void openGuidePosition(page, slide)
+  const openSlide = (position: GuidePosition | null) => {
+    if (position !== null) void openGuidePosition(page, position)
   }
   const openNextSlide = () => openSlide(nextSlide)
   const isStop = (index: number) => index >= 0 && index < count
@@ -95,7 +95,7 @@ export function NarrationBar(props: NarrationBarProps) {
     else onGo?.(to)
   }
   const move = (by: -1 | 1) => (by > 0 ? goForward() : goBack())
-  // Only the nearer neighbour is recorded, and not during playback, which the recording would slow down.
+  // Record only the slide that is fewer stops away. Record nothing during playback, which would slow down.
   const middleStop = (count - 1) / 2
   usePrerecordedSlide(at >= middleStop && !playing ? nextSlide?.slide : undefined)
   usePrerecordedSlide(at <= middleStop && !playing ? previousSlide?.slide : undefined)
@@ -140,16 +140,16 @@ export function NarrationBar(props: NarrationBarProps) {
             {isLast && nextSlide !== null ? nextSlideLabel(nextSlide, page.state) : 'Next'} ›
           </button>
         )}
-        {details !== undefined && <DetailsButton title={details} />}
+        {detailsTitle !== undefined && <DetailsButton title={detailsTitle} />}
       </div>
-      {page.state.details && details !== undefined && (
+      {page.state.details && detailsTitle !== undefined && (
         <div class="pills stops">
           {onPlay !== undefined && (
             <button type="button" title="play or pause (Space)" onClick={onPlay}>
               {playing ? 'Pause' : 'Play'}
             </button>
           )}
-          {onGo !== undefined && count > 1 && <Stops at={Math.floor(at)} count={count} onGo={onGo} />}
+          {onGo !== undefined && count > 1 && <StopSelector at={Math.floor(at)} count={count} onGo={onGo} />}
         </div>
       )}
     </section>
@@ -192,7 +192,7 @@ function OpenEndedButtons(props: {
   )
 }
 
-/** The one button behind which the timeline, the inspector, the forms and all other controls are. */
+/** The button that shows or hides the timeline, the inspector, the forms and all other controls. */
 export function DetailsButton({ title }: { readonly title: string }) {
   const page = usePageStore()
   const { details, embed } = page.state
@@ -214,12 +214,12 @@ function usePrerecordedSlide(slide: ChapterSlide | undefined): void {
   const { player } = usePageStore()
   useEffect(() => {
     if (typeof slide !== 'object' || slide.kind !== 'board') return
-    const timer = setTimeout(() => void player.prepare(slide), PREPARE_AFTER_MS)
+    const timer = setTimeout(() => void player.prepare(slide), RECORD_AFTER_MS)
     return () => clearTimeout(timer)
   }, [slide])
 }
 
-function Stops({ at, count, onGo }: Required<Pick<NarrationBarProps, 'at' | 'count' | 'onGo'>>) {
+function StopSelector({ at, count, onGo }: Required<Pick<NarrationBarProps, 'at' | 'count' | 'onGo'>>) {
   if (count > NUMBERED_MAX)
     return (
       <input
@@ -245,7 +245,7 @@ export function SimulationNarrationBar() {
   const onGo = (to: number) => void openGuidePosition(page, { ...position, stop: to })
   if (guidedRun === null)
     return (
-      <NarrationBar details="Details">
+      <NarrationBar detailsTitle="Details">
         This run has left the story, so it has no stops. The checker still watches it.{' '}
         <button type="button" class="link" onClick={() => onGo(0)}>
           Begin the story again
@@ -261,7 +261,7 @@ export function SimulationNarrationBar() {
       onGo={onGo}
       onAdvance={() => player.play()}
       playing={playing}
-      details="Details"
+      detailsTitle="Details"
     >
       <span class={isAtStop ? '' : 'passed'}>{guidedRun.stops[stopIndex]?.sentence}</span>
     </NarrationBar>

@@ -34,7 +34,7 @@ export async function openGuidePosition(
 ): Promise<void> {
   const { player, state } = page
   const [quiz, scenario] = typeof slide === 'string' ? [slide, null] : [null, slide]
-  const recorded = scenario === state.scenario && !player.loading ? player.guidedRun : null
+  const loadedRun = scenario === state.scenario && !player.loading ? player.guidedRun : null
   page.set({
     chapter: chapter.id,
     scenario,
@@ -49,11 +49,11 @@ export async function openGuidePosition(
   })
   player.dismiss()
   if (scenario?.kind !== 'board') player.pause()
-  else if (recorded === null) await player.loadGuidedRun(scenario, stop)
-  else await player.goTo((recorded.stops[stop] ?? recorded.stops.at(-1))?.atMs ?? 0)
+  else if (loadedRun === null) await player.loadGuidedRun(scenario, stop)
+  else await player.goTo((loadedRun.stops[stop] ?? loadedRun.stops.at(-1))?.atMs ?? 0)
 }
 
-/** The slide before or after the one that is shown. An embedded scene has no neighbours. */
+/** Returns the slide before or after the displayed one. An embedded scene has no neighbours. */
 export function slidePositionAdjacentToCurrent(page: PageStore, by: -1 | 1): GuidePosition | null {
   const position = currentGuidePosition(page)
   return position === null || page.state.embed ? null : adjacentSlidePosition(position, by)

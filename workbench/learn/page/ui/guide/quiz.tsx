@@ -74,11 +74,11 @@ export function Quiz({ chapter }: { readonly chapter: Chapter }) {
 /** Choices have numbers, because letters are the values in the runs. */
 const labelOf = (choice: number): string => `(${choice + 1})`
 
-/** An index for `Array.at`. */
+/** The index with which `Array.at` returns the last stop. */
 const LAST_STOP = -1
 const PREVIEW_LABEL = 'The situation of the question'
 
-/** Shows the situation of the question, and with the answer, how its run ends. */
+/** Shows the situation that the question asks about. Once the answer is shown, it shows how the run ends. */
 function Preview({ chapter, isAnswer }: { readonly chapter: Chapter; readonly isAnswer: boolean }) {
   const { scenarios, question } = chapter
   const index = Math.max(

@@ -30,7 +30,7 @@ export function RunView() {
   const { board } = player
   const chapterNumber = findChapter(state.chapter)?.number
   const isGuided = state.scenario !== null && chapterNumber !== undefined
-  // The player keeps the previous run while it loads. Only a board may stay in view until the next board.
+  // While a run loads, the player still holds the previous one. Show that only if neither run is guided.
   const isEnteringOrLeavingGuidedRun = player.loading && (isGuided || player.guidedRun !== null)
   if (board === null || isEnteringOrLeavingGuidedRun)
     return <p class="loading">{player.error === null ? 'The servers start…' : ''}</p>

@@ -19,10 +19,10 @@ import { usePageStore } from '../run/page-store.ts'
 
 /** How many frames of a scenario fit side by side in the space-time diagram, with their labels. */
 const FRAMES_SHOWN = 10
+/** The diagram's right edge lies at least this many frames after the start of the current frame. */
+const FRAMES_AHEAD = 1.5
 const ARROW_IDS_PER_FRAME = 1000
-/**
- * In the space-time diagram, the message arrows of one frame together take this share of the frame's width.
- */
+/** The arrows of one frame together take this share of the frame's width. */
 const ARROW_SHARE_OF_FRAME = 0.8
 
 /**
@@ -36,20 +36,20 @@ export function SlideshowSpaceTimeDiagram(props: {
 }) {
   const { frames, at, onGo } = props
   const { effectiveTheme } = usePageStore().state
-  const { root, width } = useElementWidth<HTMLCanvasElement>()
+  const { element: canvas, width } = useElementWidth<HTMLCanvasElement>()
   const arrows = useMemo(() => arrowsOf(frames), [frames])
   const nodes = frames[at]?.nodes ?? []
   const height = diagramHeightPx(nodes.length)
-  const toMs = Math.max(FRAMES_SHOWN, at + 1.5)
+  const toMs = Math.max(FRAMES_SHOWN, at + FRAMES_AHEAD)
   const span: TimeSpan = { fromMs: toMs - FRAMES_SHOWN, toMs }
   useLayoutEffect(() => {
-    if (root.current === null || width === 0) return
+    if (canvas.current === null || width === 0) return
     const diagram: SpaceTimeDiagramData = {
       width,
       height,
       span,
       marks: [],
-      routine: true,
+      showsRoutine: true,
       culprits: new Set(),
       rows: nodes.map(rowOf),
       arrows: arrows.filter(({ sentMs }) => sentMs >= span.fromMs - 1),
@@ -57,7 +57,7 @@ export function SlideshowSpaceTimeDiagram(props: {
       timeText: (frameIndex) =>
         Number.isInteger(frameIndex) && frameIndex < frames.length ? String(frameIndex + 1) : '',
     }
-    drawSpaceTimeDiagram(root.current, diagram, readDiagramColours(root.current))
+    drawSpaceTimeDiagram(canvas.current, diagram, readDiagramColours(canvas.current))
   }, [arrows, at, width, height, effectiveTheme])
   if (arrows.length === 0) return null
   const onClick = (event: MouseEvent) => {
@@ -67,7 +67,7 @@ export function SlideshowSpaceTimeDiagram(props: {
   return (
     <div class="space-time">
       <canvas
-        ref={root}
+        ref={canvas}
         style={{ height: `${height}px` }}
         role="img"
         aria-label="space-time diagram: a row for each machine, an arrow for each message; what it shows is told above, picture by picture"

@@ -12,9 +12,10 @@ import { ScenarioNotes } from './chapter-text.tsx'
 import { NarrationBar } from './narration-bar.tsx'
 import { SlideshowSpaceTimeDiagram } from './slideshow-space-time.tsx'
 
-/** The real times for which messages travel, timers run down, and Play rests at a frame. */
-const FLIGHT_MS = 900
-const TICKS_MS = 1800
+/** A frame is animated in waves. In one wave, either messages travel or timers run down. */
+const MESSAGE_WAVE_MS = 900
+const TIMER_WAVE_MS = 1800
+/** Playback rests at each frame for this long. */
 const REST_MS = 2600
 
 /** Displays a precomputed scenario frame by frame, like slides. */
@@ -37,7 +38,7 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
     page.set({ stopIndex: Math.max(0, Math.min(lastIndex, to)) })
   }
   useAnimationFrames(isAnimating, (realMs) => {
-    const waveMs = waves[Math.floor(wavesPlayed)]?.arrows.length === 0 ? TICKS_MS : FLIGHT_MS
+    const waveMs = waves[Math.floor(wavesPlayed)]?.arrows.length === 0 ? TIMER_WAVE_MS : MESSAGE_WAVE_MS
     setAnimation({ at, wavesPlayed: wavesPlayed + realMs / waveMs })
   })
   useEffect(() => {
@@ -79,12 +80,12 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
         playing={playing}
         onPlay={() => setPlaying(!playing)}
         tone={frame.tone}
-        details="Details"
+        detailsTitle="Details"
       >
         {frame.caption} {frame.cites !== null && <cite>{frame.cites}</cite>}
       </NarrationBar>
       {scenario.logs !== undefined && (
-        <Logs
+        <LogEditor
           logs={scenario.logs}
           onFrames={(newFrames) => {
             setFrames(newFrames)
@@ -107,7 +108,7 @@ export function SlideshowView({ scenario }: { readonly scenario: SlideshowScenar
 }
 
 /** Lets the reader edit the logs. The frames are recomputed whenever the edited logs are valid in Raft. */
-function Logs(props: {
+function LogEditor(props: {
   readonly logs: EditableRaftLogs
   readonly onFrames: (frames: readonly SlideshowFrame[]) => void
 }) {

@@ -23,7 +23,7 @@ import { yieldToBrowser } from '../parts/animation.ts'
 interface MapContent {
   readonly grid: MapGrid
   readonly cells: readonly MapCell[]
-  /** There is one for each of `PUBLISHED_WORKLOAD_NAMES`. */
+  /** One dot for each of `PUBLISHED_WORKLOAD_NAMES`. */
   readonly dots: readonly MapDot[]
 }
 
@@ -45,7 +45,7 @@ interface MapFigureProps {
   readonly subject: MapSubject
   /** The workload that gets a ring. */
   readonly chosen: MapDot
-  /** Is called with the name of a published workload when its dot is clicked. */
+  /** Receives the name of the published workload whose dot was clicked. */
   readonly onChoose: (workload: string) => void
 }
 
@@ -67,7 +67,7 @@ export function MapFigure({ subject, chosen, onChoose }: MapFigureProps) {
             const dot = dots[i]
             return (
               dot && (
-                // biome-ignore lint/a11y/noStaticElementInteractions: the keyboard has the list of workloads
+                // biome-ignore lint/a11y/noStaticElementInteractions: keyboard users have a drop-down list
                 <g key={workload} class="workload" transform={moveTo(dot)} onClick={() => onChoose(workload)}>
                   <title>{workload}</title>
                   <circle class="reach" r={6} />
@@ -87,7 +87,7 @@ export function MapFigure({ subject, chosen, onChoose }: MapFigureProps) {
   )
 }
 
-/** Computes the map in the background. Until its first grid is done, the content is that of the last subject. */
+/** Computes the map in the background. Until the first grid is done, it returns the previous map. */
 function useMapContent(subject: MapSubject): { content: MapContent | null; isCurrent: boolean } {
   const key = `${subject.regions} ${subject.rival}`
   const [result, setResult] = useState<{ key: string; content: MapContent } | Error | null>(null)

@@ -17,7 +17,9 @@ interface Draft {
   readonly type: ClientOperation['type']
   readonly key: string
   readonly value: string
+  /** The value that a compare-and-set expects, or '' if the key must be absent. */
   readonly expect: string
+  /** The replica that answers a read, or '' for any replica. */
   readonly at: string
   readonly consistency: ReadConsistency
   readonly bound: number
@@ -50,8 +52,9 @@ function suggestNextValue(value: string): string {
 }
 
 interface ClientOperationFormProps {
-  /** The names of the clients, separated by spaces. */
+  /** The names of the clients, joined by spaces so that `memo` can compare them. */
   readonly clients: string
+  /** The names of the servers, joined by spaces. */
   readonly servers: string
   readonly chosen: string
 }
@@ -60,8 +63,8 @@ export const ClientOperationForm = memo(({ clients, servers, chosen }: ClientOpe
   const page = usePageStore()
   const [draft, setDraft] = useState(INITIAL_DRAFT)
   const change = (part: Partial<Draft>) => setDraft({ ...draft, ...part })
-  const names = clients.split(' ')
-  const client = names.find((name) => name === chosen) ?? names[0]
+  const clientNames = clients.split(' ')
+  const client = clientNames.find((name) => name === chosen) ?? clientNames[0]
   const send = (event: Event) => {
     event.preventDefault()
     if (client === undefined) return
@@ -74,7 +77,7 @@ export const ClientOperationForm = memo(({ clients, servers, chosen }: ClientOpe
       <Select
         name="client"
         value={client ?? ''}
-        options={names}
+        options={clientNames}
         onChange={(selected) => page.set({ client: selected })}
       />
       <Select

@@ -4,7 +4,7 @@ import { Menu, MenuItem } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
-/** The buttons that concern a whole run. `names` are those of all processes, separated by spaces. */
+/** The buttons that concern a whole run. `names` lists all processes, separated by spaces. */
 export const RunButtons = memo(({ names }: { readonly names: string }) => {
   const page = usePageStore()
   return (

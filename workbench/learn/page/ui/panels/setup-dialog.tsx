@@ -6,11 +6,11 @@ import { Dialog } from '../parts/dialog.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
-type NumberName = {
+type NumericOptionName = {
   [Name in keyof BoardOptions]: BoardOptions[Name] extends number ? Name : never
 }[keyof BoardOptions]
 
-type NumberField = readonly [name: NumberName, label: string, min: number, max: number, step: number]
+type NumberField = readonly [name: NumericOptionName, label: string, min: number, max: number, step: number]
 
 const NUMBER_FIELDS: readonly NumberField[] = [
   ['seed', 'seed', 0, 2 ** 31, 1],
@@ -25,7 +25,7 @@ const NUMBER_FIELDS: readonly NumberField[] = [
   ['snapshotEntries', 'entries between two snapshots', 20, 100_000, 1],
 ]
 
-const READS: readonly (readonly [BoardOptions['replication'], string])[] = [
+const READ_MODES: readonly (readonly [BoardOptions['replication'], string])[] = [
   ['craq', 'at any replica (CRAQ)'],
   ['chain', 'only at the tail (chain replication)'],
   ['abd', 'at a quorum (ABD)'],
@@ -42,7 +42,7 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
   const [options, setOptions] = useState<BoardOptions>(page.player.board?.options ?? DEFAULT_BOARD_OPTIONS)
   const change = (part: Partial<BoardOptions>) => setOptions({ ...options, ...part })
-  const mutant = options.mutant === null ? null : demonstrationOf(options.mutant)
+  const demonstration = options.mutant === null ? null : demonstrationOf(options.mutant)
   const start = (event: Event) => {
     event.preventDefault()
     page.set({
@@ -60,9 +60,9 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
     <Dialog title="A new run" onClose={onClose}>
       <form class="setup" onSubmit={start}>
         <div class="setup-numbers">
-          {NUMBER_FIELDS.map(([name, text, min, max, step]) => (
+          {NUMBER_FIELDS.map(([name, label, min, max, step]) => (
             <label key={name}>
-              <span>{text}</span>
+              <span>{label}</span>
               <input
                 type="number"
                 name={name}
@@ -89,9 +89,9 @@ export function SetupDialog({ onClose }: { readonly onClose: () => void }) {
             onChange={(name) => change({ mutant: name === '' ? null : name })}
           />
         </label>
-        {mutant !== null && (
+        {demonstration !== null && (
           <p class="hint">
-            {mutant.tryThis} <cite>{mutant.paper}</cite>
+            {demonstration.tryThis} <cite>{demonstration.paper}</cite>
           </p>
         )}
         <p class="dialog-buttons">
@@ -118,7 +118,7 @@ function Choices(props: {
         <span>reads</span>
         <Select
           value={options.replication}
-          options={READS}
+          options={READ_MODES}
           onChange={(replication) => change({ replication })}
         />
       </label>

@@ -8,20 +8,21 @@ async function copy(text: string, fallbackArea: HTMLTextAreaElement | null): Pro
     await navigator.clipboard.writeText(text)
     return true
   } catch {
+    // The browser may lack the Clipboard API or deny its use, for example on a page served without HTTPS.
     fallbackArea?.select()
     return document.execCommand('copy')
   }
 }
 
 function save(text: string, name: string): void {
-  const link = document.createElement('a')
-  link.href = URL.createObjectURL(new Blob([text], { type: 'text/plain' }))
-  link.download = name
-  link.click()
-  URL.revokeObjectURL(link.href)
+  const anchor = document.createElement('a')
+  anchor.href = URL.createObjectURL(new Blob([text], { type: 'text/plain' }))
+  anchor.download = name
+  anchor.click()
+  URL.revokeObjectURL(anchor.href)
 }
 
-/** The run as a link, and as a scenario that the test suite can run. */
+/** Offers the run as a link, and as a scenario that the test suite can run. */
 export function ShareDialog({ onClose }: { readonly onClose: () => void }) {
   const page = usePageStore()
   const [copyStatus, setCopyStatus] = useState('')

@@ -41,7 +41,7 @@ export function SourceDialog({ onClose }: { readonly onClose: () => void }) {
           {name} is in {caption?.file ?? 'no file'}, in the repository.
         </p>
       ) : (
-        // biome-ignore lint/a11y/noNoninteractiveTabindex: what scrolls must be within reach of the keyboard
+        // biome-ignore lint/a11y/noNoninteractiveTabindex: keyboard users need the focus here to scroll
         <pre class="source-text" tabIndex={0}>
           {lines.map((line, i) => (
             <code

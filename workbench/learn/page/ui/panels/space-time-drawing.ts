@@ -18,7 +18,7 @@ export interface SpaceTimeProcessRow {
 }
 
 export interface SpaceTimeDiagramData {
-  /** The size of the canvas, in pixels of the page. */
+  /** The size of the canvas, in CSS pixels. */
   readonly width: number
   readonly height: number
   readonly rows: readonly SpaceTimeProcessRow[]
@@ -26,7 +26,9 @@ export interface SpaceTimeDiagramData {
   readonly marks: readonly TimelineMarkView[]
   readonly span: TimeSpan
   readonly nowMs: number
-  readonly routine: boolean
+  /** Whether routine messages, such as heartbeats, are drawn. */
+  readonly showsRoutine: boolean
+  /** The ids of the operations that contradict each other. */
   readonly culprits: ReadonlySet<number>
   readonly timeText: (ms: number) => string
 }
@@ -36,8 +38,10 @@ const RIGHT_MARGIN_PX = 8
 const TOP_MARGIN_PX = 22
 const ROW_HEIGHT_PX = 27
 const BAR_HEIGHT_PX = 8
+const BOTTOM_MARGIN_PX = 6
 
-export const diagramHeightPx = (rows: number): number => TOP_MARGIN_PX + ROW_HEIGHT_PX * rows + 6
+export const diagramHeightPx = (rows: number): number =>
+  TOP_MARGIN_PX + ROW_HEIGHT_PX * rows + BOTTOM_MARGIN_PX
 
 /** Returns the time at an x coordinate of the canvas, or null within the column of names. */
 export function timeAtCanvasX(x: number, width: number, { fromMs, toMs }: TimeSpan): number | null {
@@ -103,10 +107,15 @@ export function drawSpaceTimeDiagram(
 }
 
 const ALPHA = { arrow: 0.85, routineArrow: 0.3, uncheckedOperation: 0.45, mark: 0.5 }
-/** The share of its way that is drawn of a message in flight, and of a lost one. */
+/** The arrow of a message in flight covers at most this share of the way between the two rows. */
 const IN_FLIGHT_SHARE_MAX = 0.9
+/** The arrow of a lost message ends after this share of the way. */
 const LOST_SHARE = 0.5
 const BAR_CHARACTER_WIDTH_PX = 5.4
+const BAR_WIDTH_MIN_PX = 3
+const BAR_LABEL_RISE_PX = 9
+const ARROW_LABEL_RISE_PX = 7
+const LABEL_PADDING_PX = 3
 const LABEL_HEIGHT_PX = 12
 const LABEL_SPACING_MIN_PX = 11
 const TIP_LENGTH_PX = 7
@@ -119,12 +128,9 @@ const LABELS_MAX = 80
 const LABEL_BACKGROUND_ALPHA = 0.7
 /** The estimated width of a character in pixels. Measuring each label would take longer than drawing it. */
 const CHARACTER_WIDTH_PX = 5.8
-/**
- * An arrow gets a label only if the arrow's width is at least `ARROW_TO_LABEL_RATIO_MIN` times half the
- * label's width. On a shorter arrow, it would be unclear which arrow the label belongs to.
- */
-const ARROW_TO_LABEL_RATIO_MIN = 0.5
-/** The right margin, which fits half of a time label. */
+/** An arrow gets a label only if it spans this share of the label's width. Shorter arrows are ambiguous. */
+const ARROW_TO_LABEL_RATIO_MIN = 0.25
+/** The centre of a time label stays this far from the right edge, so that the label is not cut off. */
 const TIME_LABEL_MARGIN_PX = 24
 const GRID_STEPS_MS = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1000, 2000, 5000, 10_000, 20_000, 60_000]
 
@@ -161,8 +167,8 @@ interface Drawing {
 }
 
 function drawArrows(context: CanvasRenderingContext2D, { x, y, diagram, colours }: Drawing): void {
-  const { arrows, nowMs, routine } = diagram
-  const shown = arrows.filter((arrow) => (routine || !arrow.routine) && arrow.sentMs <= nowMs)
+  const { arrows, nowMs, showsRoutine } = diagram
+  const shown = arrows.filter((arrow) => (showsRoutine || !arrow.routine) && arrow.sentMs <= nowMs)
   const labelBoxes: LabelBox[] = []
   for (const arrow of shown) {
     const startY = y(arrow.from)
@@ -195,7 +201,7 @@ function drawArrows(context: CanvasRenderingContext2D, { x, y, diagram, colours 
         arrowWidth: Math.abs(endX - startX),
         paper: colours.paper,
         x: (startX + endX) / 2,
-        y: (startY + tipY) / 2 - 7,
+        y: (startY + tipY) / 2 - ARROW_LABEL_RISE_PX,
       })
   }
   context.globalAlpha = 1
@@ -208,7 +214,7 @@ interface LabelBox {
   readonly y: number
 }
 
-/** Draws a label, unless it would cover another label. */
+/** Draws a label, unless its arrow is too short or out of view, or there is no room for it. */
 function drawLabel(
   context: CanvasRenderingContext2D,
   labelBoxes: LabelBox[],
@@ -219,8 +225,8 @@ function drawLabel(
     ...middle
   }: { text: string; arrowWidth: number; paper: string; x: number; y: number },
 ): void {
-  const halfWidth = (text.length * CHARACTER_WIDTH_PX) / 2 + 3
-  if (arrowWidth < halfWidth * ARROW_TO_LABEL_RATIO_MIN) return
+  const halfWidth = (text.length * CHARACTER_WIDTH_PX) / 2 + LABEL_PADDING_PX
+  if (arrowWidth < 2 * halfWidth * ARROW_TO_LABEL_RATIO_MIN) return
   if (labelBoxes.length > LABELS_MAX) return
   if (middle.x < LEFT_MARGIN_PX) return
   const { y } = middle
@@ -278,7 +284,7 @@ function drawOperation(
   const startX = x(operation.calledMs)
   const endX = x(Math.min(operation.returnedMs ?? diagram.nowMs, diagram.nowMs))
   const isCulprit = diagram.culprits.has(operation.id)
-  const width = Math.max(3, endX - startX)
+  const width = Math.max(BAR_WIDTH_MIN_PX, endX - startX)
   const stateColour = operation.state === 'ok' ? colours.good : colours.soft
   context.fillStyle = isCulprit ? colours.bad : stateColour
   context.globalAlpha = isCulprit || operation.checked ? 1 : ALPHA.uncheckedOperation
@@ -287,8 +293,8 @@ function drawOperation(
   const text = operation.answer === null ? operation.text : `${operation.text} → ${operation.answer}`
   context.textAlign = 'left'
   context.fillStyle = isCulprit ? colours.bad : colours.ink
-  if (width > LABELLED_BAR_WIDTH_MIN_PX)
-    context.fillText(text.slice(0, Math.floor(width / BAR_CHARACTER_WIDTH_PX)), startX + 2, middle - 9)
+  const fittingText = text.slice(0, Math.floor(width / BAR_CHARACTER_WIDTH_PX))
+  if (width > LABELLED_BAR_WIDTH_MIN_PX) context.fillText(fittingText, startX + 2, middle - BAR_LABEL_RISE_PX)
   context.textAlign = 'center'
 }
 

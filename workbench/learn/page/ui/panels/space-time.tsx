@@ -19,6 +19,7 @@ import {
 } from './space-time-drawing.ts'
 
 const ZOOM_WIDTHS_MS = [50, 100, 250, 500, 1000, 3000, 10_000, 60_000]
+const DEFAULT_WIDTH_MS = 500
 /** The share of the width that stays empty to the right of the present. */
 const FUTURE_SHARE = 0.06
 /** The speed of a guided run varies, so its zoom is chosen for this fixed speed. */
@@ -63,16 +64,16 @@ function spanAt(nowMs: number, { widthMs, scrollBackMs }: VisibleRange): TimeSpa
 }
 
 /**
- * Draws the space-time diagram of the messages, which grows with the run. Dragging and the arrow keys scroll
- * back in time.
+ * Draws the space-time diagram of the messages, which grows with the run. The arrow buttons and the arrow
+ * keys scroll through time.
  */
 export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
   const { player } = usePageStore()
-  /** Null means that the zoom follows the playback speed. */
+  // Null means that the zoom follows the playback speed.
   const [chosenZoom, setZoom] = useState<number | null>(null)
   const zoom = chosenZoom ?? zoomFor(player.guidedRun === null ? player.speed : GUIDED_RUN_ZOOM_SPEED)
   const [scrollBackMs, setScrollBackMs] = useState(0)
-  const widthMs = ZOOM_WIDTHS_MS[zoom] ?? 500
+  const widthMs = ZOOM_WIDTHS_MS[zoom] ?? DEFAULT_WIDTH_MS
   const { canvas, width, height } = useDiagram({ view, verdict, widthMs, scrollBackMs })
   const scrollBack = (ms: number) => setScrollBackMs(Math.max(0, Math.min(player.nowMs, scrollBackMs + ms)))
   const onKey = (event: KeyboardEvent) => {
@@ -89,11 +90,11 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
   }
   return (
     <div class="space-time">
-      <Tools
+      <Toolbar
         widthMs={widthMs}
-        atEnd={scrollBackMs === 0}
+        isAtPresent={scrollBackMs === 0}
         onZoom={(by) => setZoom(Math.max(0, Math.min(ZOOM_WIDTHS_MS.length - 1, zoom + by)))}
-        onMove={(by) => scrollBack(by * widthMs)}
+        onScrollBack={(by) => scrollBack(by * widthMs)}
       />
       <canvas
         ref={canvas}
@@ -115,7 +116,7 @@ export function SpaceTimeDiagram({ view, verdict }: SpaceTimeProps) {
 function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & VisibleRange) {
   const page = usePageStore()
   const { player } = page
-  const { root: canvas, width } = useElementWidth<HTMLCanvasElement>()
+  const { element: canvas, width } = useElementWidth<HTMLCanvasElement>()
   const names = rowsOf(view).map(({ name }) => name)
   const height = diagramHeightPx(names.length)
   // The registered painter keeps these two variables across renders, until one of its dependencies changes.
@@ -144,7 +145,7 @@ function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & V
           marks,
           span,
           nowMs,
-          routine: page.state.routine,
+          showsRoutine: page.state.routine,
           culprits: new Set(verdict.culprits),
           timeText,
         },
@@ -165,13 +166,13 @@ function useDiagram({ view, verdict, widthMs, scrollBackMs }: SpaceTimeProps & V
   return { canvas, width, height }
 }
 
-function Tools(props: {
+function Toolbar(props: {
   readonly widthMs: number
-  readonly atEnd: boolean
+  readonly isAtPresent: boolean
   readonly onZoom: (by: number) => void
-  readonly onMove: (by: number) => void
+  readonly onScrollBack: (by: number) => void
 }) {
-  const { widthMs, atEnd, onZoom, onMove } = props
+  const { widthMs, isAtPresent, onZoom, onScrollBack } = props
   const page = usePageStore()
   return (
     <div class="space-time-tools">
@@ -181,10 +182,10 @@ function Tools(props: {
       <button type="button" onClick={() => onZoom(1)} aria-label="farther">
         −
       </button>
-      <button type="button" onClick={() => onMove(0.5)} aria-label="earlier">
+      <button type="button" onClick={() => onScrollBack(0.5)} aria-label="earlier">
         ←
       </button>
-      <button type="button" onClick={() => onMove(-0.5)} aria-label="later" disabled={atEnd}>
+      <button type="button" onClick={() => onScrollBack(-0.5)} aria-label="later" disabled={isAtPresent}>
         →
       </button>
       <span class="hint">{timeText(widthMs)} across; click to go to a moment</span>
@@ -199,10 +200,10 @@ function Tools(props: {
 
 /** Lists the latest messages in words, for those who cannot see the diagram. */
 function RecentMessages({ arrows }: { readonly arrows: readonly SpaceTimeArrowView[] }) {
-  const last = arrows.filter(({ routine }) => !routine).slice(-ARROWS_LISTED_MAX)
+  const recent = arrows.filter(({ routine }) => !routine).slice(-ARROWS_LISTED_MAX)
   return (
     <ol class="sr" aria-label="latest messages">
-      {last.map(({ id, label, from, to, sentMs, lost }) => (
+      {recent.map(({ id, label, from, to, sentMs, lost }) => (
         <li key={id}>
           {sentMs.toFixed(1)} ms: {label}, {from} to {to}
           {lost ? ', lost' : ''}

@@ -28,20 +28,22 @@ export const JUMP_TO_EVENT_CHOICES: readonly (readonly [
 export async function jumpToNextEvent(
   page: PageStore,
   eventKind: JumpTargetEventKind,
-  text: string,
+  label: string,
 ): Promise<void> {
   const found = await page.player.jump(eventKind)
   if (!found && page.player.error === null)
     page.player.fail(
-      `There is no ${text} in the next minute of this run. Cause one: crash a process, or read a key where it is dirty.`,
+      `There is no ${label} in the next minute of this run. Cause one: crash a process, or read a key where it is dirty.`,
     )
 }
 
 const MARKS_MAX = 300
+/** The x of a mark at the end of the run. It is just below the SVG's width, so that the mark fits. */
+const MARK_X_MAX = 996
 
 /**
- * Rounds up the duration of the run, so that the timeline's event marks are not redrawn each time the run
- * grows slightly.
+ * Rounds up the duration of the run to three significant digits, so that the timeline's marks are not redrawn
+ * each time the run grows slightly.
  */
 function roundUpDuration(spanMs: number): number {
   const stepMs = 10 ** Math.floor(Math.log10(Math.max(1, spanMs))) / 100
@@ -55,7 +57,7 @@ const Marks = memo(
         <rect
           key={`${atMs} ${kind} ${i}`}
           class={kind}
-          x={spanMs === 0 ? 0 : (atMs / spanMs) * 996}
+          x={spanMs === 0 ? 0 : (atMs / spanMs) * MARK_X_MAX}
           y="0"
           width="2.5"
           height="10"
@@ -69,7 +71,8 @@ function TimeSlider({ timeline }: { readonly timeline: SimulationTimeline }) {
   const { player } = usePageStore()
   const input = useRef<HTMLInputElement>(null)
   const time = useRef<HTMLOutputElement>(null)
-  // The painter is registered once, so it keeps the variables of the first render. They spare DOM updates.
+  // The painter remembers here what it last wrote, to skip needless DOM updates. It is registered only once,
+  // so it keeps using the variables of the first render.
   let shownSpanMs = -1
   let shownText = ''
   useAnimationPainter((nowMs) => {
@@ -130,7 +133,7 @@ export function TimeBar() {
         <Select
           value={String(player.speed)}
           title="[ slower, ] faster"
-          options={PLAYBACK_SPEEDS.map(([speed, text]) => [String(speed), `${text}×`] as const)}
+          options={PLAYBACK_SPEEDS.map(([speed, label]) => [String(speed), `${label}×`] as const)}
           onChange={(speed) => player.setSpeed(Number(speed))}
         />
       </label>
@@ -142,14 +145,14 @@ export function TimeBar() {
       )}
       <span class="jumps">
         <span class="jumps-label">to the next</span>
-        {JUMP_TO_EVENT_CHOICES.map(([eventKind, text, key]) => (
+        {JUMP_TO_EVENT_CHOICES.map(([eventKind, label, key]) => (
           <button
             key={eventKind}
             type="button"
-            title={`run to the next ${text} (${key})`}
-            onClick={() => void jumpToNextEvent(page, eventKind, text)}
+            title={`run to the next ${label} (${key})`}
+            onClick={() => void jumpToNextEvent(page, eventKind, label)}
           >
-            {text}
+            {label}
           </button>
         ))}
       </span>

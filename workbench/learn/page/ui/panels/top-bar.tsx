@@ -14,7 +14,7 @@ const THEMES: Readonly<Record<Theme, { readonly next: Theme; readonly icon: stri
   dark: { next: 'system', icon: '☾' },
 }
 
-/** The address and the title of each part of the page. */
+/** The URL fragment and the title of each part of the page. */
 const CONTENTS = [
   ...CHAPTERS.map(({ number, title }) => [String(number), `${number}. ${title}`] as const),
   ['board', 'The board'],
@@ -35,7 +35,7 @@ export const TopBar = memo(({ state }: { readonly state: PageState }) => {
           route.type === 'document' ? route.document.fragment : String(position?.chapter.number ?? 'board')
         }
         options={CONTENTS}
-        onChange={(address) => location.assign(`#${address}`)}
+        onChange={(fragment) => location.assign(`#${fragment}`)}
       />
       {position !== null && <SlideChoice position={position} />}
       <span class="spring" />
@@ -65,7 +65,7 @@ function SlideChoice({ position: { chapter, slide } }: { readonly position: Guid
   const { predictions, revealed, lecture } = page.state
   const isRevealed = revealed.has(chapter.id)
   const slides = chapterSlides(chapter).filter((each) => each !== 'answer' || isRevealed || lecture)
-  // The title of a run may give the answer away, so the runs are only numbered until the reader has chosen.
+  // The title of a run may give the answer away, so the runs are only numbered until the reader has guessed.
   const hidesTitles = slide === 'question' && predictions[chapter.id] === undefined && !isRevealed
   const titleOf = (each: ChapterSlide) =>
     hidesTitles && typeof each !== 'string' ? `Run ${chapter.scenarios.indexOf(each) + 1}` : slideTitle(each)

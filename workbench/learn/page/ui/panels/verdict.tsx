@@ -24,7 +24,7 @@ const culpritsOf = ({ verdict, clients }: VerdictProps) =>
 
 interface VerdictLineProps {
   readonly verdict: SimulationCheckerVerdict
-  /** If given, the line names the operations that contradict each other, instead of the broken invariant. */
+  /** If given, the line names the operations that contradict each other, and not the violated invariant. */
   readonly clients?: VerdictProps['clients']
   /** Maps a client's name to the word that stands for it, such as `reader`. */
   readonly titles?: Readonly<Record<string, string>>
@@ -35,14 +35,15 @@ export function VerdictLine({ verdict, clients, titles = {} }: VerdictLineProps)
   const [tone, heading] = HEADINGS[verdict.conclusion]
   const culpritTexts = culpritsOf({ verdict, clients: clients ?? [] }).map((operation) => {
     const title = titles[operation.client]
-    return `${title === undefined ? operation.client : `the ${title}`} ${operationInWords(operation, { layers: { names: true } })}`
+    const subject = title === undefined ? operation.client : `the ${title}`
+    return `${subject} ${operationInWords(operation, { layers: { names: true } })}`
   })
-  const brokenInvariant = clients === undefined ? verdict.violations[0]?.invariant : null
+  const violatedInvariant = clients === undefined ? verdict.violations[0]?.invariant : null
   return (
     <p class={`verdict is-${tone}`} role="status">
       <b>{heading}</b>
       {culpritTexts.length > 0 && `: ${culpritTexts.join(', and later ')}.`}
-      {brokenInvariant && <span class="word is-bad"> ⚑ Broken rule: {brokenInvariant}</span>}
+      {violatedInvariant && <span class="word is-bad"> ⚑ Broken rule: {violatedInvariant}</span>}
     </p>
   )
 }

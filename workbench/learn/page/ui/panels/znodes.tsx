@@ -7,12 +7,17 @@ import { Select } from '../parts/select.tsx'
 import { TextField } from '../parts/text-field.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
+const INDENT_REM = 1.1
+
+/** Returns the number of ancestors of a znode, not counting the root. */
+const depthOf = (path: string): number => Math.max(0, path.split('/').length - 2)
+
 const Tree = memo(({ znodes, sessions }: Pick<SimulatedClusterView, 'znodes' | 'sessions'>) => {
   const owners = new Map(sessions.map(({ id, who }) => [id, who ?? id]))
   return (
     <ul class="znodes" aria-label="znode tree">
       {znodes.map(({ path, data, dataVersion, mzxid, owner }) => (
-        <li key={path} style={{ paddingLeft: `${Math.max(0, path.split('/').length - 2) * 1.1}rem` }}>
+        <li key={path} style={{ paddingLeft: `${depthOf(path) * INDENT_REM}rem` }}>
           <code>{path.slice(path.lastIndexOf('/')) || '/'}</code>
           {owner !== null && (
             <span class="tag" title="ephemeral: it ends with its session">
@@ -63,7 +68,7 @@ const Answers = memo(({ answers }: Pick<SimulatedClusterView, 'answers'>) => (
   </ol>
 ))
 
-const TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
+const OPERATION_TYPES: readonly ZnodeOperation['type'][] = ['create', 'set', 'get', 'delete', 'sync']
 
 type Flag = 'ephemeral' | 'sequential' | 'watch'
 const FLAGS_BY_TYPE: Partial<Record<ZnodeOperation['type'], readonly Flag[]>> = {
@@ -91,7 +96,7 @@ function ZnodeOperationForm() {
   const shownFlags = FLAGS_BY_TYPE[type] ?? []
   return (
     <form class="composer" onSubmit={send} aria-label="a znode operation">
-      <Select name="znode operation" value={type} options={TYPES} onChange={setType} />
+      <Select name="znode operation" value={type} options={OPERATION_TYPES} onChange={setType} />
       <TextField label="path" value={path} onChange={setPath} wide charactersMax={80} />
       {(type === 'create' || type === 'set') && <TextField label="data" value={data} onChange={setData} />}
       {shownFlags.map((flag) => (

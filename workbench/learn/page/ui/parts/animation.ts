@@ -2,13 +2,13 @@ import type { RefObject } from 'preact'
 import { useEffect, useRef, useState } from 'preact/hooks'
 
 /** A frame that comes late advances an animation by at most this much, so that nothing jumps. */
-const FRAME_MAX_MS = 100
+export const FRAME_MAX_MS = 100
 
 export const prefersReducedMotion = (): boolean => matchMedia('(prefers-reduced-motion: reduce)').matches
 
 /**
- * Returns a reference for an element, and where that element is. It is near the viewport early enough to
- * prepare its content. It is in view while a part of it is in the middle of the window, and not just at an edge.
+ * Tracks whether the element with the returned ref is visible. `isNearViewport` becomes true early enough
+ * to prepare the content. `isInView` is true while a part of the element is in the middle half of the window.
  */
 export function useVisibility() {
   const element = useRef<HTMLElement>(null)
@@ -17,7 +17,7 @@ export function useVisibility() {
   return { element, isNearViewport, isInView }
 }
 
-/** Returns whether an element intersects the viewport, which is first enlarged by the CSS margin. */
+/** Returns whether an element intersects the viewport. `rootMargin` enlarges or shrinks the viewport. */
 function useIntersection(element: RefObject<HTMLElement | null>, rootMargin: string): boolean {
   const [intersects, setIntersects] = useState(false)
   useEffect(() => {

@@ -1,7 +1,7 @@
 import type { ComponentChildren } from 'preact'
 import { useEffect, useRef } from 'preact/hooks'
 
-/** The browser's own dialog: it keeps the focus, and Escape closes it. */
+/** A native modal dialog. The focus stays inside it until it is closed, for example with Escape. */
 export function Dialog(props: {
   readonly title: string
   readonly onClose: () => void

@@ -1,6 +1,6 @@
 interface SliderProps {
   readonly label: string
-  /** The values at its positions, in ascending order. They need not be evenly spaced. */
+  /** The values that can be chosen, in ascending order. They need not be evenly spaced. */
   readonly values: readonly number[]
   readonly value: number
   /** The value as it is shown and read aloud, with its unit. */

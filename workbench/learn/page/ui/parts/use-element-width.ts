@@ -6,19 +6,19 @@ import { useLayoutEffect, useRef, useState } from 'preact/hooks'
  * a layout each time.
  */
 export function useElementWidth<Kind extends HTMLElement>(): {
-  readonly root: RefObject<Kind | null>
+  readonly element: RefObject<Kind | null>
   readonly width: number
 } {
   const [width, setWidth] = useState(0)
-  const root = useRef<Kind>(null)
+  const element = useRef<Kind>(null)
   useLayoutEffect(() => {
-    const element = root.current
-    if (element === null) return
-    const measure = () => setWidth(Math.round(element.clientWidth))
+    const measured = element.current
+    if (measured === null) return
+    const measure = () => setWidth(Math.round(measured.clientWidth))
     measure()
     const observer = new ResizeObserver(measure)
-    observer.observe(element)
+    observer.observe(measured)
     return () => observer.disconnect()
   }, [])
-  return { root, width }
+  return { element, width }
 }

@@ -20,16 +20,16 @@ interface LaneCardProps extends Moment {
 }
 
 type Columns = readonly (readonly [keyof LaneLatencies, string])[]
-const ONE_SITE: Columns = [
+const ONE_SITE_COLUMNS: Columns = [
   ['median', 'median'],
   ['p99', 'p99'],
 ]
-const TWO_SITES: Columns = [
+const TWO_SITE_COLUMNS: Columns = [
   ['medianAtA', 'at A'],
   ['medianAtB', 'at B'],
   ['p99', 'p99'],
 ]
-/** Two latencies count as a tie if they differ by less than `TIE_FACTOR`, or by less than `TIE_MS`. */
+/** Two latencies count as a tie if they differ by at most this factor, or by at most `TIE_MS`. */
 const TIE_FACTOR = 1.15
 const TIE_MS = 7
 
@@ -38,7 +38,7 @@ export function LaneCard(props: LaneCardProps) {
   const { lane, nowMs, view, isHighlighted } = props
   const { title } = RACE_PROTOCOLS[lane.protocol]
   const chartCanvas = useCanvasSurface()
-  // The chart remembers how far it is drawn. A new surface, a new lane or a step back in time redraws all.
+  // The chart remembers how far it is drawn. A new surface, a new lane or a step back in time resets it.
   const chart = useMemo((): { drawnMs: number | null } => ({ drawnMs: null }), [chartCanvas.surface, lane])
   useLayoutEffect(() => {
     const drawnMs = chart.drawnMs !== null && chart.drawnMs <= nowMs ? chart.drawnMs : null
@@ -72,10 +72,10 @@ function LaneFigure({ lane, view }: Omit<Moment, 'nowMs'>) {
   )
 }
 
-function StatisticsTable({ lane, view: { figures }, allStatistics }: LaneCardProps) {
-  const columns = lane.conditions.distanceMs > 0 ? TWO_SITES : ONE_SITE
+function StatisticsTable({ lane, view: { figures: statistics }, allStatistics }: LaneCardProps) {
+  const columns = lane.conditions.distanceMs > 0 ? TWO_SITE_COLUMNS : ONE_SITE_COLUMNS
   const cell = (kind: 'read' | 'write', column: keyof LaneLatencies) => {
-    const ms = figures[kind][column]
+    const ms = statistics[kind][column]
     const everyLaneMs = allStatistics.map((each) => each[kind][column] ?? Infinity)
     const bestMs = Math.min(...everyLaneMs)
     const tieLimitMs = Math.max(bestMs * TIE_FACTOR, bestMs + TIE_MS)
@@ -106,13 +106,13 @@ function StatisticsTable({ lane, view: { figures }, allStatistics }: LaneCardPro
           <th scope="row" colSpan={columns.length}>
             messages / answer
           </th>
-          <td>{figures.messagesPerAnswer?.toFixed(1) ?? '–'}</td>
+          <td>{statistics.messagesPerAnswer?.toFixed(1) ?? '–'}</td>
         </tr>
         <tr>
           <th scope="row" colSpan={columns.length}>
             waiting requests
           </th>
-          <td>{figures.waiting}</td>
+          <td>{statistics.waiting}</td>
         </tr>
       </tbody>
     </table>

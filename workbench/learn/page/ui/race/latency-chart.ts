@@ -4,7 +4,7 @@ import type { Point } from '../../drawing/layout.ts'
 import { raceDurationMs } from '../../race/conditions.ts'
 import type { MessagePurpose, RaceLane } from '../../race/record.ts'
 
-/** A canvas. Sizes are in CSS pixels. */
+/** A canvas that is ready for drawing. Sizes are in CSS pixels, and `em` is the size of its font. */
 export interface CanvasSurface {
   readonly context: CanvasRenderingContext2D
   readonly width: number
@@ -21,6 +21,10 @@ const GRID = [
   [200, '200 ms'],
   [2000, '2 s'],
 ] as const
+const RIGHT_MARGIN_PX = 3
+
+const shareFromTop = (latencyMs: number): number =>
+  Math.log(SLOWEST_MS / Math.min(latencyMs, SLOWEST_MS)) / Math.log(SLOWEST_MS / FASTEST_MS)
 
 /** Writes are squares, so that they differ from reads by more than their colour. */
 function drawMark(
@@ -47,10 +51,12 @@ export function drawLatencyMarks(
 ): void {
   const { context, width, height, colours, em } = surface
   const left = context.measureText('200 ms ').width
-  const x = (atMs: number) => left + ((width - left - 3) * atMs) / raceDurationMs(conditions)
-  const y = (ms: number) =>
-    em / 4 +
-    ((height - em / 2) * Math.log(SLOWEST_MS / Math.min(ms, SLOWEST_MS))) / Math.log(SLOWEST_MS / FASTEST_MS)
+  const verticalMargin = em / 4
+  const markRadius = em / 9
+  const crashLineWidth = em / 10
+  const progressBarHeight = em / 8
+  const x = (atMs: number) => left + ((width - left - RIGHT_MARGIN_PX) * atMs) / raceDurationMs(conditions)
+  const y = (ms: number) => verticalMargin + (height - 2 * verticalMargin) * shareFromTop(ms)
   if (drawnMs === null) {
     context.clearRect(0, 0, width, height)
     context.textAlign = 'right'
@@ -62,12 +68,12 @@ export function drawLatencyMarks(
       context.fillRect(left, y(ms), width, 0.5)
     }
     context.fillStyle = colours.bad
-    if (conditions.crash !== null) context.fillRect(x(conditions.crash.atMs), 0, em / 10, height)
+    if (conditions.crash !== null) context.fillRect(x(conditions.crash.atMs), 0, crashLineWidth, height)
   }
   context.fillStyle = colours.line
-  context.fillRect(left, height - em / 8, x(nowMs) - left, em / 8)
+  context.fillRect(left, height - progressBarHeight, x(nowMs) - left, progressBarHeight)
   for (const { request, atMs, tookMs } of record.answers) {
     if (atMs > nowMs) break
-    if (atMs > (drawnMs ?? 0)) drawMark(surface, { x: x(atMs), y: y(tookMs) }, request.kind, em / 9)
+    if (atMs > (drawnMs ?? 0)) drawMark(surface, { x: x(atMs), y: y(tookMs) }, request.kind, markRadius)
   }
 }

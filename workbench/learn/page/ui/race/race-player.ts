@@ -12,6 +12,7 @@ import { stopsForCustomRace } from '../../race/races.ts'
 import type { RaceLane } from '../../race/record.ts'
 import { SimulatedLane } from '../../race/simulated-lane.ts'
 import { decodeStills } from '../../race/stills.ts'
+import { FRAME_MAX_MS } from '../parts/animation.ts'
 import type { AnimationClock, PageStore } from '../run/page-store.ts'
 import type { AnimationPainter } from '../run/simulation-player.ts'
 
@@ -33,17 +34,12 @@ const OPENING_SPEED = 1 / 50
  */
 const ADVANCE_MS_MAX = { opening: 1200, load: 4800, total: 6200 }
 /** The pace of the Play button, which has no time limit and keeps the speed that the visitor has chosen. */
-const PLAY_PACE = { openingSpeed: OPENING_SPEED, loadSpeed: 0, endMs: Infinity }
+const PLAY_PACE = { openingSpeed: OPENING_SPEED, loadSpeed: 0, deadlineMs: Infinity }
 /**
  * How long the simulation may run, in real time, before it lets the browser draw. `playing` applies during
  * playback, and `waiting` at other times.
  */
 const SLICE_MS = { playing: 4, waiting: 15 }
-/**
- * Playback advances by at most this much real time per animation frame. So if the browser delays a frame,
- * playback continues smoothly instead of jumping forward.
- */
-const FRAME_MAX_MS = 100
 /**
  * The interval at which the displayed statistics are updated. Updating them in every frame would make them
  * unreadable.
@@ -52,7 +48,7 @@ const STATISTICS_EVERY_MS = 160
 
 /**
  * Plays a race, which is a side-by-side run of several protocols. It simulates and records the run ahead of
- * the displayed moment. Playing and seeking only read the record, so they cannot change the outcome. The
+ * the displayed moment. Playing and seeking only read the recording, so they cannot change the outcome. The
  * page's state, not this class, holds the current stop and the settings that the visitor has changed.
  */
 export class RacePlayer implements AnimationClock {
@@ -67,7 +63,7 @@ export class RacePlayer implements AnimationClock {
   /** The moment that the visitor wants to see. The simulations may not have reached it yet. */
   #wantedMs = 0
   #simulations: readonly SimulatedLane[] = []
-  /** The encoded changes with which `#simulations` were started. */
+  /** The encoded changes of the conditions with which `#simulations` were started. */
   #changes: string | null = null
   #frameRequestId = 0
   /** The lowest speeds of this playback, and the real time at which it jumps to its stop. */
@@ -149,10 +145,7 @@ export class RacePlayer implements AnimationClock {
     this.#publish()
   }
 
-  /**
-   * Pauses, or plays up to the next stop. After the last one, playback starts from the
-   * beginning.
-   */
+  /** Pauses, or plays up to the next stop. After the last stop, playback starts from the beginning. */
   toggle(): void {
     if (this.playing) return this.goTo(this.#wantedMs)
     if (this.stopIndex === this.stops.length - 1) this.#wantedMs = this.stops[0]?.atMs ?? 0
@@ -166,7 +159,7 @@ export class RacePlayer implements AnimationClock {
     this.#play({
       openingSpeed: Math.max(OPENING_SPEED, openingMs / ADVANCE_MS_MAX.opening),
       loadSpeed: loadMs / ADVANCE_MS_MAX.load,
-      endMs: performance.now() + ADVANCE_MS_MAX.total,
+      deadlineMs: performance.now() + ADVANCE_MS_MAX.total,
     })
   }
 
@@ -226,7 +219,7 @@ export class RacePlayer implements AnimationClock {
     })
   }
 
-  /** Runs the simulations in turns, until they end or are replaced. */
+  /** Runs the simulations interleaved, until they end or are replaced. */
   async #record(simulations: readonly SimulatedLane[]): Promise<void> {
     const runs = simulations.map((simulation) => simulation.run())
     let sliceEndMs = 0
@@ -246,9 +239,9 @@ export class RacePlayer implements AnimationClock {
   #requestFrame(lastMs: number): void {
     this.#frameRequestId = requestAnimationFrame((realMs) => {
       this.#requestFrame(realMs)
-      const { openingSpeed, loadSpeed, endMs } = this.#pace
+      const { openingSpeed, loadSpeed, deadlineMs } = this.#pace
       const stopMs = this.#nextStopMs
-      if (realMs >= endMs) return this.goTo(stopMs)
+      if (realMs >= deadlineMs) return this.goTo(stopMs)
       if (this.isBehind) return
       const speed = this.#wantedMs < LOAD_START_MS ? openingSpeed : Math.max(this.speed, loadSpeed)
       this.#wantedMs += Math.max(0, Math.min(FRAME_MAX_MS, realMs - lastMs)) * speed

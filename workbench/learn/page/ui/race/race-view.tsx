@@ -52,7 +52,7 @@ export function RaceView({ scenario }: { readonly scenario: ProtocolRaceScenario
         playing={player.playing}
         onGo={(to) => player.goTo(stops[to]?.atMs ?? 0)}
         onAdvance={() => player.advance()}
-        details="Change the race"
+        detailsTitle="Change the race"
         onPlay={() => player.toggle()}
       >
         <span class={isAtStop ? '' : 'passed'}>{stops[stopIndex]?.sentence} </span>

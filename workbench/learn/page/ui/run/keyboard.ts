@@ -59,8 +59,8 @@ function controlNeedsKey(control: Element, key: string): boolean {
 
 /**
  * Handles keyboard shortcuts for the whole page, except in text fields and dialogs. The focused control keeps
- * the keys that operate it. A button that has the focus only because it was clicked is the exception: there,
- * Space plays or pauses, and does not click it again.
+ * the keys that operate it. The exception is a button that has the focus only because it was clicked: Space
+ * then plays or pauses, and does not press that button again.
  */
 export function listenForShortcuts(page: PageStore): () => void {
   let clicked: Element | null = null

@@ -16,14 +16,12 @@ export type EffectiveTheme = 'light' | 'dark'
 export interface PageState {
   readonly route: Route
   readonly theme: Theme
-  /**
-   * Canvas drawings must be redrawn when this changes.
-   */
+  /** The theme with `system` resolved. Canvas drawings must be redrawn when it changes. */
   readonly effectiveTheme: EffectiveTheme
   readonly lecture: boolean
   /** If true, the page shows one scene without toolbars, for slides and other sites (`?embed`). */
   readonly embed: boolean
-  /** Whether the reader has asked for all details and controls. */
+  /** Whether the visitor has asked for all details and controls. */
   readonly details: boolean
   /** The id of the open chapter, or null on the board. */
   readonly chapter: string | null
@@ -38,11 +36,11 @@ export interface PageState {
    * (race/changes.ts, map/choice.ts).
    */
   readonly changes: string
-  /** The chapter's question or its answer, where one of them is shown instead of a scenario. */
+  /** Whether the chapter's question or its answer is shown instead of a scenario. Null if neither is. */
   readonly quiz: 'question' | 'answer' | null
-  /** The choice that the reader has made in each chapter. */
+  /** The choice that the visitor has made in each chapter. */
   readonly predictions: Readonly<Record<string, number>>
-  /** The chapters whose answer the reader has seen. */
+  /** The chapters whose answer the visitor has seen. */
   readonly revealed: ReadonlySet<string>
   /** The client that sends the visitor's next request. */
   readonly client: string
@@ -123,7 +121,7 @@ export interface AnimationClock {
   onPaint(painter: AnimationPainter): () => void
 }
 
-/** The clock of the animations. Null selects the clock of the simulated run. */
+/** Gives a part of the page its own clock. Null selects the clock of the simulated run. */
 export const AnimationClockContext = createContext<AnimationClock | null>(null)
 
 /** Registers an animation with the clock. It draws directly, without rendering the component tree. */

@@ -11,6 +11,7 @@ import type { BoardOptions } from '../../board/options.ts'
 import type { RunRecording } from '../../board/share-link.ts'
 import type { SimulatedClusterView, SimulationTimeline } from '../../board/view.ts'
 import { createPacer, type Pacer } from '../../touch/pacer.ts'
+import { FRAME_MAX_MS } from '../parts/animation.ts'
 
 /**
  * The real time that the simulation may use in each animation frame. The rest of the frame's 16 ms is left
@@ -19,21 +20,13 @@ import { createPacer, type Pacer } from '../../touch/pacer.ts'
 const BUDGET_MS = 9
 /** The virtual time that is simulated between two checks of the frame's time budget. */
 const CHUNK_MS = 25
-/**
- * Playback advances by at most this much real time per animation frame. So if the browser delays a frame,
- * playback continues smoothly instead of jumping forward.
- */
-const FRAME_MAX_MS = 100
-/**
- * The playback speed of the guide's scenarios, relative to real time. It is slow enough to follow each
- * message.
- */
+/** The playback speed of guided runs, relative to real time. It is slow enough to follow each message. */
 const GUIDED_RUN_SPEED = 0.05
 /** The number of cached recordings: the displayed run, the previous one and the next one. */
 const CACHED_RUNS_MAX = 3
 /** A pacer is asked again after this much virtual time, so that no message passes unseen. */
 const PACED_CHUNK_MS = 4
-/** A paced frame ends when less real time than this is left of it. */
+/** With a pacer, a frame ends once less than this much of its real time remains to be played. */
 const PACED_REMAINDER_MS = 0.01
 /** A step in the recorded past advances by this much virtual time, if no event time is known. */
 const PAST_STEP_MS = 5
@@ -67,8 +60,8 @@ function isNewViolation({ marks }: SimulationTimeline): boolean {
 export type AnimationPainter = (nowMs: number) => void
 
 /**
- * Advances a board through time, either automatically in each
- * animation frame or on the visitor's commands. Commands are executed one at a time.
+ * Advances a board through time, either automatically in each animation frame or on the visitor's commands.
+ * Commands are executed one at a time.
  */
 export class SimulationPlayer {
   board: Board | null = null
@@ -83,10 +76,11 @@ export class SimulationPlayer {
   speed = 0.1
   /** The moment that is shown. */
   nowMs = 0
-  /** Whether the visitor has stopped the time of a run that otherwise follows each touch. */
+  /** Whether the visitor has paused a run that otherwise plays by itself after each action. */
   isPausedByVisitor = false
-  /** Chooses the speed in place of `speed`, while playback follows the visitor's touches. */
+  /** Chooses the speed in place of `speed` after `playAtPace`. */
   #pacer: Pacer | null = null
+  /** The actions that are scheduled for later, earliest first. */
   #script: TimedVisitorAction[] = []
   #queue: Promise<void> = Promise.resolve()
   #pendingLoadCount = 0
@@ -161,7 +155,7 @@ export class SimulationPlayer {
     })
   }
 
-  /** Records a guided run in the background, so that it is ready when the reader opens it. */
+  /** Records a guided run in the background, so that it is ready when the visitor opens it. */
   prepare(runScript: GuidedRunScript): Promise<GuidedRun | null> {
     // If the recording fails, `loadGuidedRun` reports the reason.
     return this.#record(runScript).catch(() => null)
@@ -181,8 +175,8 @@ export class SimulationPlayer {
   }
 
   /**
-   * Yields to the browser while a scenario is simulated in the background, so that the page stays responsive.
-   * It does not yield if the reader is waiting for a scenario to load.
+   * Yields to the browser while a run is recorded in the background, so that the page stays responsive.
+   * It does not yield if the visitor is waiting for a run to load.
    */
   readonly #yieldInBackground = async (): Promise<void> => {
     if (this.loading || performance.now() < this.#lastYieldMs + BUDGET_MS) return
@@ -190,7 +184,7 @@ export class SimulationPlayer {
     this.#lastYieldMs = performance.now()
   }
 
-  /** Simulates and records a scenario of the guide, and displays one of its stops. */
+  /** Simulates and records a guided run, and displays one of its stops. */
   loadGuidedRun(runScript: GuidedRunScript, stopIndex: number): Promise<void> {
     return this.#load(async () => {
       if (!this.#guidedRunCache.has(runScript)) await yieldToBrowser()
@@ -214,25 +208,25 @@ export class SimulationPlayer {
     })
   }
 
-  /** Plays until the scenario's next stop, or until the next violation of a rule. */
+  /** Plays until the guided run's next stop, or until the next violation of a rule. */
   play(): void {
     this.#pacer = null
     this.#start()
   }
 
   /** Plays at a speed that suits what happens, until nothing more is due. */
-  follow(): void {
+  playAtPace(): void {
     this.#pacer ??= createPacer()
     this.#start()
   }
 
-  /** Performs an action, and plays what follows from it. Holding a message does not end a pause. */
-  async touch(action: VisitorAction): Promise<void> {
+  /** Performs an action, and plays what follows from it. A paused run stays paused if a message is held. */
+  async actAndPlay(action: VisitorAction): Promise<void> {
     await this.act(action)
-    if (!(this.isPausedByVisitor && action.type === 'message' && action.do === 'hold')) this.follow()
+    if (!(this.isPausedByVisitor && action.type === 'message' && action.do === 'hold')) this.playAtPace()
   }
 
-  /** Pauses until the visitor goes on. */
+  /** Pauses until the visitor resumes the run or acts. */
   pauseByVisitor(): void {
     this.isPausedByVisitor = true
     this.pause()
@@ -286,8 +280,8 @@ export class SimulationPlayer {
   }
 
   /**
-   * Runs to the next event of the given kind, or gives up after a time limit. @returns whether the event
-   * came.
+   * Runs to the next event of the given kind, or gives up after a time limit.
+   * @returns whether the event came.
    */
   jump(target: JumpTargetEventKind): Promise<boolean> {
     this.playing = false
@@ -355,18 +349,18 @@ export class SimulationPlayer {
     this.#notify({ always: true })
   }
 
-  /** Requests a frame, unless one is still due from before a pause. That one continues the loop. */
+  /** Requests a frame, unless a request from before a pause is still open. Two would start two loops. */
   #requestFrame(): void {
     if (!this.#isFrameRequested) requestAnimationFrame(this.#onFrame)
     this.#isFrameRequested = true
   }
 
-  readonly #onFrame = (now: number): void => {
+  readonly #onFrame = (frameMs: number): void => {
     this.#isFrameRequested = false
     if (!this.playing) return
     this.#requestFrame()
-    const passedMs = Math.max(0, Math.min(FRAME_MAX_MS, now - this.#lastFrameMs))
-    this.#lastFrameMs = now
+    const passedMs = Math.max(0, Math.min(FRAME_MAX_MS, frameMs - this.#lastFrameMs))
+    this.#lastFrameMs = frameMs
     if (this.#advancing) return
     this.#advancing = true
     void this.#enqueueOnBoard((board) => this.#advance(board, passedMs)).finally(() => {
@@ -425,12 +419,11 @@ export class SimulationPlayer {
   }
 
   #seek(board: Board, atMs: number): void {
-    const span = board.timeline.spanMs
-    this.nowMs = Math.max(0, Math.min(atMs, span))
+    this.nowMs = Math.max(0, Math.min(atMs, board.timeline.spanMs))
     board.seek(this.nowMs)
   }
 
-  /** Runs `task` on the simulated cluster, once the cluster has been created. */
+  /** Queues a task that needs the board. The task is skipped if no board has been loaded by then. */
   #enqueueOnBoard(task: (board: Board) => Promise<void>): Promise<void> {
     return this.#enqueue(async () => {
       if (this.board !== null) await task(this.board)

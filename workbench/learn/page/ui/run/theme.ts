@@ -1,10 +1,10 @@
 import type { EffectiveTheme, PageStore, Theme } from './page-store.ts'
 
-const DARK = matchMedia('(prefers-color-scheme: dark)')
+const PREFERS_DARK = matchMedia('(prefers-color-scheme: dark)')
 
 const effectiveThemeOf = (theme: Theme): EffectiveTheme => {
   if (theme !== 'system') return theme
-  return DARK.matches ? 'dark' : 'light'
+  return PREFERS_DARK.matches ? 'dark' : 'light'
 }
 
 /**
@@ -20,6 +20,6 @@ export function setTheme(page: PageStore, theme: Theme): void {
 /** Sets the theme at the start, and whenever the system's theme changes. */
 export function followSystemTheme(page: PageStore): void {
   const follow = () => setTheme(page, page.state.theme)
-  DARK.addEventListener('change', follow)
+  PREFERS_DARK.addEventListener('change', follow)
   follow()
 }

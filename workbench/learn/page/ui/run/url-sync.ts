@@ -11,6 +11,7 @@ import { ESSAY_URL_FRAGMENT } from '../essay/essay.tsx'
 import { currentGuidePosition, findChapter, openChapter, openGuidePosition } from '../guide/navigation.ts'
 import { type PageStore, type Route, showsBoard } from './page-store.ts'
 
+/** The run that `#board` opens. */
 const FIRST_RUN = startOf(CHAIN_VARIANTS.correct)
 /** Browsers limit how often a page may change its URL. */
 const WRITE_EVERY_MS = 350
@@ -62,7 +63,7 @@ export function shareableUrlFragment(page: PageStore): string {
   ].join('&')
 }
 
-/** Encodes the run that `#board` opens, with the defaults that a board adds to its recording. */
+/** Encodes `FIRST_RUN` with the defaults that a board adds to its recording. */
 function encodeFirstRun(): string {
   const actions = FIRST_RUN.actions.map((action) => ({ ...action, after: 0 }))
   const options = { ...DEFAULT_BOARD_OPTIONS, ...FIRST_RUN.options }
@@ -73,29 +74,29 @@ function encodeFirstRun(): string {
  * Opens what the URL names: a run, the trace of a graded file, or a chapter with a scenario. An empty
  * fragment opens the essay.
  */
-async function openFragment(page: PageStore, hash: string): Promise<void> {
-  page.set({ route: routeOf(page, hash) })
+async function openFragment(page: PageStore, fragment: string): Promise<void> {
+  page.set({ route: routeOf(page, fragment) })
   if (page.state.route.type !== 'board') return page.player.pause()
-  if (hash.startsWith('trace=')) return openTrace(page, hash.slice('trace='.length))
-  const parameters = new URLSearchParams(hash)
+  if (fragment.startsWith('trace=')) return openTrace(page, fragment.slice('trace='.length))
+  const parameters = new URLSearchParams(fragment)
   const run = parameters.get('run')
   if (run !== null) {
     const chapter = findChapter(parameters.get('chapter'))
     page.set({ chapter: chapter?.id ?? null })
     return openRun(page, run, chapter?.scenarios.find(({ id }) => id === parameters.get('scenario')) ?? null)
   }
-  if (hash === '' || hash === 'board') return openChapter(page, null)
+  if (fragment === '' || fragment === 'board') return openChapter(page, null)
   // Links of earlier versions say `chapter=07-old-clean-value&scenario=ask`.
   const parsed = parseGuideUrlFragment(
-    parameters.has('chapter') ? `${parameters.get('chapter')}/${parameters.get('scenario') ?? ''}` : hash,
+    parameters.has('chapter') ? `${parameters.get('chapter')}/${parameters.get('scenario') ?? ''}` : fragment,
   )
   if (parsed.type === 'invalid') return showUrlError(page, parsed.error)
   await openGuidePosition(page, parsed.position)
 }
 
-function routeOf({ state }: PageStore, hash: string): Route {
-  if ((hash === '' && !state.embed) || hash === ESSAY_URL_FRAGMENT) return { type: 'essay' }
-  const document = PAGE_DOCUMENTS.find(({ fragment }) => fragment === hash)
+function routeOf({ state }: PageStore, fragment: string): Route {
+  if ((fragment === '' && !state.embed) || fragment === ESSAY_URL_FRAGMENT) return { type: 'essay' }
+  const document = PAGE_DOCUMENTS.find((each) => each.fragment === fragment)
   return document === undefined ? { type: 'board' } : { type: 'document', document }
 }
 
@@ -105,7 +106,7 @@ async function showUrlError(page: PageStore, reason: string): Promise<void> {
   page.player.fail(reason)
 }
 
-/** @param scenario - the scenario from which the run was shared, if any. */
+/** Opens an encoded run. `scenario` is the scenario from which the run was shared, if any. */
 async function openRun(page: PageStore, text: string, scenario: ChapterScenario | null): Promise<void> {
   const recording = Board.fromLink(text)
   if ('error' in recording) return showUrlError(page, recording.error)

@@ -20,7 +20,8 @@ interface Props {
   readonly makeMove: (move: StudentMove) => void
 }
 
-const MESSAGES_MAX = 12
+/** An inbox lists this many messages. After them, it lists only those that can be delivered now. */
+const LISTED_MESSAGES_MAX = 12
 
 export function ChainLabView({ state, makeMove }: Props) {
   const { nodes, config, requests, possible } = state
@@ -87,7 +88,7 @@ function replicaMachine(
     const text = request?.put ? `#${id} ${request.key}=${request.put}` : `#${id}`
     return { type: 'entry', text, tone: 'soft', mark: 'committed', hint: 'an entry of its log' }
   })
-  const keys = [...new Set(versions.map(({ key }) => key))].map((key) => [
+  const keyRows = [...new Set(versions.map(({ key }) => key))].map((key) => [
     boldText(key, 'soft'),
     ...versions
       .filter((version) => version.key === key)
@@ -112,7 +113,7 @@ function replicaMachine(
     rows: [
       [boldText(name), alive ? plainText(role) : boldText('dead', 'bad')],
       ...rowIfAny(buttons),
-      ...keys,
+      ...keyRows,
       [plainText(`epoch ${epoch}`, epoch < config.epoch ? 'bad' : 'soft')],
       ...rowIfAny(entries),
     ],
@@ -129,7 +130,10 @@ function labelOf(move: StudentMove): string | null {
   return 'key' in move ? `${move.type} ${move.key}` : null
 }
 
-/** Only the oldest message of each sender can be delivered, because links keep their order. */
+/**
+ * Lists the messages that wait for one replica. Only the oldest message of each sender can be delivered,
+ * because links keep their order.
+ */
 function Inbox({
   node: { name: at, configs, inbox },
   state,
@@ -143,7 +147,7 @@ function Inbox({
     <div class="inbox">
       {waiting.map(({ from, message, move }, i) => {
         const isNext = waiting.findIndex((other) => other.from === from) === i
-        if (i >= MESSAGES_MAX && !isNext) return null
+        if (i >= LISTED_MESSAGES_MAX && !isNext) return null
         return (
           <button
             key={`${i} ${from}`}
@@ -158,7 +162,9 @@ function Inbox({
           </button>
         )
       })}
-      {waiting.length > MESSAGES_MAX && <p class="hint">{waiting.length} messages are waiting in all.</p>}
+      {waiting.length > LISTED_MESSAGES_MAX && (
+        <p class="hint">{waiting.length} messages are waiting in all.</p>
+      )}
     </div>
   )
 }

@@ -1,6 +1,6 @@
 /**
- * Plays one run of a student's replicas in the browser. The moves are executed by the `catenary lab
- * board` process.
+ * Plays one run of a student's replicas in the browser. The moves are executed by the process of
+ * `catenary lab board`.
  */
 import type { Grade } from '../../../grade/grade.ts'
 import type { LabPageApiResponses, LabPageState } from '../../../grade/lab-page-backend.ts'
@@ -94,9 +94,7 @@ export class LabPlayer {
     this.#enqueue(async () => {})
   }
 
-  /**
-   * Runs an action after all earlier ones, so that no quick click is lost. Every action stops the playback.
-   */
+  /** Runs an action after all earlier ones, so that no quick click is lost. Every action stops playback. */
   #enqueue(action: () => Promise<void>): void {
     clearTimeout(this.#timer)
     this.#queue = this.#queue.then(async () => {
@@ -110,6 +108,7 @@ export class LabPlayer {
     })
   }
 
+  /** Replays `moves` up to `step`. A changed file can make a move impossible; the run then ends there. */
   async #show(moves: readonly StudentMove[], step = moves.length): Promise<void> {
     this.state = await callBackend('replay', moves.slice(0, step))
     this.moves = this.shownStep < step ? moves.slice(0, this.shownStep) : moves

@@ -1,4 +1,7 @@
-/** Shows a cluster on the real code that the reader can touch, at the essay's end and on the board. */
+/**
+ * The interactive figure at the end of the essay and on the board. It shows a simulated cluster that runs the
+ * real code. The visitor can send requests, hold messages and crash servers.
+ */
 import { useState } from 'preact/hooks'
 import { isLeaderless } from '../../../../../protocol/replication.ts'
 import type { VisitorAction } from '../../board/action.ts'
@@ -21,11 +24,14 @@ import type { SimulationPlayer } from '../run/simulation-player.ts'
 
 const CHAIN_LAYERS: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
 const QUORUM_LAYERS: Layers = { names: true, versions: true }
-/** A client begins with room for three operations, so that the figure does not grow while it is used. */
+/** A client's box has room for three operations, so that the figure does not grow while it is used. */
 const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
 
 /** In the essay's column, the wide layout is used only for exactly this many servers, which fill its row. */
 const WIDE_ROW_SERVER_COUNT = 4
+
+/** Each write of the visitor has the next letter as its value. */
+const WRITTEN_VALUES = 'ABCDEFGHIJKLMNOPQRSTUVWXYZ'
 
 /** @param props.isInColumn - whether the figure stands in the essay's column. */
 export function TouchFigure({ isInColumn = false, isDetailed = false }) {
@@ -34,24 +40,25 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   const { board } = player
   if (board === null || player.guidedRun !== null) return <p class="loading">The servers start…</p>
   const { options, view, verdict } = board
-  const isQuorum = isLeaderless(options.replication)
+  // The page calls every protocol without a leader a quorum.
+  const leaderless = isLeaderless(options.replication)
   const start = (variant: Variant, next: Challenge | null = null) => {
     setChallenge(next)
     void player.load(startOf(variant))
   }
-  const variants: readonly Variant[] = Object.values(isQuorum ? QUORUM_VARIANTS : CHAIN_VARIANTS)
+  const variants: readonly Variant[] = Object.values(leaderless ? QUORUM_VARIANTS : CHAIN_VARIANTS)
   const isRunning = ({ options: { mutant, replication } }: Variant) =>
     mutant === options.mutant && replication === options.replication
   const variant = variants.find(isRunning) ?? { title: 'Your own rules', options }
   const activeChallenge = challenge !== null && isRunning(challenge.variant) ? challenge : null
-  const basicLayers = isQuorum ? QUORUM_LAYERS : CHAIN_LAYERS
+  const basicLayers = leaderless ? QUORUM_LAYERS : CHAIN_LAYERS
   return (
     <div class="touch" aria-busy={player.loading}>
       <div class="pills">
-        <button type="button" aria-pressed={!isQuorum} onClick={() => start(CHAIN_VARIANTS.correct)}>
+        <button type="button" aria-pressed={!leaderless} onClick={() => start(CHAIN_VARIANTS.correct)}>
           Chain
         </button>
-        <button type="button" aria-pressed={isQuorum} onClick={() => start(QUORUM_VARIANTS.correct)}>
+        <button type="button" aria-pressed={leaderless} onClick={() => start(QUORUM_VARIANTS.correct)}>
           Quorum
         </button>
         <Select
@@ -68,18 +75,18 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
           isSolved={!player.loading && activeChallenge.isSolved(view, verdict)}
         />
       )}
-      <Requests board={board} onRestart={() => start(variant, activeChallenge)} />
+      <Toolbar board={board} onRestart={() => start(variant, activeChallenge)} />
       <div class="scene">
         <RunFigure
-          label={isQuorum ? 'A quorum that you can touch' : 'A chain that you can touch'}
+          label={leaderless ? 'A quorum that you can touch' : 'A chain that you can touch'}
           layers={isDetailed ? ALL_LAYERS : basicLayers}
           isNarrow={isPhone() || (isInColumn && view.servers.length !== WIDE_ROW_SERVER_COUNT)}
           heights={HEIGHTS}
           chain={state.chain}
           showsCoordinatorMessages={isDetailed}
           {...(!isDetailed && { titles: CLIENT_TITLES })}
-          touchMachine={(machine, now) => withButtons(machine, now, player)}
-          touchMessage={(message) => holdOrReleaseControl(message, player)}
+          withControls={(machine, shownView) => withButtons(machine, shownView, player)}
+          messageControl={(message) => holdOrReleaseControl(message, player)}
         />
       </div>
       <VerdictLine verdict={verdict} clients={view.clients} titles={isDetailed ? {} : CLIENT_TITLES} />
@@ -101,27 +108,26 @@ export function TouchFigure({ isInColumn = false, isDetailed = false }) {
   )
 }
 
-function Requests({ board, onRestart }: { readonly board: Board; readonly onRestart: () => void }) {
+function Toolbar({ board, onRestart }: { readonly board: Board; readonly onRestart: () => void }) {
   const { player } = usePageStore()
   const writes = board.actions.filter(({ action }) => action.type === 'client' && action.op.type === 'put')
-  const value = String.fromCharCode('A'.charCodeAt(0) + (writes.length % 26))
+  const value = WRITTEN_VALUES.charAt(writes.length % WRITTEN_VALUES.length)
   const write = { type: 'client', client: WRITING_CLIENT_NAME, op: { type: 'put', key: 'x', value } } as const
-  const isQuorum = isLeaderless(board.options.replication)
   const addServer = () =>
-    isQuorum
+    isLeaderless(board.options.replication)
       ? player.fail(
           'ABD cannot add a server: its members never change. Only a chain has a coordinator that replaces them.',
         )
-      : player.touch({ type: 'add-server' })
+      : player.actAndPlay({ type: 'add-server' })
   return (
     <div class="pills">
-      <button type="button" class="primary" onClick={() => void player.touch(write)}>
+      <button type="button" class="primary" onClick={() => void player.actAndPlay(write)}>
         Write {value}
       </button>
       <button
         type="button"
         class="pause-touch"
-        onClick={() => (player.isPausedByVisitor ? player.follow() : player.pauseByVisitor())}
+        onClick={() => (player.isPausedByVisitor ? player.playAtPace() : player.pauseByVisitor())}
       >
         {player.isPausedByVisitor ? 'Go on' : 'Pause'}
       </button>
@@ -135,13 +141,13 @@ function Requests({ board, onRestart }: { readonly board: Board; readonly onRest
   )
 }
 
-/** Says what the cluster waits for, and what the reader can do. */
+/** Says what the cluster waits for, and what the visitor can do. */
 function Situation({ board, isDetailed }: { readonly board: Board; readonly isDetailed: boolean }) {
   const { player, state } = usePageStore()
   const { view, options } = board
-  const actOnHeldMessages = (what: 'deliver' | 'drop') => {
+  const actOnHeldMessages = (verb: 'deliver' | 'drop') => {
     for (const { id, held } of view.messages)
-      if (held === 'visitor') void player.touch({ type: 'message', id, do: what })
+      if (held === 'visitor') void player.actAndPlay({ type: 'message', id, do: verb })
   }
   const instructions = `Press a server to read there, or a message to ${isDetailed ? 'look into' : 'hold'} it.`
   // The essay has no notice above its figures, so an error takes the place of this text there.
@@ -178,21 +184,22 @@ function withButtons(machine: Machine, view: SimulatedClusterView, player: Simul
     type: 'button',
     text,
     tone: 'soft',
-    control: { label: `${text} ${node}`, press: () => void player.touch(action) },
+    control: { label: `${text} ${node}`, press: () => void player.actAndPlay(action) },
   })
-  const link = isCutOff(view, node)
+  const networkButton = isCutOff(view, node)
     ? button('reconnect', { type: 'rejoin', node })
     : button('cut off', { type: 'isolate', node })
   const buttons =
     state === 'crashed'
       ? [button('restart', { type: 'restart', node })]
-      : [button('kill', { type: 'crash', node }), link]
+      : [button('kill', { type: 'crash', node }), networkButton]
   const client = view.clients.length > 1 ? READING_CLIENT_NAME : WRITING_CLIENT_NAME
-  const press = () => void player.touch({ type: 'client', client, op: { type: 'get', key: 'x', at: node } })
+  const press = () =>
+    void player.actAndPlay({ type: 'client', client, op: { type: 'get', key: 'x', at: node } })
   return { ...machine, rows: [...machine.rows, buttons], control: { label: `read at ${node}`, press } }
 }
 
 const holdOrReleaseControl = ({ id, hint, isHeld }: Message, player: SimulationPlayer): Control => ({
   label: `${isHeld ? 'let go' : 'hold'} ${hint}`,
-  press: () => void player.touch({ type: 'message', id: Number(id), do: isHeld ? 'deliver' : 'hold' }),
+  press: () => void player.actAndPlay({ type: 'message', id: Number(id), do: isHeld ? 'deliver' : 'hold' }),
 })
