@@ -1,6 +1,6 @@
 /**
  * How a dirty entry becomes clean (CRAQ §2.3). The tail commits it. The other replicas learn the commit from
- * an ack, or from the reply to a version query, which also replaces a lost ack (CRAQ §4.2).
+ * an ack, or from the reply to a version query. So such a reply also makes up for a lost ack (CRAQ §4.2).
  *
  * Departs: the tail does not commit an entry when it arrives, but when it is durable at every member. All
  * members write to their disks in parallel, and each `append` reports how far the upstream members' logs are
@@ -33,15 +33,16 @@ export function recordDurablePosition(
   replica: Replica,
   { position, rewrites }: Extract<ReplicaEvent, { type: 'durable' }>,
 ): boolean {
-  // A later `durable` event will cover the log as it is now.
+  // `rewrites` counts the truncations and resets. A later `durable` event will cover the log as it is now.
   if (rewrites < replica.rewrites) return false
   replica.walDurable = asSeq(Math.max(replica.walDurable, Math.min(position.seq, replica.log.last)))
   return true
 }
 
 /**
- * At the tail, commits the entries that are durable at every member. A new tail does this before it answers
- * anything, so it commits every entry that the old tail may have committed.
+ * Commits the entries that are durable at every member, if this replica is the serving tail. It may hold some
+ * of them back, so that a joiner can catch up. A new tail calls this before it answers anything, so it
+ * commits every entry that the old tail may have committed.
  */
 export function commitAtTail(replica: Replica, out: ReplicaOutbox): void {
   if (!replica.serving || !isTail(replica)) return
@@ -58,7 +59,7 @@ export function learnCommitPoint(replica: Replica, commit: Seq, out: ReplicaOutb
     'AckAfterDurable',
     commit <= replica.walDurable,
     () =>
-      `${replica.chain} at ${replica.self}: commit ${commit} was learned, ${replica.walDurable} is durable`,
+      `${replica.chain} at ${replica.self}: learned commit ${commit}, but the log is durable only up to ${replica.walDurable}`,
   )
   advanceCommitPoint(replica, commit, out)
 }
@@ -75,10 +76,10 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
     'CommitAfterReturn',
     !replica.serving || commit <= hooks.durableBound(replica),
     () =>
-      `${replica.chain} at ${replica.self}: ${commit} commits, and clients still answer reads of its keys`,
+      `${replica.chain} at ${replica.self}: commit ${commit} covers a write of a key that a client still caches`,
   )
   while (log.commit.seq < commit) {
-    const entries = log.commitNext(Math.min(commit, nextStop(replica)))
+    const entries = log.commitNext(Math.min(commit, nextCommitStop(replica)))
     hooks.beforeApply(replica, entries)
     if (replica.recounts.size === 0) store.applyBatch(entries)
     else for (const entry of entries) applyDuringRecounts(replica, entry)
@@ -91,14 +92,14 @@ export function advanceCommitPoint(replica: Replica, commit: Seq, out: ReplicaOu
       out.reply(request, result)
     }
   out.persist({ type: 'commit', position: log.commit })
-  forgetEntries(replica)
+  trimLogToLimits(replica)
 }
 
 /**
  * Returns the next seq at which applying entries must pause, or infinity. An incoming snapshot page or an
  * extension needs the store exactly as it is at that seq.
  */
-function nextStop(replica: Replica): number {
+function nextCommitStop(replica: Replica): number {
   const ifAhead = (seq: Seq | null) => (seq !== null && seq > replica.log.commit.seq ? seq : Infinity)
   return Math.min(
     ifAhead(replica.incoming?.pages[0]?.upTo ?? null),
@@ -107,10 +108,11 @@ function nextStop(replica: Replica): number {
 }
 
 /**
- * Drops old committed entries from memory. The newest ones are kept, because a successor may still lack them.
- * An extension, such as a slot move, can ask to keep up to `uncopiedBytesMax` more.
+ * Drops the oldest committed entries from memory while the log exceeds `retainedBytesMax`. The newer ones are
+ * kept, because a successor may still lack them. Entries that an extension needs, such as a slot move, are
+ * dropped only if the log exceeds that limit by more than `uncopiedBytesMax`.
  */
-function forgetEntries(replica: Replica): void {
+function trimLogToLimits(replica: Replica): void {
   const { log, limits, hooks } = replica
   const neededAfter = hooks.neededAfter(replica)
   if (neededAfter === null) return log.trim(limits.retainedBytesMax)
@@ -119,8 +121,9 @@ function forgetEntries(replica: Replica): void {
 }
 
 /**
- * Drops more old entries than the replica's own limit asks for, because the server's other chains need the
- * memory. It keeps the entries that a slot move needs, and those that are not durable yet.
+ * Drops the oldest committed entries from memory until at most `bytesMax` bytes of them remain. The server
+ * calls this when its other chains need the memory. Entries that an extension needs, and entries that are not
+ * durable yet, are kept even beyond that size.
  */
 export function trimLogToBytes(replica: Replica, bytesMax: number): void {
   const { log, hooks, walDurable } = replica

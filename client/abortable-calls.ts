@@ -1,4 +1,7 @@
-/** Ends the operations of the store's client when their callers' signals abort. */
+/**
+ * Lets a caller abort its calls of the store's client with an `AbortSignal`. A *call* of a public method runs
+ * as *operations* at the engine, and an abort ends those operations.
+ */
 import type { VersionedValue } from '../protocol/commands.ts'
 import { StoreError } from '../protocol/errors.ts'
 import type { Key, RequestId } from '../protocol/ids.ts'
@@ -9,32 +12,32 @@ import type { OperationResult, SubmittedOperation } from './core/events.ts'
 import type { FastReadOptions } from './core/fast-path.ts'
 import type { ClientEngine, FastReadCallbacks, OperationResultCallbacks } from './engine.ts'
 
-/** The unfinished operations of one signal. */
-interface Group {
+/** The unfinished operations that were started with the same signal. */
+interface SignalGroup {
   readonly ids: Set<RequestId>
   /** Forgets the group, and stops listening to its signal. */
   readonly end: () => void
 }
 
-/** Returns the error of a call that was aborted while none of its writes was outstanding. */
-export const abortedStoreCallError = (call: string, signal: AbortSignal): StoreError =>
-  new StoreError('ABORTED', `${call}: the call was aborted`, { cause: signal.reason })
+/** Returns the error for an aborted call. Use it only if the call has no unanswered write. */
+export const abortedStoreCallError = (callName: string, signal: AbortSignal): StoreError =>
+  new StoreError('ABORTED', `${callName}: the call was aborted`, { cause: signal.reason })
 
 /** @throws {StoreError} `ABORTED` if the signal has aborted. */
-export function throwIfAborted(call: string, signal: AbortSignal | undefined): void {
-  if (signal?.aborted) throw abortedStoreCallError(call, signal)
+export function throwIfAborted(callName: string, signal: AbortSignal | undefined): void {
+  if (signal?.aborted) throw abortedStoreCallError(callName, signal)
 }
 
-/** Starts operations at the engine, and groups them by signal, so that one abort ends all of its operations. */
+/** Starts operations at the engine, and groups them by signal, so that an abort ends the whole group. */
 export class AbortableCalls {
   readonly #engine: ClientEngine
-  readonly #groups = new ShortLivedMap<AbortSignal, Group>()
+  readonly #groups = new ShortLivedMap<AbortSignal, SignalGroup>()
 
   constructor(engine: ClientEngine) {
     this.#engine = engine
   }
 
-  /** Submits an operation, unless its signal has aborted already. */
+  /** Submits an operation. If its signal has already aborted, it fails with `ABORTED` instead. */
   submit(
     operation: SubmittedOperation,
     callbacks: OperationResultCallbacks,
@@ -43,16 +46,17 @@ export class AbortableCalls {
     if (signal === undefined) return this.#engine.submit(operation, callbacks)
     if (signal.aborted)
       return callbacks.failed(abortedStoreCallError(describeOperationForError(operation), signal))
-    const call = new AbortableCall(operation.id, callbacks)
-    call.join(this.#groupOf(signal))
+    const abortable = new AbortableOperation(operation.id, callbacks)
+    // Join first, because the engine may end the operation before its `submit` returns.
+    abortable.join(this.#groupOf(signal))
     const isAbortable = true
-    this.#engine.submit(operation, call, isAbortable)
+    this.#engine.submit(operation, abortable, isAbortable)
   }
 
   /**
    * Sends a read on the fast path. The signal must not have aborted yet.
    *
-   * @returns false if the caller must submit the read.
+   * @returns false if the fast path cannot take the read. The caller must then use `submit`.
    */
   beginFastRead(
     key: Key,
@@ -61,17 +65,17 @@ export class AbortableCalls {
     signal: AbortSignal | undefined,
   ): boolean {
     if (signal === undefined) return this.#engine.beginFastRead(key, callbacks, options)
-    const call = new AbortableCall(this.#engine.newId(), callbacks)
-    const hasBegun = this.#engine.beginFastRead(key, call, options, call.id)
-    if (hasBegun) call.join(this.#groupOf(signal))
+    const abortable = new AbortableOperation(this.#engine.newId(), callbacks)
+    const hasBegun = this.#engine.beginFastRead(key, abortable, options, abortable.id)
+    if (hasBegun) abortable.join(this.#groupOf(signal))
     return hasBegun
   }
 
-  #groupOf(signal: AbortSignal): Group {
+  #groupOf(signal: AbortSignal): SignalGroup {
     return this.#groups.get(signal) ?? this.#newGroup(signal)
   }
 
-  #newGroup(signal: AbortSignal): Group {
+  #newGroup(signal: AbortSignal): SignalGroup {
     const ids = new Set<RequestId>()
     const stopListening = onAbort(signal, () => this.#engine.abort([...ids], signal.reason))
     const end = () => {
@@ -84,23 +88,23 @@ export class AbortableCalls {
   }
 }
 
-/** Takes a finished operation out of its signal's group, and then passes the outcome to the callbacks. */
-class AbortableCall<Callbacks extends OperationResultCallbacks> {
+/** Wraps an operation's callbacks, so that the operation leaves its signal's group when it has finished. */
+class AbortableOperation<Callbacks extends OperationResultCallbacks> {
   readonly id: RequestId
   readonly #callbacks: Callbacks
-  #group: Group | null = null
+  #group: SignalGroup | null = null
 
   constructor(id: RequestId, callbacks: Callbacks) {
     this.id = id
     this.#callbacks = callbacks
   }
 
-  join(group: Group): void {
+  join(group: SignalGroup): void {
     this.#group = group
     group.ids.add(this.id)
   }
 
-  found(this: AbortableCall<FastReadCallbacks>, value: VersionedValue | null): void {
+  found(this: AbortableOperation<FastReadCallbacks>, value: VersionedValue | null): void {
     this.#leave()
     this.#callbacks.found(value)
   }

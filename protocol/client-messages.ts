@@ -11,7 +11,7 @@ import type {
 } from './commands.ts'
 import type { ChainId, Key, Seq, SessionId, SessionRequestNumber } from './ids.ts'
 
-/** Identifies a write, so that it happens exactly once (docs/internals/chain.md). */
+/** Identifies a write, so that it happens exactly once (docs/internals/sessions.md). */
 export interface ExactlyOnceWriteId {
   readonly session: SessionId
   readonly requestNumber: SessionRequestNumber
@@ -19,21 +19,22 @@ export interface ExactlyOnceWriteId {
   readonly answeredBelow: SessionRequestNumber
   /**
    * Unanswered requests of the session that must be applied before this one. The head replies `OUT_OF_ORDER`
-   * unless it has executed all of them. Absent if there are none.
+   * unless it has applied all of them. Absent if there are none.
    */
   readonly after?: readonly SessionRequestNumber[]
 }
 
 /**
- * Messages from our client library to a data server. `call` is the id of a request, which is unique within
- * one run of a client. The reply repeats it. Writes go to the head, and reads to any replica. Both name the
- * chain in which the client expects the keys.
+ * Messages from a client to a data server, in the native protocol. `call` is the id of a request, which is
+ * unique within one run of a client. The reply repeats it. Writes go to the head, and reads to any replica.
+ * Their `chain` is the chain in which the client expects the keys.
  */
 export type ClientToServerMessage =
   | {
       readonly type: 'write'
       readonly call: number
       readonly chain: ChainId
+      /** If this is null, the head cannot recognize a repetition of the write, and applies it again. */
       readonly identity: ExactlyOnceWriteId | null
       readonly command: WriteCommand
     }
@@ -45,14 +46,14 @@ export type ClientToServerMessage =
       readonly options: ReadOptions
       /**
        * Requests a delegation: the right to answer reads of this key from the client's cache. Allowed only in
-       * a strong read of one key, which may be a program.
+       * a strong read of one key. That read may be a program.
        */
       readonly delegate?: true
     }
   /**
-   * Gives back the delegation (the lease to cache `key`) that came with the reply to `call`. The client no
-   * longer answers reads of the key from its cache, so writes of the key need not wait. A mirror sends its
-   * prefix as `key`, and its `MirrorRequest.round` as `call`. There is no reply.
+   * Gives back the delegation for `key` that came with the reply to `call`. The client no longer answers
+   * reads of the key from its cache, so writes of the key need not wait. A mirror sends its prefix as `key`,
+   * and its `MirrorRequest.round` as `call`. There is no reply.
    */
   | { readonly type: 'returned'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
@@ -78,12 +79,13 @@ export type ClientToServerMessage =
       readonly chain: ChainId
       readonly command: ChangefeedCommand
     }
+  /** Asks for the server's cluster map. The reply is a `map-reply`. */
   | { readonly type: 'map-request'; readonly call: number }
-  /** Asks one server for its own status. The reply has the same JSON that the server serves over http. */
+  /** Asks one server for its own status. The reply has the same JSON that the server serves over HTTP. */
   | { readonly type: 'status-request'; readonly call: number }
   /**
-   * Asks for the user's `UserTicket`. The reply is a `status-reply` with the ticket as JSON, or with `null`
-   * if there is no ticket.
+   * Asks for the user's `UserTicket`. The reply is a `status-reply`. Its JSON is an object with the fields of
+   * the ticket, if there is one, and with `ca`: the CA of the cluster's certificates, or null.
    */
   | { readonly type: 'ticket-request'; readonly call: number }
 
@@ -96,14 +98,14 @@ export interface EarlyAnswer {
    */
   readonly call: number
   readonly requestNumber: SessionRequestNumber
-  /** The version of the write's entry. The client sends it as `atLeast` with later reads. */
+  /** The version that the write got. The client sends it as `atLeast`, so that later reads see the write. */
   readonly at: Seq
   readonly result: WriteResult
 }
 
 /**
- * Messages from a data server to a client of our own protocol. Each request except `returned` and `listen`
- * gets exactly one reply. `recall`, `held`, `early-answer` and maps that are sent unasked are not replies.
+ * Messages from a data server to a client, in the native protocol. Each client message except `returned` and
+ * `listen` gets exactly one reply. `recall`, `held`, `early-answer` and unrequested maps are not replies.
  */
 export type ServerToClientMessage =
   | { readonly type: 'write-reply'; readonly call: number; readonly result: WriteResult }
@@ -120,16 +122,20 @@ export type ServerToClientMessage =
       readonly failure: Failure
       readonly map: ClusterMap | null
     }
-  /** The server also sends this unasked, with `call` 0, when it learns of a new server or address. */
+  /**
+   * Answers a `map-request`. The server also sends it unrequested, with `call` 0, when it learns of a new
+   * server or address.
+   */
   | { readonly type: 'map-reply'; readonly call: number; readonly map: ClusterMap }
+  /** Answers a `status-request` or a `ticket-request`. */
   | { readonly type: 'status-reply'; readonly call: number; readonly json: string }
   /**
-   * Asks the client to stop caching `key`, because a write of the key is waiting. `call` names the read with
-   * which the client got the right to cache it. The client replies `returned`.
+   * Asks the client to give back its delegation for `key`, because a write of the key is waiting. `call`
+   * names the read with which the client got the delegation. The client replies `returned`.
    */
   | { readonly type: 'recall'; readonly call: number; readonly chain: ChainId; readonly key: Key }
   /**
-   * The write `call` has arrived, and waits at the head for clients that cache its keys. Its reply follows
-   * later. The write no longer counts as being in transit, so the client may send other writes.
+   * The write `call` has arrived, and waits at the head until the delegations for its keys have ended. Its
+   * reply follows later. The client no longer counts the write as in transit, so it may send other writes.
    */
   | { readonly type: 'held'; readonly call: number }

@@ -6,8 +6,8 @@ import type { SlotRange } from './slots.ts'
 export interface ChainResetOrder {
   readonly server: ServerId
   /**
-   * The incarnation (one run of the server's process) that the operator inspected. The reset is refused if
-   * the server has restarted since. Null accepts any incarnation.
+   * The server's incarnation when the operator gave the order. The reset is refused if the server now has
+   * another one, because its data may have changed. Null accepts any incarnation.
    */
   readonly incarnation: Incarnation | null
 }
@@ -16,32 +16,33 @@ export interface ChainResetOrder {
  * An operator can drain a server, which removes it from all its chains. This type says when the server leaves
  * each chain.
  * - `once-replaced`: when the chain has enough members without it.
- * - `at-once`: as soon as any other member is serving.
+ * - `at-once`: as soon as another fit member is serving, without waiting for a replacement.
  */
 export type ServerDrainMode = 'once-replaced' | 'at-once'
 
-/** An operator's order to move `slots` to the chain `to`. */
+/** An order to move `slots` to the chain `to`. It comes from an operator, or from the manager itself. */
 export interface SlotMoveOrder {
-  /** Name of the znode that holds this order. */
+  /** The name of the order's znode. An order of the manager has no znode, and its name is only a label. */
   readonly name: string
   readonly to: ChainId
   readonly slots: readonly SlotRange[]
 }
 
-/** One-time orders of operators. An order is deleted when the manager has carried it out or refused it. */
+/** The pending one-time orders of operators. Each is deleted once the manager has done or refused it. */
 export interface OperatorOrders {
-  /** The requested head of each chain. */
+  /** Maps a chain to the server that an operator wants as its head. Other chains are absent. */
   readonly heads: ReadonlyMap<ChainId, ServerId>
-  /** Whether to move members until the load of all servers is balanced. */
+  /** Whether an operator has ordered the manager to move members and heads until the servers are balanced. */
   readonly balance: boolean
-  /** The servers whose probations the manager must end and forget. It is absent if there are none. */
+  /** The servers whose probations an operator has ordered to be lifted. It is absent if there are none. */
   readonly lifts?: readonly ServerId[]
 }
 
 /** A note of the manager about one chain, for example why the chain has to wait. */
 export interface ChainStatusNote {
   readonly chain: ChainId
+  /** The text of the note, as the operator sees it. */
   readonly reason: string
-  /** True if the note describes work that goes well, and is not a problem. */
+  /** True if the note only reports the progress of some work. Otherwise it reports a problem. */
   readonly isProgress?: boolean
 }

@@ -54,7 +54,7 @@ export interface ProgramFlags {
    * script may use any key of the chain that runs it. Otherwise a script may use only keys that have the same
    * hash slot as a key that it declares.
    */
-  readonly isOfProxy?: boolean
+  readonly isFromProxy?: boolean
   /**
    * Whether the requests are independent reads. If so, the replica may answer only the first few of them. It
    * stops early if they have taken much work, or if their replies are large.
@@ -64,7 +64,7 @@ export interface ProgramFlags {
 
 const PROTOCOL_MASK = 0b11
 const REPORTS_KEYS = 0b100
-const OF_PROXY = 0b1000
+const FROM_PROXY = 0b1000
 const MAY_END_EARLY = 0b10000
 
 /**
@@ -82,9 +82,9 @@ export function encodeProgram(
     readonly grants?: readonly AccessGrant[] | undefined
   },
 ): ProgramCall {
-  const { keys, protocol, watched, reportsKeys, isOfProxy, mayEndEarly, grants } = options
+  const { keys, protocol, watched, reportsKeys, isFromProxy, mayEndEarly, grants } = options
   const bits =
-    (reportsKeys ? REPORTS_KEYS : 0) | (isOfProxy ? OF_PROXY : 0) | (mayEndEarly ? MAY_END_EARLY : 0)
+    (reportsKeys ? REPORTS_KEYS : 0) | (isFromProxy ? FROM_PROXY : 0) | (mayEndEarly ? MAY_END_EARLY : 0)
   writer.begin()
   writer.byte(protocol | bits)
   writer.list([...watched], (_, [key, version]) => {
@@ -131,7 +131,7 @@ export function readProgramFlags(reader: FieldReader): ProgramFlags {
   return {
     protocol: (byte & PROTOCOL_MASK) === 3 ? 3 : 2,
     reportsKeys: (byte & REPORTS_KEYS) !== 0,
-    isOfProxy: (byte & OF_PROXY) !== 0,
+    isFromProxy: (byte & FROM_PROXY) !== 0,
     mayEndEarly: (byte & MAY_END_EARLY) !== 0,
   }
 }

@@ -56,7 +56,8 @@ const differenceSchema = v.object({
   text: v.string(),
   /** Whether the members' votes have ever failed to show which of them is right. */
   wasUndecided: v.boolean(),
-  // Release 0.4.0 drops the following fields. Without them, all members refuse the key until it is compared.
+  // Release 0.4.0 drops the following fields. Without them, no member knows the right row. So all refuse
+  // requests that read the key (chain/store/guarded-store.ts), until the key is compared again.
   /** The seq at which the members were compared. A later write of the key ends the difference. */
   at: v.exactOptional(countSchema),
   /** The newest version that any member has had. */
@@ -97,7 +98,7 @@ export interface ScrubSpan {
 /** The state of the running or the last scrub. Each member stores it, so that a new head can go on. */
 export type ScrubProgress = SchemaOutput<typeof scrubProgressSchema>
 export const scrubProgressSchema = v.object({
-  /** The id of the operator's order for which this scrub began, or null. */
+  /** The operator's order for which this scrub began, or null. `orderWithout` describes its format. */
   order: v.nullable(v.string()),
   isRunning: v.boolean(),
   /** Where the next range begins. Null once all tables are read. */
@@ -182,21 +183,24 @@ export const isOnlyHolder = (
     (group) => group.includes(server) && group.every((one) => one === server || !witnesses.includes(one)),
   )
 
+/**
+ * Any client of the coordinators may have written an order, so a server keeps only this much of it. That is
+ * enough for a UUID and the longest server id.
+ */
+export const SCRUB_ORDER_BYTES_MAX = 128
+
 const WITHOUT = ' without '
 
-/** Returns the id of an order by which the operator also gives up the rows of a server that is gone. */
-export const orderWithout = (order: string, server: string): string => order + WITHOUT + server
+/**
+ * Returns an order by which the operator also gives up the rows of a server that is gone.
+ *
+ * An order is one string: `<id>`, or `<id> without <server>`. The format must stay, because the command line
+ * and the servers may run different releases. Servers of 0.4.0 take
+ * the string as an id and report it back, so the command still recognises its scrub.
+ */
+export const orderWithout = (id: string, server: string): string => id + WITHOUT + server
 
 export function serverGivenUpBy(order: string): ServerId | null {
   const [, server] = order.split(WITHOUT)
   return server === undefined ? null : asServerId(server)
 }
-
-// The reason why a member is damaged is only text in its report to the manager, as in 0.4.0. A scrub builds
-// its reasons from these parts.
-export const OUTVOTED_IN_SCRUB = 'the other members have outvoted it in a scrub'
-export const SCRUB_HAS_FOUND = 'a scrub has found'
-
-/** Whether a member counts as damaged because a scrub has outvoted it, or has found a wrong number of rows. */
-export const isScrubDamageReason = (reason: string): boolean =>
-  reason.includes(OUTVOTED_IN_SCRUB) || reason.includes(SCRUB_HAS_FOUND)

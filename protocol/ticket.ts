@@ -1,5 +1,7 @@
 /**
- * The login that a data server gives a user for the other listeners (docs/operating/USERS.md, "Tickets").
+ * A user who has logged in at a data server can get a *ticket* from it. With the ticket, the user logs in at
+ * the coordinators and the http listeners, and need not send the real password there
+ * (docs/operating/USERS.md, "Tickets").
  */
 import * as v from 'valibot'
 import type { SchemaOutput } from './json.ts'
@@ -10,17 +12,23 @@ export const userTicketSchema = v.object({
   /** The text that replaces the user's password at the coordinators and the http listeners. */
   password: v.string(),
   /**
-   * The `digest` id that the access lists of the cluster's znodes name. Null if the user is not an admin of
-   * all keys, and so has no access to these znodes.
+   * The ACL id, of the scheme `digest`, that has access to the cluster's tree of znodes. The CLI puts it into
+   * the ACL of the znodes that it creates. Null if the user is not an admin of all keys, and so has no
+   * access to the tree.
    */
   treeId: v.nullable(v.string()),
 })
 
 /**
- * The reply to a request for a ticket also has the CA's certificate, in PEM. A command uses it to verify the
- * certificates of the other listeners.
+ * The field `ca` that a data server sends along with a ticket: the certificate of the cluster's CA, in PEM.
+ * The CLI uses it to verify the certificates of the coordinators and the http listeners.
  */
 export const ticketReplyCaSchema = v.object({ ca: v.string() })
 
-/** A coordinator's verdict on a ticket. `busy` means that it has not read the users yet. */
+/**
+ * A coordinator's verdict on a login with a ticket.
+ * - `admin`: the ticket is valid, and its user is an admin. Only this verdict accepts the login.
+ * - `refused`: the ticket is invalid, or its user is not an admin.
+ * - `busy`: the coordinator does not know the user, but has not read all users yet. A retry may succeed.
+ */
 export type TicketVerdict = 'admin' | 'refused' | 'busy'

@@ -22,15 +22,17 @@ import type { ScrubProgress } from '../protocol/scrub.ts'
 import type { CompactableFile, DurableStore, StoreSnapshot } from './durable-store.ts'
 
 /**
- * If no client reads from a store, it collects committed entries until they have this size, and applies them
- * together. That is cheaper than applying a few in each event loop iteration.
+ * While nothing uses the store, the end of an iteration applies the deferred entries only once they have this
+ * total size. Applying many entries together is cheaper than applying a few in each iteration.
  */
 const DEFERRED_BYTES_MAX = 128 * 1024
 
 /**
- * Defers applying committed entries until the next read, or until the iteration's messages have been sent.
- * Readers see no difference. But the ack is sent first, so the predecessor works while this replica applies
- * the entries. Otherwise an ack would wait for the store of each replica on its way back to the head.
+ * Wraps a store, and defers applying committed entries, so that the replica can send its ack first. Otherwise
+ * an ack would wait for the store of each replica on its way back to the head.
+ *
+ * The deferred entries are applied by `endIteration`, by `catchUp`, and before each *use* of the store: any
+ * read or change of its data. The exceptions say so, or describe only the wrapped store's memory and file.
  */
 export class DeferredStore implements DurableStore {
   readonly #store: DurableStore
@@ -38,12 +40,12 @@ export class DeferredStore implements DurableStore {
   #deferred: (Entry | EntryBatch)[] = []
   #deferredBytes = 0
   /**
-   * Whether the store was used since the last `catchUp`. If so, entries are applied in every iteration, so
-   * that the next reader does not wait.
+   * Whether the store was used since the last `catchUp`. If so, another use is likely, and `endIteration`
+   * applies even a few entries, so that the next use does not wait for them.
    */
-  #isUsed = false
+  #wasUsed = false
 
-  /** @param onWork - called with the units of work of each read (see `WorkSigns`). */
+  /** @param onWork - gets the units of work (see `WorkSigns`) of each `get`, `scan` and `checksums`. */
   constructor(store: DurableStore, onWork: (units: number) => void = () => {}) {
     this.#store = store
     this.#onWork = onWork
@@ -59,19 +61,21 @@ export class DeferredStore implements DurableStore {
     this.#deferredBytes += entries.size
   }
 
+  /** Applies the deferred entries if they are due. Call it after the iteration's messages have been sent. */
   endIteration(): void {
-    const isDue = this.#isUsed ? this.#deferredBytes > 0 : this.#deferredBytes >= DEFERRED_BYTES_MAX
+    const isDue = this.#wasUsed ? this.#deferredBytes > 0 : this.#deferredBytes >= DEFERRED_BYTES_MAX
     if (isDue) this.catchUp()
   }
 
+  /** Applies all deferred entries now. The server calls it at each tick, so that none waits for long. */
   catchUp(): void {
     this.#applyDeferred()
-    this.#isUsed = false
+    this.#wasUsed = false
   }
 
   /** Notes a use of the store, and applies the deferred entries so that the caller sees them. */
   #upToDateStore(): DurableStore {
-    this.#isUsed = true
+    this.#wasUsed = true
     this.#applyDeferred()
     return this.#store
   }
@@ -150,12 +154,15 @@ export class DeferredStore implements DurableStore {
     return this.#store.meta.receivingSnapshot
   }
 
-  /** Whether no entry was applied after this position. It does not apply the deferred entries. */
+  /** Whether the wrapped store is exactly at this position, and no entry is deferred. It applies nothing. */
   isAt(position: LogPosition): boolean {
     return this.#deferred.length === 0 && isSameLogPosition(this.#store.meta.applied, position)
   }
 
-  /** Whether the store was set back to before this position, as the beginning of a snapshot does. */
+  /**
+   * Whether the wrapped store is before this position. It does not apply the deferred entries. A store can be
+   * before a position that it once had, because it is set back when it begins to receive a snapshot.
+   */
   isBefore(position: LogPosition): boolean {
     return this.#store.meta.applied.seq < position.seq
   }
@@ -176,6 +183,7 @@ export class DeferredStore implements DurableStore {
     return this.#upToDateStore().sessionsAfter(after, limit)
   }
 
+  /** Checks the sessions in the store's file. The deferred entries are not there, and are not applied. */
   checkStoredSessions(range: { after: SessionId; upTo: SessionId | null }): void {
     this.#store.checkStoredSessions?.(range)
   }
@@ -189,9 +197,9 @@ export class DeferredStore implements DurableStore {
   }
 
   /**
-   * Whether the store may hold parts of collections, such as hash fields. Unlike the other getters, this one
-   * does not first apply the deferred entries, because the head calls it at every write. That is safe, because
-   * the head also checks its log, which has those entries.
+   * Whether the store may hold parts of collections, such as hash fields. It does not apply the deferred
+   * entries, because the head calls it at every write. That is safe, because the head also checks its log,
+   * which has those entries.
    */
   get hasParts(): boolean {
     return this.#store.hasParts
@@ -226,7 +234,7 @@ export class DeferredStore implements DurableStore {
     return this.#store.storedBytes ?? 0
   }
 
-  /** @returns null if the wrapped store does not support snapshots. */
+  /** Opens a snapshot of the current state. Returns null if the wrapped store does not support snapshots. */
   openSnapshot(): StoreSnapshot | null {
     return this.#upToDateStore().snapshot?.() ?? null
   }

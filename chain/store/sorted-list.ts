@@ -6,31 +6,33 @@ const RUN_ITEMS_MAX = 512
 
 /**
  * Keeps distinct items in order, as a list of short sorted runs. Adding, deleting and finding an item each
- * take two binary searches, and move the items of one run only.
+ * take two binary searches, and shift the items of at most one run.
+ *
+ * All indexes in this class are within bounds. The casts only remove `undefined` from the type of an element.
  */
 export class SortedList<Item> {
   readonly #isBefore: (a: Item, b: Item) => boolean
-  /** The items in order, split into short arrays. None of the arrays is empty. */
+  /** The runs, in order. No run is empty. */
   #runs: Item[][] = []
 
   constructor(isBefore: (a: Item, b: Item) => boolean) {
     this.#isBefore = isBefore
   }
 
-  /** Adds an item, unless an equal one is there. */
+  /** Adds an item, unless the list has an equal one. Two items are equal if neither is before the other. */
   add(item: Item): void {
-    const { run, items, index, isThere } = this.#find(item)
-    if (isThere) return
-    if (items.length === 0) this.#runs.push(items)
-    items.splice(index, 0, item)
-    if (items.length > RUN_ITEMS_MAX) this.#runs.splice(run + 1, 0, items.splice(RUN_ITEMS_MAX / 2))
+    const { runIndex, run, index, isFound } = this.#find(item)
+    if (isFound) return
+    if (this.#runs.length === 0) this.#runs.push(run)
+    run.splice(index, 0, item)
+    if (run.length > RUN_ITEMS_MAX) this.#runs.splice(runIndex + 1, 0, run.splice(RUN_ITEMS_MAX / 2))
   }
 
   delete(item: Item): void {
-    const { run, items, index, isThere } = this.#find(item)
-    if (!isThere) return
-    items.splice(index, 1)
-    if (items.length === 0) this.#runs.splice(run, 1)
+    const { runIndex, run, index, isFound } = this.#find(item)
+    if (!isFound) return
+    run.splice(index, 1)
+    if (run.length === 0) this.#runs.splice(runIndex, 1)
   }
 
   clear(): void {
@@ -39,30 +41,31 @@ export class SortedList<Item> {
 
   /** Yields the items that are not before `start`, in order. The list must not change meanwhile. */
   *from(start: Item): Generator<Item, void> {
-    for (let { run, index } = this.#find(start); run < this.#runs.length; run++, index = 0) {
-      const items = this.#runs[run] as Item[]
-      while (index < items.length) yield items[index++] as Item
+    for (let { runIndex, index } = this.#find(start); runIndex < this.#runs.length; runIndex++, index = 0) {
+      const run = this.#runs[runIndex] as Item[]
+      while (index < run.length) yield run[index++] as Item
     }
   }
 
-  /** Returns where the item is, or where it would have to be added. */
+  /** Returns where the item is, or where it would be added. For an empty list, `run` is a new array. */
   #find(item: Item) {
     const runs = this.#runs
     const isBefore = this.#isBefore
-    const run = countWhile(runs.length - 1, (i) => isBefore((runs[i] as Item[]).at(-1) as Item, item))
-    const items = runs[run] ?? []
-    const index = countWhile(items.length, (i) => isBefore(items[i] as Item, item))
-    return { run, items, index, isThere: index < items.length && !isBefore(item, items[index] as Item) }
+    // Never skip the last run, because an item that comes after all others belongs at its end.
+    const runIndex = countWhile(runs.length - 1, (i) => isBefore((runs[i] as Item[]).at(-1) as Item, item))
+    const run = runs[runIndex] ?? []
+    const index = countWhile(run.length, (i) => isBefore(run[i] as Item, item))
+    return { runIndex, run, index, isFound: index < run.length && !isBefore(item, run[index] as Item) }
   }
 }
 
 /**
- * Counts, by binary search, the indexes below `count` for which a condition holds. These indexes must come
- * before all others.
+ * Counts the indexes below `end` for which a condition holds. It uses binary search, so once the condition is
+ * false for one index, it must be false for all greater ones.
  */
-function countWhile(count: number, holds: (index: number) => boolean): number {
+function countWhile(end: number, holds: (index: number) => boolean): number {
   let low = 0
-  for (let high = count; low < high; ) {
+  for (let high = end; low < high; ) {
     const middle = (low + high) >>> 1
     if (holds(middle)) low = middle + 1
     else high = middle
@@ -70,7 +73,7 @@ function countWhile(count: number, holds: (index: number) => boolean): number {
   return low
 }
 
-/** Returns the first items that pass `isWanted`, at most `limit`. */
+/** Returns the first `limit` items that pass `isWanted`, or all of them if there are fewer. */
 export function takeFirstMatching<Item>(
   items: Iterable<Item>,
   limit: number,

@@ -4,9 +4,11 @@ import { truncateLongWords } from '../../workbench/sim/checker/explain/text.ts'
 import type { ParsedHistory } from '../../workbench/sim/checker/formats/history.ts'
 import type { CheckerModelName, HistoryOperation } from '../../workbench/sim/checker/operations.ts'
 import {
-  type HistoryPartitionVerdict,
+  type HistoryPartVerdict,
   type LinearizabilityVerdict,
-  SKIPPED_PARTITION_REASON,
+  SKIPPED_PART_REASON,
+  WHOLE_HISTORY_NAME,
+  wasPartSkipped,
 } from '../../workbench/sim/checker/verdict.ts'
 
 /**
@@ -33,10 +35,8 @@ export function formatVerdictLines(
 ): readonly string[] {
   const { conclusion, model, operations, parts } = verdict
   const size = `${model}, ${formatCount(operations, 'operation')} in ${formatCount(parts.length, 'part')}, ${seconds.toFixed(2)} s`
-  const skippedCount = parts.filter(({ reason }) => reason === SKIPPED_PARTITION_REASON).length
-  const failedOrUnknown = parts.filter(
-    (part) => part.conclusion !== 'linearizable' && part.reason !== SKIPPED_PARTITION_REASON,
-  )
+  const skippedCount = parts.filter(wasPartSkipped).length
+  const failedOrUnknown = parts.filter((part) => part.conclusion !== 'linearizable' && !wasPartSkipped(part))
   const violationsFirst = [...failedOrUnknown].sort((a, b) => Number(isViolation(b)) - Number(isViolation(a)))
   const lines = [`${name}: ${CONCLUSIONS[conclusion]} (${size})`]
   if (nilReads !== null) lines.push(`  ${describeNilReads(nilReads)}`)
@@ -49,7 +49,7 @@ export function formatVerdictLines(
   if (failedOrUnknown.length > PARTS_MAX)
     lines.push('', `  and ${failedOrUnknown.length - PARTS_MAX} more like these`)
   if (skippedCount > 0)
-    lines.push('', `  ${formatCount(skippedCount, 'other part')}: ${SKIPPED_PARTITION_REASON}`)
+    lines.push('', `  ${formatCount(skippedCount, 'other part')}: ${SKIPPED_PART_REASON}`)
   return lines
 }
 
@@ -76,9 +76,9 @@ function describeNilReads({ count, taken }: NonNullable<ParsedHistory['nilReads'
   return `${formatCount(count, 'read')} returned nil, taken to mean that ${meaningText}; see --nil ${otherMeaning}`
 }
 
-const isViolation = ({ conclusion }: HistoryPartitionVerdict) => conclusion === 'not-linearizable'
+const isViolation = ({ conclusion }: HistoryPartVerdict) => conclusion === 'not-linearizable'
 
-function formatPartDetails(part: HistoryPartitionVerdict): readonly string[] {
+function formatPartDetails(part: HistoryPartVerdict): readonly string[] {
   const explained = `the longest order found has ${part.longestPrefix.length} of ${formatCount(part.operations.length, 'operation')}`
   const state = truncateLongWords(part.stateAfter)
   const shortened = state.length > STATE_CHARS_MAX ? `${state.slice(0, STATE_CHARS_MAX)}…` : state
@@ -95,9 +95,8 @@ function formatPartDetails(part: HistoryPartitionVerdict): readonly string[] {
   return lines
 }
 
-function formatPartName({ name }: HistoryPartitionVerdict, model: CheckerModelName): string {
-  // The checker names its only part `all` if it has not split the history.
-  if (name === 'all') return 'all together'
+function formatPartName({ name }: HistoryPartVerdict, model: CheckerModelName): string {
+  if (name === WHOLE_HISTORY_NAME) return 'all together'
   return `${model === 'znodes' ? 'below' : 'key'} ${JSON.stringify(name)}`
 }
 

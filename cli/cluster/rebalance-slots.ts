@@ -13,11 +13,18 @@ import { checkSlotsMayMove, createPendingSlotMovesDescriber } from './scale-chai
 import { fetchBytesPerSlot, fetchRequestRatePerSlot } from './slot-usage.ts'
 import { waitForClusterState } from './wait-for.ts'
 
+/** How each value of `--by` measures the *weight* of a slot, and how that weight is printed. */
 const MEASURES = {
   bytes: { fetchWeights: fetchBytesPerSlot, format: formatDecimalBytes },
   load: { fetchWeights: fetchRequestRatePerSlot, format: (rate: number) => `${Math.round(rate)} requests/s` },
 } as const
 
+/**
+ * Prints the slot moves that would make the chains' weights more even, and orders the manager to make them.
+ *
+ * @param args.plan - only print the moves.
+ * @param args.wait - return only when the slots have moved.
+ */
 export async function rebalanceSlots(
   client: CoordinatorClient,
   target: DiscoveredClusterTarget,
@@ -26,17 +33,19 @@ export async function rebalanceSlots(
 ): Promise<void> {
   const metadata = await readClusterMetadata(client)
   checkSlotsMayMove(metadata)
-  const weights = await MEASURES[by].fetchWeights(target, metadata)
-  const formatWeight = (slots: readonly SlotRange[]) => MEASURES[by].format(sumOverSlots(slots, weights))
+  const measure = MEASURES[by]
+  const weights = await measure.fetchWeights(target, metadata)
+  const formatWeight = (slots: readonly SlotRange[]) => measure.format(sumOverSlots(slots, weights))
   const configs = metadata.chains
     .flatMap(({ config }) => config ?? [])
     .filter(({ chain }) => isChainMeantToExist(metadata.options, chain))
   const moves = planWeighedSlotMoves(new Map(configs.map(({ chain, slots }) => [chain, slots])), weights)
 
-  const moved = moves.flatMap(({ slots }) => slots)
+  const movedSlots = moves.flatMap(({ slots }) => slots)
   const rows = configs.map(({ chain, slots }) => {
+    const kept = subtractRanges(slots, movedSlots)
     const gained = moves.flatMap((move) => (move.to === chain ? move.slots : []))
-    return [chain, formatWeight(slots), formatWeight([...subtractRanges(slots, moved), ...gained])]
+    return [chain, formatWeight(slots), formatWeight([...kept, ...gained])]
   })
   printToStdout(formatTable(['chain', 'now', 'afterwards'], rows))
   if (moves.length === 0)

@@ -7,7 +7,7 @@ export const backupCommand = defineCommand({
   describe: 'Back up a running cluster into one file, or check such a file',
   commands: [takeBackupCommand, verifyBackupCommand],
   examples: {
-    '$0 backup /backups': 'writes catenary-20300131T120000Z.backup in that directory',
-    '$0 backup verify monday.backup': 'checks that it is complete and undamaged',
+    '$0 backup /backups': 'writes a file such as /backups/catenary-20300131T120000Z.backup',
+    '$0 backup verify monday.backup': 'checks that the file is complete and undamaged',
   },
 })

@@ -19,24 +19,24 @@ import { describePendingReplicaScaling } from './scale.ts'
 export const rebalanceCommand = defineCommand({
   command: 'rebalance',
   describe:
-    'Balance a running cluster: members, bytes, heads and tails over servers and zones, or slots over chains',
+    'Spread the members of chains evenly over servers and zones, or spread the slots evenly over chains',
   options: {
     plan: flagOption('Only show what would be moved, and why'),
     by: {
       choices: ['bytes', 'load'] as const,
-      describe: 'Move slots instead of members, until the chains have about equally many bytes, or requests',
+      describe: 'Move slots instead of members, until all chains have about the same size or request rate',
     },
     wait: flagOption('Wait until everything is moved'),
     ...coordinatorConnectionOptions,
   },
   examples: {
     '$0 rebalance --plan': 'shows what would be moved, and why',
-    '$0 rebalance': 'after servers were added, or after a rolling upgrade',
+    '$0 rebalance': 'moves members; run it after adding servers, or after a rolling upgrade',
     '$0 rebalance --by bytes --plan': 'shows which slots would go to smaller chains',
     '$0 rebalance --by load': 'counts requests for three seconds, and moves slots away from busy chains',
   },
   epilogue:
-    'One member moves at a time, and only while all chains are healthy. A new member serves before another one leaves, and a head only changes its place. So no chain has fewer members meanwhile, unless a head needs more than a second for that: then it may leave and join again. After catenary settings --auto-balance on, the manager moves members by itself.',
+    'Without --by, the manager evens out the members, bytes, heads and tails of the servers. It moves one member at a time, and only while all chains are healthy. A chain keeps its number of members meanwhile: a new member serves before the old one leaves, and a replaced head becomes the tail. But if a change of the head takes more than a second, the old head may have to leave and join again. With `catenary settings --auto-balance on`, the manager moves members without this command.',
   handler: async (args) => {
     const { by, plan, wait } = args
     if (plan) refuseOptionsIfGiven(['wait'], 'has no effect with --plan, which changes nothing')
@@ -60,21 +60,22 @@ export const rebalanceCommand = defineCommand({
 
 /** Describes the progress of the order to rebalance, or returns null once the manager has carried it out. */
 function describePendingRebalance(metadata: ClusterMetadata): string | null {
-  if (!metadata.orders.balance) return null
+  if (!metadata.orders.balance) return null // the manager deletes the order when it is done
   return (
-    describePendingReplicaScaling(metadata, undefined) ??
+    describePendingReplicaScaling(metadata) ??
     predictMoves(metadata)[0]?.reason ??
     'waiting for the manager to check again'
   )
 }
 
-/** Predicts all changes that the manager would make if it were asked to rebalance the cluster now. */
+/** Predicts all moves that the manager would make if it were asked to rebalance the cluster now. */
 const predictMoves = (metadata: ClusterMetadata) =>
   predictBalancingMoves(buildManagerView({ ...metadata, orders: { ...metadata.orders, balance: true } }))
 
+/** Returns the output of `--plan`: the numbered moves, and before them what the manager must wait for. */
 export function formatRebalancePlan(metadata: ClusterMetadata): string {
   const moves = predictMoves(metadata).map(({ reason }, i) => `${i + 1}. ${reason}`)
-  const pendingScaling = describePendingReplicaScaling(metadata, undefined)
+  const pendingScaling = describePendingReplicaScaling(metadata)
   return [
     ...(pendingScaling === null ? [] : [`nothing is moved until all chains are healthy: ${pendingScaling}`]),
     ...(moves.length === 0 ? ['nothing to move: the servers are as balanced as possible'] : moves),

@@ -4,6 +4,7 @@ import { changeClusterOptions } from '../../coordinator/manager-process/cluster-
 import { type ClusterOptions, COORDINATOR_COUNTS, desiredChainLength } from '../../protocol/cluster.ts'
 import { asChainId } from '../../protocol/ids.ts'
 import { hasFixedMembers } from '../../protocol/replication.ts'
+import { formatCount } from '../../runtime/number-text.ts'
 import {
   type ClusterMetadata,
   describeChainProgress,
@@ -34,13 +35,13 @@ const options = {
   replicas: numberOption('Number of members that each chain should have'),
   chain: stringOption('Change the members of this chain only, such as c2'),
   placement: stringOption(
-    'In a cluster with sites: how the new number is shared among them, such as a:3,b:2',
+    'In a cluster with sites: how many members of each chain belong in each site, such as a:3,b:2',
   ),
   chains: numberOption('Number of chains that the cluster should have; each gets its share of the slots'),
   coordinators: numberOption(
-    'Number of nodes that run a coordinator: 3 survive the loss of one, and 5 of two',
+    'Number of nodes that run a coordinator: 3 survive the loss of one node, and 5 the loss of two',
   ),
-  wait: flagOption('Wait until it is done'),
+  wait: flagOption('Wait until the change is complete'),
   ...confirmWeakerDurabilityOption,
   ...coordinatorConnectionOptions,
 } as const
@@ -56,24 +57,27 @@ export const scaleCommand = defineCommand({
   options,
   examples: {
     '$0 scale --replicas 5': 'more reads: spare servers join every chain, one at a time',
-    '$0 scale --replicas 5 --chain c2 --wait': 'one chain; returns when five members serve',
+    '$0 scale --replicas 5 --chain c2 --wait': 'changes only c2, and returns when five members serve',
     '$0 scale --replicas 3': 'the members that are not needed leave',
-    '$0 scale --replicas 5 --placement a:3,b:2': 'with sites, the two must change together',
+    '$0 scale --replicas 5 --placement a:3,b:2': 'with sites, change the placement too',
     '$0 scale --chains 4': 'more writes and data: new chains take over slots of the others',
     '$0 scale --chains 2': 'the newest chains give their slots to the others, and are removed',
-    '$0 scale --coordinators 5': 'five nodes then survive the loss of two',
+    '$0 scale --coordinators 5': 'the coordinators then survive the loss of two nodes',
   },
   epilogue: [
-    'More members answer more reads, and a write waits for all of them. More chains share writes and data. The coordinators store the request, and the manager',
-    'carries it out even if this command ends. If there are too few servers, it continues as soon as others are started. `catenary status` shows the progress.',
+    'More members answer more reads, and a write waits for all of them. More chains share writes and data.',
+    'The coordinators store the request, so the change continues even if this command ends.',
+    'If there are too few servers, the change waits until you start more.',
+    '`catenary status` shows the progress.',
     'With several chains, the keys of one command, transaction or script need a common {tag}.',
   ].join(' '),
   handler: async (args) => {
     const { replicas, chains, chain } = args
-    if ((replicas ?? chains ?? args.coordinators) === undefined)
+    if (replicas === undefined && chains === undefined && args.coordinators === undefined)
       throw new UsageError('give --replicas, --chains or --coordinators')
     const coordinators = COORDINATOR_COUNTS.find((count) => count === args.coordinators)
-    if (coordinators !== args.coordinators) throw new UsageError('--coordinators: give 3 or 5')
+    if (args.coordinators !== undefined && coordinators === undefined)
+      throw new UsageError(`--coordinators: give ${COORDINATOR_COUNTS.join(' or ')}`)
     if (replicas === undefined && chain !== undefined) throw new UsageError('--chain needs --replicas')
     if (args.placement !== undefined && (replicas === undefined || chain !== undefined))
       throw new UsageError(
@@ -81,7 +85,7 @@ export const scaleCommand = defineCommand({
       )
     const placementChange = args.placement === undefined ? {} : { placement: parsePlacement(args.placement) }
     await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client, target) => {
-      if (coordinators !== undefined) await scaleCoordinators(client, { coordinators }, args.wait)
+      if (coordinators !== undefined) await scaleCoordinators(client, coordinators, args.wait)
       if (replicas !== undefined) await scaleReplicas(client, { ...args, replicas }, placementChange)
       if (chains !== undefined) await scaleChains(client, target, { ...args, chains })
     })
@@ -90,26 +94,28 @@ export const scaleCommand = defineCommand({
 
 async function scaleCoordinators(
   client: CoordinatorClient,
-  change: Required<Pick<ClusterOptions, 'coordinators'>>,
+  coordinators: (typeof COORDINATOR_COUNTS)[number],
   wait: boolean,
 ): Promise<void> {
-  const { coordinators } = change
   const nodes = (await readClusterNodes(client)).filter(({ isRemoved }) => !isRemoved)
   if (nodes.length === 0)
     throw new Error(
-      '--coordinators is for `catenary node`. For separate processes, see `catenary coordinator add`',
+      '--coordinators works only in a cluster that was started with `catenary node`. If the coordinators are separate processes, see `catenary coordinator add`',
     )
-  await changeClusterOptions(client, () => change)
+  await changeClusterOptions(client, () => ({ coordinators }))
   printToStdout(`${coordinators} nodes will run a coordinator`)
   if (nodes.length < coordinators)
-    printToStderr(`the cluster has ${nodes.length} of these nodes: it continues when you add more`)
+    printToStderr(
+      `the cluster has only ${formatCount(nodes.length, 'node')}: the change continues when you add more`,
+    )
   if (!wait)
     return printToStdout('the nodes continue in the background; `catenary node list` shows the progress')
-  const describeVoters = async () => {
-    const voters = (await readEnsembleConfig(client)).rows.filter(({ role }) => role === 'participant').length
-    return voters === coordinators ? null : `the number of voting coordinators is ${voters}`
+  const describePendingVoters = async () => {
+    const { rows } = await readEnsembleConfig(client)
+    const voterCount = rows.filter(({ role }) => role === 'participant').length
+    return voterCount === coordinators ? null : `the number of voting coordinators is ${voterCount}`
   }
-  await waitForClusterState(client, describeVoters, 'The nodes continue in the background')
+  await waitForClusterState(client, describePendingVoters, 'The nodes continue in the background')
   printToStdout(`the cluster has ${coordinators} voting coordinators`)
 }
 
@@ -121,7 +127,7 @@ async function scaleChains(
   const { chains, wait } = args
   const before = await readClusterMetadata(client)
   const chainNames = await requestChainCount(client, chains, chooseCoordinatorLoginAndAcl(target).acl)
-  const countText = `${chains} ${chains === 1 ? 'chain' : 'chains'}`
+  const countText = formatCount(chains, 'chain')
   printToStdout(`the cluster will have ${countText}: the slots are divided among ${chainNames.join(', ')}`)
   if (chains > 1 && chains !== before.chains.length) printToStderr(COMMON_TAG_WARNING)
   if (!wait)
@@ -145,22 +151,22 @@ async function scaleReplicas(
       `the members of a quorum (--replication ${metadata.options.replication}) are fixed when the cluster is created: nothing was changed`,
     )
   if (chain !== undefined) requireChainByName(metadata, chain)
-  const after = {
+  const newOptions = {
     ...metadata.options,
-    ...withReplicationFactor(metadata.options, replicas, chain),
+    ...replicaCountChange(metadata.options, replicas, chain),
     ...placementChange,
   }
-  checkPlacementFitsReplicaCount(after)
-  refuseUnconfirmedWeakerDurability(metadata.options, after, yes)
+  checkPlacementFitsReplicaCount(newOptions)
+  refuseUnconfirmedWeakerDurability(metadata.options, newOptions, yes)
   await changeClusterOptions(client, (current) => ({
-    ...withReplicationFactor(current, replicas, chain),
+    ...replicaCountChange(current, replicas, chain),
     ...placementChange,
   }))
-  printToStdout(`${chain ?? 'every chain'} will have ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
-  const usable = [...metadata.servers.keys()].filter((server) => !metadata.drains.includes(server)).length
-  if (usable < replicas)
+  printToStdout(`${chain ?? 'every chain'} will have ${formatCount(replicas, 'member')}`)
+  const usableServers = [...metadata.servers.keys()].filter((server) => !metadata.drains.includes(server))
+  if (usableServers.length < replicas)
     printToStderr(
-      `only ${usable} ${usable === 1 ? 'server runs' : 'servers run'}: the manager continues when you start more`,
+      `the chains can use only ${formatCount(usableServers.length, 'server')}: the manager continues when you start more`,
     )
   if (!wait)
     return printToStdout('the manager continues in the background; `catenary status` shows the progress')
@@ -169,25 +175,26 @@ async function scaleReplicas(
     (current) => describePendingReplicaScaling(current, chain),
     'The manager continues in the background',
   )
-  printToStdout(`${chain ?? 'every chain'} has ${replicas} ${replicas === 1 ? 'member' : 'members'}`)
+  printToStdout(`${chain ?? 'every chain'} has ${formatCount(replicas, 'member')}`)
 }
 
-/** Returns the change of the cluster options that sets the number of members of one chain, or of all. */
-export function withReplicationFactor(
+/**
+ * Returns the cluster options that must change so that `chain` has `replicas` members. Without `chain`, the
+ * number applies to every chain, and replaces the numbers that were set for single chains.
+ */
+export function replicaCountChange(
   { replicationFactor, chainReplicas }: ClusterOptions,
   replicas: number,
   chain: string | undefined,
 ): Partial<ClusterOptions> {
   if (chain === undefined) return { replicationFactor: replicas, chainReplicas: {} }
-  const { [asChainId(chain)]: _, ...others } = chainReplicas ?? {}
-  return { chainReplicas: replicas === replicationFactor ? others : { ...others, [chain]: replicas } }
+  const { [asChainId(chain)]: _, ...otherChains } = chainReplicas ?? {}
+  if (replicas === replicationFactor) return { chainReplicas: otherChains }
+  return { chainReplicas: { ...otherChains, [chain]: replicas } }
 }
 
 /** Describes the chains that do not have their wanted members yet, or returns null if all do. */
-export function describePendingReplicaScaling(
-  metadata: ClusterMetadata,
-  onlyChain: string | undefined,
-): string | null {
+export function describePendingReplicaScaling(metadata: ClusterMetadata, onlyChain?: string): string | null {
   const descriptions = metadata.chains.flatMap(({ chain, config }) => {
     if (onlyChain !== undefined && chain !== onlyChain) return []
     if (config === null) return [`${chain}: its znode has no valid configuration`]
@@ -196,7 +203,7 @@ export function describePendingReplicaScaling(
     const wanted = desiredChainLength(metadata.options, config.chain)
     return isStable && members.length === wanted
       ? []
-      : [`${describeChainProgress(metadata, config)} (${wanted} are wanted)`]
+      : [`${describeChainProgress(metadata, config)} (${wanted} ${wanted === 1 ? 'is' : 'are'} wanted)`]
   })
   return descriptions.length === 0 ? null : descriptions.join('; ')
 }

@@ -19,20 +19,24 @@ export interface CoordinatorConnectionEvents {
   onClose(reason: string, hasTimedOut: boolean): void
 }
 
-/** Longest reply. It may exceed the limit for requests, because a list of children can be long. */
+/** The size of the longest reply that we accept. A list of children can be much longer than any request. */
 const REPLY_BYTES_MAX = 64 * 1024 * 1024
 
-/** One connection to one coordinator, from connecting to closing. A malformed packet closes it. */
+/**
+ * One connection to one coordinator. It is *open* once the coordinator has answered the ConnectRequest. It
+ * closes itself if that answer is late or malformed, or if the bytes cannot be split into packets.
+ */
 export class CoordinatorConnection {
   readonly #socket: CoordinatorSocket
   readonly #timers: Timers
   readonly #events: CoordinatorConnectionEvents
   readonly #splitter = new PacketSplitter(REPLY_BYTES_MAX)
-  readonly #deadline: TimerHandle
-  #isOpen = false
+  readonly #openTimer: TimerHandle
+  #hasOpened = false
   #isClosed = false
-  /** When the last packet was received, and when the last one was sent. */
+  /** When bytes were last received, or when the connection was dialled if none were. */
   receivedAtMs: number
+  /** When `send` last wrote a packet, or when the connection was dialled if it has written none. */
   sentAtMs: number
 
   constructor(options: {
@@ -40,8 +44,8 @@ export class CoordinatorConnection {
     readonly address: Address
     readonly request: ConnectRequest
     /**
-     * Returns the packets to send right after the ConnectRequest, without waiting for its reply: the client's
-     * logins.
+     * Returns the packets with the client's credentials. They are sent right after the ConnectRequest,
+     * without waiting for its reply.
      */
     readonly authPackets: () => readonly Uint8Array[]
     /** Timeout for connecting and for receiving the reply to the ConnectRequest, together. */
@@ -60,7 +64,7 @@ export class CoordinatorConnection {
       onData: (chunk) => this.#onData(chunk),
       onClose: (reason) => this.close(reason),
     })
-    this.#deadline = this.#timers.after(openTimeoutMs, () =>
+    this.#openTimer = this.#timers.after(openTimeoutMs, () =>
       this.close(`no answer in ${openTimeoutMs} ms`, { hasTimedOut: true }),
     )
   }
@@ -79,7 +83,7 @@ export class CoordinatorConnection {
   close(reason: string, { hasTimedOut = false } = {}): void {
     if (this.#isClosed) return
     this.#isClosed = true
-    this.#deadline.cancel()
+    this.#openTimer.cancel()
     this.#socket.destroy()
     this.#events.onClose(reason, hasTimedOut)
   }
@@ -91,26 +95,26 @@ export class CoordinatorConnection {
     try {
       packets = this.#splitter.push(chunk)
     } catch (error) {
-      this.close(`bad bytes: ${String(error)}`)
+      this.close(`cannot split the received bytes into packets: ${String(error)}`)
       return
     }
     for (const packet of packets) {
       if (this.#isClosed) return
-      if (this.#isOpen) this.#events.onPacket(packet)
-      else this.#onFirstPacket(packet)
+      if (this.#hasOpened) this.#events.onPacket(packet)
+      else this.#onConnectResponse(packet)
     }
   }
 
-  #onFirstPacket(packet: Uint8Array): void {
+  #onConnectResponse(packet: Uint8Array): void {
     let response: ConnectResponse
     try {
       response = decodeConnectResponse(packet)
     } catch (error) {
-      this.close(`bad first packet: ${String(error)}`)
+      this.close(`malformed reply to the connect request: ${String(error)}`)
       return
     }
-    this.#isOpen = true
-    this.#deadline.cancel()
+    this.#hasOpened = true
+    this.#openTimer.cancel()
     this.#events.onOpen(response)
   }
 }

@@ -1,11 +1,17 @@
+/**
+ * Implements the methods of `CoordinatorClient`. Each checks its arguments and turns them into a request of
+ * ZooKeeper's protocol, which `session.ts` sends. As in ZooKeeper, a *server* here is a coordinator.
+ */
 import { unreachable } from '../../protocol/invariants.ts'
 import { isBytes } from '../../protocol/is-bytes.ts'
+import { ZK_ERRORS } from '../../protocol/zookeeper/errors.ts'
 import type { MultiOp, MultiResult } from '../../protocol/zookeeper/multi.ts'
 import {
   ADD_WATCH_MODES,
   ANY_VERSION,
   LINEARIZABLE_SYNC_PATHS,
   WATCHER_TYPES,
+  type ZkRequestOfOp,
 } from '../../protocol/zookeeper/ops.ts'
 import type { Acl, Stat } from '../../protocol/zookeeper/records.ts'
 import { normalizedChroot, parseCoordinatorAddresses } from './addresses.ts'
@@ -44,17 +50,17 @@ import { readOnEveryChange } from './read-on-change.ts'
 import { type CallNameAndSignal, CoordinatorSession } from './session.ts'
 import type { OneShotWatchKind, PersistentWatchKind } from './watch-table.ts'
 
-const SESSION_TIMEOUT_MS = 6_000
+const DEFAULT_SESSION_TIMEOUT_MS = 6_000
 /** The error of a `multi` names at most this many of its steps. */
 const NAMED_STEPS_MAX = 8
 const NO_DATA = new Uint8Array(0)
 const encoder = new TextEncoder()
 
 /**
- * Opens a session like the function `coordinator`, but takes the clock, random numbers and network from
+ * Opens a session like `coordinator()` in `client.ts`, but takes the clock, random numbers and network from
  * `platform`. So it also runs without Node.js, for example in the simulator.
  *
- * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` cannot be read.
+ * @throws {CoordinatorError} `BAD_ARGUMENTS`: `servers` or `chroot` is malformed.
  */
 export function openCoordinatorClient(
   options: CoordinatorOptions,
@@ -67,7 +73,7 @@ export function openCoordinatorClient(
   const session = new CoordinatorSession({
     platform,
     addresses: () => parseServers().addresses,
-    sessionTimeoutMs: options.sessionTimeoutMs ?? SESSION_TIMEOUT_MS,
+    sessionTimeoutMs: options.sessionTimeoutMs ?? DEFAULT_SESSION_TIMEOUT_MS,
     renewExpired: options.renewExpired ?? false,
     chroot,
   })
@@ -78,12 +84,18 @@ export function openCoordinatorClient(
   return client
 }
 
-/** Keeps a session alive during long work that blocks the event loop. Call it many times a second. */
+/**
+ * Keeps a session alive during long work that blocks the event loop. Call it many times a second. It is not a
+ * method of `CoordinatorClient`, because it is not public. It ignores other implementations of that type.
+ */
 export function keepSessionAlive(client: CoordinatorClient): void {
   if (client instanceof SessionClient) client.keepAlive()
 }
 
-/** Sends a `sync`, and returns whether the coordinator says that it was linearizable. */
+/**
+ * Sends a `sync`, and returns whether the server says that it was linearizable. Like `keepSessionAlive`, it
+ * is not public. For another implementation of `CoordinatorClient`, it sends nothing and returns false.
+ */
 export async function tryLinearizableSync(client: CoordinatorClient): Promise<boolean> {
   return client instanceof SessionClient && client.tryLinearizableSync()
 }
@@ -91,7 +103,8 @@ export async function tryLinearizableSync(client: CoordinatorClient): Promise<bo
 class SessionClient implements CoordinatorClient {
   readonly #session: CoordinatorSession
   readonly #chroot: string
-  readonly #acl: readonly Acl[]
+  /** The ACL of a new znode, unless the call names one. */
+  readonly #defaultAcl: readonly Acl[]
   readonly platform: SessionPlatform
 
   constructor(options: {
@@ -102,7 +115,7 @@ class SessionClient implements CoordinatorClient {
   }) {
     this.#session = options.session
     this.#chroot = options.chroot
-    this.#acl = options.acl
+    this.#defaultAcl = options.acl
     this.platform = options.platform
   }
 
@@ -135,8 +148,8 @@ class SessionClient implements CoordinatorClient {
   }
 
   /**
-   * This method is deliberately not `async`. The promises of requests must settle in the order of the
-   * requests. With `async`, this method's promise would settle later than the promises of later requests.
+   * Creates a znode. Invalid arguments reject the promise, but the method is deliberately not `async`: its
+   * promise would then settle after those of later requests. They must settle in the order of the requests.
    */
   create(path: string, data: ZnodeData, options: CreateOptions & CallOptions = {}): Promise<string> {
     try {
@@ -177,15 +190,15 @@ class SessionClient implements CoordinatorClient {
     const oneShot = this.#prepareWatch(serverPath, options)
     return this.#session.request<'exists', Stat | null>(
       'exists',
-      { path: serverPath, watch: oneShot.isSetAtServer },
+      { path: serverPath, watch: oneShot.needsServerWatch },
       { what: `exists ${path}`, signal: options.signal },
       ({ stat }) => {
-        oneShot.begin('data')
+        oneShot.addToTable('data')
         return stat
       },
       (error) => {
         if (error.code !== 'NO_NODE') throw error
-        oneShot.begin('exist')
+        oneShot.addToTable('exist')
         return null
       },
     )
@@ -194,41 +207,43 @@ class SessionClient implements CoordinatorClient {
   getData(path: string, options: WatchOption = {}): Promise<Znode> {
     const serverPath = this.#serverPath(path)
     const oneShot = this.#prepareWatch(serverPath, options)
-    const request = { path: serverPath, watch: oneShot.isSetAtServer }
+    const request = { path: serverPath, watch: oneShot.needsServerWatch }
     return this.#session.request(
       'getData',
       request,
       { what: `getData ${path}`, signal: options.signal },
       ({ data, stat }) => {
-        oneShot.begin('data')
+        oneShot.addToTable('data')
         return { data: data ?? NO_DATA, stat }
       },
     )
   }
 
   /**
-   * Prepares the one-shot watch that a read asks for. If the path already has a persistent watch, the read
-   * sets no watch at the server. The client then fires the one-shot watch itself, when the persistent watch
-   * gets an event.
+   * Checks the options of a read, and prepares the one-shot watch that it may ask for. If the path already
+   * has a persistent watch, the read sets no watch at the server. The client then fires the one-shot watch
+   * itself, when the persistent watch gets an event.
+   *
+   * @returns whether the read must set a watch at the server, and a function to call when its reply arrives.
    */
-  #prepareWatch(path: string, options: WatchOption) {
-    checkCoordinatorOptionFields(`reading ${path}`, options, ZNODE_WATCH_OPTION_FIELDS)
+  #prepareWatch(serverPath: string, options: WatchOption) {
+    checkCoordinatorOptionFields(`reading ${serverPath}`, options, ZNODE_WATCH_OPTION_FIELDS)
     const { watch, signal } = options
     const { watches } = this.#session
-    const isSetAtServer = watch !== undefined && !watches.isCovered(path)
+    const needsServerWatch = watch !== undefined && !watches.isCovered(serverPath)
     return {
-      isSetAtServer,
-      begin: (kind: OneShotWatchKind) => {
+      needsServerWatch,
+      addToTable: (kind: OneShotWatchKind) => {
         if (watch === undefined || signal?.aborted) return
-        watches.add(kind, path, watch)
+        watches.add(kind, serverPath, watch)
         // If the persistent watch was stopped during the read, the server needs this watch after all.
-        if (!isSetAtServer && !watches.isCovered(path)) this.#session.registerWatches(path)
+        if (!needsServerWatch && !watches.isCovered(serverPath)) this.#session.registerWatches(serverPath)
       },
     }
   }
 
   setData(path: string, data: ZnodeData, version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
-    const request = { path: this.#serverPath(path), data: bytesOf(data), version: checkVersion(version) }
+    const request = { path: this.#serverPath(path), data: encodeData(data), version: checkVersion(version) }
     return this.#session.request(
       'setData',
       request,
@@ -240,13 +255,13 @@ class SessionClient implements CoordinatorClient {
   getChildren(path: string, options: WatchOption = {}): Promise<readonly string[]> {
     const serverPath = this.#serverPath(path)
     const oneShot = this.#prepareWatch(serverPath, options)
-    const request = { path: serverPath, watch: oneShot.isSetAtServer }
+    const request = { path: serverPath, watch: oneShot.needsServerWatch }
     return this.#session.request(
       'getChildren',
       request,
       { what: `getChildren ${path}`, signal: options.signal },
       ({ children }) => {
-        oneShot.begin('child')
+        oneShot.addToTable('child')
         return children
       },
     )
@@ -289,7 +304,8 @@ class SessionClient implements CoordinatorClient {
     const { watches } = this.#session
     // Callbacks are kept in a set. Wrap the function, so that adding it twice creates two separate watches.
     const callback: WatchCallback = (event) => deliver(event)
-    // A new watch replaces a recursive watch of the same path at the server. So ask for a recursive one then.
+    // At Apache ZooKeeper, a new watch would replace a recursive watch of the same path. So if the path has a
+    // recursive watch, ask for that kind again.
     const hasRecursiveWatch = () => watches.isCovered(serverPath, ['persistentRecursive'])
     const serverKind = hasRecursiveWatch() ? 'persistentRecursive' : kind
     const endAdding = watches.beginAdding(kind, serverPath)
@@ -304,7 +320,7 @@ class SessionClient implements CoordinatorClient {
           // If the recursive watch was stopped meanwhile, the server still needs this watch.
           if (serverKind !== kind && !hasRecursiveWatch()) this.#session.registerWatches(serverPath)
           const stop = () => this.#stopWatch(kind, serverPath, callback)
-          if (options.signal?.aborted) stop() // the caller has got an error, so it cannot stop the watch
+          if (options.signal?.aborted) stop() // the call was rejected, so the caller never gets `stop`
           return stop
         },
         (error) => {
@@ -317,23 +333,28 @@ class SessionClient implements CoordinatorClient {
     }
   }
 
-  #stopWatch(kind: PersistentWatchKind, path: string, callback: WatchCallback): void {
+  /** Removes one callback of a persistent watch. After the last one, the watch is removed at the server. */
+  #stopWatch(kind: PersistentWatchKind, serverPath: string, callback: WatchCallback): void {
     const { watches } = this.#session
-    const wasLast = watches.remove(kind, path, callback) && !watches.isCovered(path, [kind])
-    if (wasLast) this.#removeWatch(kind, path)
+    const wasLast = watches.remove(kind, serverPath, callback) && !watches.isCovered(serverPath, [kind])
+    if (wasLast) this.#removeWatchAtServer(kind, serverPath)
   }
 
   /**
    * Removes a persistent watch at the server. Apache ZooKeeper 3.8 cannot remove such a watch. It keeps
    * sending the watch's events, and we ignore them.
    */
-  #removeWatch(kind: PersistentWatchKind, path: string): void {
+  #removeWatchAtServer(kind: PersistentWatchKind, path: string): void {
     if (this.state !== 'connected') return // the server forgets watches with the connection
     const { watches } = this.#session
     const endRemoving = kind === 'persistentRecursive' ? watches.beginRemoving(path) : () => {}
-    const send = (type: 'addWatch' | 'removeWatches', request: object) =>
+    // No caller waits for these requests. So a refusal or a lost connection only ends the removal.
+    const send = <Name extends 'addWatch' | 'removeWatches'>(
+      name: Name,
+      request: Omit<ZkRequestOfOp<Name>, 'type'>,
+    ) =>
       this.#session
-        .request(type, request as never, { what: `${type} ${path}` }, endRemoving, endRemoving)
+        .request(name, request, { what: `${name} ${path}` }, endRemoving, endRemoving)
         .catch((error: unknown) => {
           endRemoving()
           if (!isCoordinatorError(error)) this.platform.onBug(error)
@@ -348,15 +369,8 @@ class SessionClient implements CoordinatorClient {
 
   getAcl(path: string, options: CallOptions = {}): Promise<ZnodeAcl> {
     const request = { path: this.#serverPath(path) }
-    return this.#session.request(
-      'getACL',
-      request,
-      checkCall(`getAcl ${path}`, options),
-      ({ acl, stat }) => ({
-        acl,
-        stat,
-      }),
-    )
+    const call = checkCall(`getAcl ${path}`, options)
+    return this.#session.request('getACL', request, call, ({ acl, stat }) => ({ acl, stat }))
   }
 
   setAcl(path: string, acl: readonly Acl[], version = ANY_VERSION, options: CallOptions = {}): Promise<Stat> {
@@ -430,17 +444,21 @@ class SessionClient implements CoordinatorClient {
     })
   }
 
+  /** Returns the full path at the server, which begins with the chroot. */
   #serverPath(path: string): string {
     if (!path.startsWith('/'))
       throw new CoordinatorError('BAD_ARGUMENTS', `a path must start with "/", but is "${path}"`)
     return path === '/' ? this.#chroot || '/' : this.#chroot + path
   }
 
-  #clientPath = (path: string) => path.slice(this.#chroot.length) || '/'
+  /** Returns the path that the application sees, without the chroot. */
+  #clientPath(serverPath: string): string {
+    return serverPath.slice(this.#chroot.length) || '/'
+  }
 
   #createOperation(path: string, data: ZnodeData, options: CreateOptions) {
-    const { acl = this.#acl } = options
-    return buildCreateZnodeOperation(this.#serverPath(path), bytesOf(data), { ...options, acl })
+    const { acl = this.#defaultAcl } = options
+    return buildCreateZnodeOperation(this.#serverPath(path), encodeData(data), { ...options, acl })
   }
 
   #multiOp(step: MultiStep): MultiOp {
@@ -455,7 +473,7 @@ class SessionClient implements CoordinatorClient {
         return {
           type: 'setData',
           path,
-          data: bytesOf(step.data),
+          data: encodeData(step.data),
           version: checkVersion(step.version ?? ANY_VERSION),
         }
       case 'check':
@@ -471,7 +489,11 @@ class SessionClient implements CoordinatorClient {
   }
 }
 
-/** Checks the options of a call, and returns what the session needs of them. */
+/**
+ * Checks the options of a call, and returns its name and its abort signal.
+ *
+ * @param what - the name of the call in error messages, such as `delete /a`.
+ */
 function checkCall(what: string, options: CallOptions, fields = ZNODE_CALL_OPTION_FIELDS): CallNameAndSignal {
   checkCoordinatorOptionFields(what, options, fields)
   return { what, signal: options.signal }
@@ -479,13 +501,13 @@ function checkCall(what: string, options: CallOptions, fields = ZNODE_CALL_OPTIO
 
 /**
  * If a `multi` transaction has failed, throws the error of the step that caused the failure. The server
- * reports code 0 for the steps before that one, and RuntimeInconsistency for the steps after it.
+ * reports `Ok` for the steps before that one, and `RuntimeInconsistency` for the steps after it.
  */
 function throwIfMultiFailed(results: readonly MultiResult[], what: string): void {
   const codes = results.map((result) => (result.type === 'error' ? result.err : null))
-  if (codes.every((err) => err === null)) return
-  const index = codes.findIndex((err) => err !== null && err !== 0)
-  throw coordinatorErrorFromWireCode(codes[index] ?? 0, `${what}, at ${index}`, index)
+  if (codes.every((code) => code === null)) return
+  const index = codes.findIndex((code) => code !== null && code !== ZK_ERRORS.Ok)
+  throw coordinatorErrorFromWireCode(codes[index] ?? ZK_ERRORS.Ok, `${what}, at step index ${index}`, index)
 }
 
 /**
@@ -497,7 +519,7 @@ function checkVersion(version: number): number {
   throw new CoordinatorError('BAD_ARGUMENTS', `a version must be a 32-bit integer, not ${version}`)
 }
 
-function bytesOf(data: ZnodeData): Uint8Array | null {
+function encodeData(data: ZnodeData): Uint8Array | null {
   if (typeof data === 'string') return encoder.encode(data)
   if (data === null || isBytes(data)) return data
   throw new CoordinatorError(

@@ -1,16 +1,16 @@
 import type { Timers } from '../../protocol/timers.ts'
 
 /**
- * After a znode changes, the manager waits this long before it plans, so that it handles a burst of changes
- * together.
+ * The least time from the end of one round to the start of the next, so that a burst of changes does not
+ * cause a round for each change. A change that comes after this time starts a round at once.
  */
-const DEBOUNCE_MS = 10
+const ROUND_GAP_MIN_MS = 10
 
 /** Decides when the manager plans again: soon after a znode has changed, or when some time has passed. */
 export class PlanScheduler {
   /**
    * Whether clients are waiting for the manager's next decision, as they do during a move of hash slots and
-   * after a fence was raised. The manager then plans without the `DEBOUNCE_MS` delay.
+   * after a fence was raised. The manager then does not keep `ROUND_GAP_MIN_MS` between its rounds.
    */
   isUrgent = false
   /** The time at which a fenced lease ends, so that a plan is due. `untilNextRound` resets it. */
@@ -42,12 +42,15 @@ export class PlanScheduler {
     this.wakeUp()
   }
 
-  /** Resolves after the next change, and at the latest after `ms`. */
+  /**
+   * Resolves after the next change or after `ms`, but not within `ROUND_GAP_MIN_MS` of this call, unless
+   * `isUrgent` is set. In any case it resolves at `wakeAtMs` at the latest.
+   */
   async untilNextRound(ms: number): Promise<void> {
     const nowMs = this.#timers.nowMs()
     const untilWakeAtMs = Math.max(0, Math.ceil(this.wakeAtMs - nowMs))
     this.wakeAtMs = Number.POSITIVE_INFINITY
-    const earliestPlanAtMs = nowMs + Math.min(this.isUrgent ? 0 : DEBOUNCE_MS, untilWakeAtMs)
+    const earliestPlanAtMs = nowMs + Math.min(this.isUrgent ? 0 : ROUND_GAP_MIN_MS, untilWakeAtMs)
     if (!this.#isWoken) await this.#untilWoken(Math.min(ms, untilWakeAtMs))
     await this.pause(earliestPlanAtMs - this.#timers.nowMs())
     this.#isWoken = false

@@ -29,14 +29,15 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   const before = view.chains.get(proposal.chain)?.config ?? null
   const after = proposal.config
   if (after.removed) {
-    const isEmpty = before?.slots.length === 0 && before.moving === undefined
-    invariant('OneOwner', isEmpty, () => `a chain with slots is removed: ${describeProposal(proposal)}`)
+    const hasNoSlots = before?.slots.length === 0 && before.moving === undefined
+    invariant('OneOwner', hasNoSlots, () => `a chain with slots is removed: ${describeProposal(proposal)}`)
     return
   }
   const isCreationOrReset = proposal.step === 'create' || proposal.step === 'reset'
   checkEnoughMembersServe(view, proposal)
   const epochIncrease = after.epoch - (before?.epoch ?? 0)
-  // A member that goes on alone may skip the epochs that an absent server could have seen.
+  // If one member continues the chain without the other last members, its epoch may skip those that the
+  // absent members could have seen.
   const maySkipEpochs = after.wentOnAlone?.epoch === after.epoch
   invariant(
     'EpochFence',
@@ -51,10 +52,12 @@ export function checkConfigProposalSafety(view: ManagerClusterView, proposal: Ch
   checkHandoffs(view, proposal, before)
   checkLastMembers(proposal, before)
   checkOrderAndDrops(view, proposal, before)
-  checkSlots(view, proposal, before)
+  checkServingContinues(view, proposal, before)
+  checkSlotOwnership(view, proposal, before)
   checkSlotHandover(view, proposal, before)
 }
 
+/** Checks that a serving member stays in the chain, and that two live ones stay after a demotion. */
 function checkEnoughMembersServe(view: ManagerClusterView, proposal: ChainConfigProposal): void {
   const after = proposal.config
   invariant('ServingNeverEmpty', servingMembers(after).length > 0, () => describeProposal(proposal))
@@ -62,7 +65,7 @@ function checkEnoughMembersServe(view: ManagerClusterView, proposal: ChainConfig
   invariant(
     'ServingNeverEmpty',
     isAnyoneStaying,
-    () => `all who serve were asked to leave: ${describeProposal(proposal)}`,
+    () => `every serving member is marked as leaving: ${describeProposal(proposal)}`,
   )
   const aliveAndStaying = servingMembers(after).filter(
     (member) => !member.leaving && isMemberAlive(view, member),
@@ -72,6 +75,7 @@ function checkEnoughMembersServe(view: ManagerClusterView, proposal: ChainConfig
   )
 }
 
+/** Checks that no member or joiner holds data of another cluster. */
 function checkServersAreOurs(view: ManagerClusterView, proposal: ChainConfigProposal): void {
   const after = proposal.config
   for (const { server } of [...after.members, ...(after.joining ? [after.joining] : [])]) {
@@ -92,14 +96,14 @@ function checkHandoffs(view: ManagerClusterView, proposal: ChainConfigProposal, 
   for (const member of after.members) {
     const previous = findSameIncarnation(before, member)
     if (!member.serving || previous?.serving) continue
-    const handedOff = previous !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
-    invariant('HandoffBeforeServing', handedOff || isReturningMember(view, before, member), () =>
+    const hasHandoff = previous !== null && currentReplicaReport(reports, before, member)?.state === 'serving'
+    invariant('HandoffBeforeServing', hasHandoff || isReturningMember(view, before, member), () =>
       describeProposal(proposal),
     )
   }
 }
 
-/** Checks that a chain is ordered to give slots up only after their copy has caught up. */
+/** Checks that the handover of slots begins only after their copy at the receiving chain has caught up. */
 function checkSlotHandover(
   view: ManagerClusterView,
   proposal: ChainConfigProposal,
@@ -114,14 +118,14 @@ function checkSlotHandover(
     invariant(
       'HandoverOnOrder',
       isCaughtUp,
-      () => `the copy has not caught up: ${describeProposal(proposal)}`,
+      () => `the handover of slots begins before their copy has caught up: ${describeProposal(proposal)}`,
     )
   }
 }
 
 /**
  * Checks that a chain keeps its list of last members while it waits for a second member. The list may change
- * only when two members serve, or when one member goes on alone.
+ * only when two members serve, or when one member continues the chain without the other last members.
  */
 function checkLastMembers(proposal: ChainConfigProposal, before: ChainConfig): void {
   const { config: after, step } = proposal
@@ -133,16 +137,16 @@ function checkLastMembers(proposal: ChainConfigProposal, before: ChainConfig): v
   )
 }
 
-/** Checks that a proposal drops a member only while that server's fence is raised. */
+/** Checks that the fence of each dropped member is raised, and that the proposal depends on its version. */
 export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal: ChainConfigProposal): void {
   for (const server of serversDroppedBy(view, proposal)) {
     const fence = view.fences.get(server)
-    const expectedFence = proposal.fenced?.find((one) => one.server === server)
+    const expectedFence = proposal.fenced?.find((fenced) => fenced.server === server)
     const isFenced = fence?.isRaised === true && expectedFence?.version === fence.version
     invariant(
       'ReadUnderLease',
       isFenced,
-      () => `${server} is dropped without its fence: ${describeProposal(proposal)}`,
+      () => `${server} is dropped without a check that its fence is raised: ${describeProposal(proposal)}`,
     )
   }
 }
@@ -153,17 +157,21 @@ export function checkDroppedMembersAreFenced(view: ManagerClusterView, proposal:
  * - The two chains together own the same slots as before.
  * - The members of both chains stay the same.
  */
-function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, before: ChainConfig): void {
-  const { config, pair } = proposal
-  const partner = pair === undefined ? null : (view.chains.get(pair.chain)?.config ?? null)
+function checkSlotOwnership(
+  view: ManagerClusterView,
+  proposal: ChainConfigProposal,
+  before: ChainConfig,
+): void {
+  const { config: after, pair } = proposal
+  const pairBefore = pair === undefined ? null : (view.chains.get(pair.chain)?.config ?? null)
   // Count the moving hash slots as owned by the two chains of the move. After a recovery, one chain's
   // configuration may be from before the end of the move and the other's from after it. Then neither lists
   // these slots.
-  const moving = pair === undefined ? [] : (before.moving?.slots ?? partner?.moving?.slots ?? [])
-  const slotsBefore = mergeRanges([...before.slots, ...(partner?.slots ?? []), ...moving])
-  const slotsAfter = mergeRanges([...config.slots, ...(pair?.config.slots ?? [])])
+  const movingSlots = pair === undefined ? [] : (before.moving?.slots ?? pairBefore?.moving?.slots ?? [])
+  const slotsBefore = mergeRanges([...before.slots, ...(pairBefore?.slots ?? []), ...movingSlots])
+  const slotsAfter = mergeRanges([...after.slots, ...(pair?.config.slots ?? [])])
   const areDisjoint =
-    countSlots(slotsAfter) === countSlots(config.slots) + countSlots(pair?.config.slots ?? [])
+    countSlots(slotsAfter) === countSlots(after.slots) + countSlots(pair?.config.slots ?? [])
   const areSameSlots = JSON.stringify(slotsBefore) === JSON.stringify(slotsAfter)
   invariant(
     'OneOwner',
@@ -171,19 +179,28 @@ function checkSlots(view: ManagerClusterView, proposal: ChainConfigProposal, bef
     () => `slots are lost or owned twice: ${describeProposal(proposal)}`,
   )
   if (pair === undefined) {
-    const keepsSlots = JSON.stringify(config.slots) === JSON.stringify(before.slots)
-    invariant('OneOwner', keepsSlots, () => `slots change alone: ${describeProposal(proposal)}`)
+    const keepsSlots = JSON.stringify(after.slots) === JSON.stringify(before.slots)
+    invariant(
+      'OneOwner',
+      keepsSlots,
+      () => `the slots of only one chain change: ${describeProposal(proposal)}`,
+    )
     return
   }
-  const sameMembers =
-    JSON.stringify([config.members, pair.config.members]) ===
-    JSON.stringify([before.members, partner?.members])
-  invariant('OneOwner', sameMembers, () => `members change with the slots: ${describeProposal(proposal)}`)
+  const areSameMembers =
+    JSON.stringify([after.members, pair.config.members]) ===
+    JSON.stringify([before.members, pairBefore?.members])
+  invariant(
+    'OneOwner',
+    areSameMembers,
+    () => `members and slots change in one proposal: ${describeProposal(proposal)}`,
+  )
 }
 
 /**
- * Checks two rules. The order of members changes only by a rotation, in which the head becomes the tail. And
- * each dropped member is dead, was marked as leaving, or is out of service and gives way to one that returns.
+ * Checks two rules:
+ * - The order of members changes only by a rotation, in which the head becomes the tail.
+ * - A dropped member is dead, or was marked as leaving, or is out of service and a last member replaces it.
  */
 function checkOrderAndDrops(
   view: ManagerClusterView,
@@ -194,14 +211,14 @@ function checkOrderAndDrops(
   const reports = view.chains.get(proposal.chain)?.reports ?? []
   const keptInOldOrder = before.members.filter((member) => findSameIncarnation(after, member) !== null)
   const keptInNewOrder = after.members.filter((member) => findSameIncarnation(before, member) !== null)
-  const inOrder = keptInOldOrder.every((member, i) => keptInNewOrder[i]?.server === member.server)
+  const keepsOrder = keptInOldOrder.every((member, i) => keptInNewOrder[i]?.server === member.server)
   const isRotation =
     before.yielding === true &&
     before.members.every((member) => currentReplicaReport(reports, before, member) !== null) &&
     JSON.stringify(after.members) === JSON.stringify(rotateHeadToTail(before.members))
   invariant(
     'UpdatePropagation',
-    inOrder || isRotation,
+    keepsOrder || isRotation,
     () => `members changed positions: ${describeProposal(proposal)}`,
   )
   for (const member of before.members) {
@@ -211,9 +228,18 @@ function checkOrderAndDrops(
     invariant(
       'ReadUnderLease',
       isKeptOrDroppable,
-      () => `${member.server} was not asked to leave: ${describeProposal(proposal)}`,
+      () => `${member.server} is dropped although it is alive and not leaving: ${describeProposal(proposal)}`,
     )
   }
+}
+
+/** Checks that a member that served before still serves, or else that a last member returns. */
+function checkServingContinues(
+  view: ManagerClusterView,
+  proposal: ChainConfigProposal,
+  before: ChainConfig,
+): void {
+  const after = proposal.config
   const keepsServingMember = servingMembers(before).some(
     (member) => findSameIncarnation(after, member)?.serving === true,
   )
@@ -221,7 +247,7 @@ function checkOrderAndDrops(
   invariant(
     'ServingNeverEmpty',
     keepsServingMember || hasReturningMember,
-    () => `nobody serves on: ${describeProposal(proposal)}`,
+    () => `no serving member stays, and no last member returns: ${describeProposal(proposal)}`,
   )
 }
 
@@ -230,18 +256,20 @@ function checkOrderAndDrops(
  * can serve the chain. Only then may it serve without a handoff from a predecessor.
  */
 function isReturningMember(view: ManagerClusterView, before: ChainConfig, member: Member): boolean {
-  const held = view.servers.get(member.server)?.holds[before.chain]
+  const storedData = view.servers.get(member.server)?.holds[before.chain]
+  // A member without data may return only if the chain has never acknowledged a write.
+  const hasUsableData = storedData === undefined ? wasNeverUsed(view, before) : storedData.epoch > NO_EPOCH
   return (
     lastMembersOf(before).includes(member.server) &&
     servingMembers(before).every((other) => isOutOfService(view, before, other)) &&
     isMemberAlive(view, member) &&
-    (held === undefined ? wasNeverUsed(view, before) : held.epoch > NO_EPOCH)
+    hasUsableData
   )
 }
 
 /**
- * Checks that a chain is created only on empty servers or by an operator's reset, and never while a serving
- * member can serve it.
+ * Checks that a chain is created or reset only while none of its members can serve it. A creation also
+ * requires that no server holds data of the chain. An operator's reset does not.
  */
 function checkCreationOrReset(
   view: ManagerClusterView,
@@ -253,14 +281,14 @@ function checkCreationOrReset(
   invariant(
     'ServingNeverEmpty',
     areAllOutOfService,
-    () => `a seed beside a living member: ${describeProposal(proposal)}`,
+    () => `the chain is created or reset although a member can still serve it: ${describeProposal(proposal)}`,
   )
   if (proposal.step === 'reset') return
   const areAllEmpty = [...view.servers.values()].every(({ holds }) => holds[proposal.chain] === undefined)
   invariant(
     'ServingNeverEmpty',
     areAllEmpty,
-    () => `created although somebody holds its data: ${describeProposal(proposal)}`,
+    () => `the chain is created although a server holds its data: ${describeProposal(proposal)}`,
   )
 }
 

@@ -61,15 +61,23 @@ export interface PlannerLimits {
    */
   readonly futileWaitMs: number
   readonly futileWaitMaxMs: number
-  /** A hung disk that works again within this time was only slow. Otherwise it has failed. */
-  readonly passingHangMs: number
-  /** A slow member that seems well this soon after its demotion may be quick only for lack of load. */
-  readonly passingSlownessMs: number
+  /**
+   * If a member that was demoted for a hung disk recovers within this time, its replacement counts as futile
+   * (assess/futile-replacements.ts). After futile replacements, the manager waits longer for a hung member,
+   * but at most this much longer. A hang that outlasts even that wait is a failure, and does not raise it.
+   */
+  readonly transientHangMs: number
+  /**
+   * If a member that was demoted as slow recovers within this time, its replacement counts as futile, because
+   * it may be quick only for lack of load. See `futileWaitMs` for the effect.
+   */
+  readonly transientSlownessMs: number
   /** A join is cancelled once the chain has not needed it for this long. */
   readonly needlessJoinMs: number
   /**
-   * A server that has displaced a joiner, and has joined once more since, must run for this long before it
-   * goes ahead of others again. The time doubles with each further join, up to `holdBackMaxMs`.
+   * Stops a server that keeps crashing from starving a joiner (assess/copies.ts). If a server has displaced a
+   * joiner, and has joined once more since, it must run for this long before it goes ahead of others again.
+   * The time doubles with each further join, up to `holdBackMaxMs`.
    */
   readonly holdBackMs: number
   readonly holdBackMaxMs: number
@@ -134,8 +142,8 @@ export const DEFAULT_PLANNER_LIMITS: PlannerLimits = {
   probationForgottenMs: 1_800_000,
   futileWaitMs: 30_000,
   futileWaitMaxMs: 86_400_000,
-  passingHangMs: 5_000,
-  passingSlownessMs: 20_000,
+  transientHangMs: 5_000,
+  transientSlownessMs: 20_000,
   needlessJoinMs: 10_000,
   holdBackMs: 5_000,
   holdBackMaxMs: 300_000,

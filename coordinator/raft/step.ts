@@ -1,7 +1,7 @@
 /**
- * One member of a Raft ensemble (Ongaro & Ousterhout 2014) as a pure core: events in, effects out. Decides
- * who leads, what is committed and when a read is safe. Does not know what commands mean, how long a tick is,
- * or how bytes reach disks and peers.
+ * One member of a Raft ensemble (Ongaro & Ousterhout 2014) as a pure core: events in, effects out. It
+ * decides who leads, what is committed and when a read is safe. It does not know what commands mean, how long
+ * a tick is, or how bytes reach disks and peers. "Thesis" in comments means Ongaro's dissertation (2014).
  */
 import { invariant, unreachable } from '../../protocol/invariants.ts'
 import { onAppendEntries } from './acceptance.ts'
@@ -19,8 +19,7 @@ import {
   stepDownIfQuorumLost,
 } from './election.ts'
 import type { RaftEvent, RaftOutbox } from './events.ts'
-import type { DiskWriteId, RaftMemberId } from './ids.ts'
-import { NO_LOG_INDEX } from './ids.ts'
+import { type DiskWriteId, NO_LOG_INDEX, type RaftMemberId } from './ids.ts'
 import { advanceMembershipChange, onChangeMembership } from './membership-change.ts'
 import type { AppendEntries, AppendReply, RaftMessage, SnapshotChunk, SnapshotReply } from './messages.ts'
 import {
@@ -46,21 +45,23 @@ import {
   onSnapshotReply,
   onSnapshotResendTick,
 } from './snapshot.ts'
-import type { RaftNodeState } from './state.ts'
-import { newestPendingDiskWrite } from './state.ts'
+import { newestPendingDiskWrite, type RaftNodeState } from './state.ts'
 import { continueLeadershipTransfer, onLeadershipTransferTick, onTransferLeadership } from './transfer.ts'
+
+/** A message whose term is compared with ours. A pre-vote request names a term that may never begin. */
+type TermCheckedMessage = Exclude<RaftMessage, { readonly type: 'pre-vote-request' }>
 
 /**
  * Applies one event. The same state and event always give the same effects. Mutates only `raft` and `out`.
  */
 export function step(raft: RaftNodeState, event: RaftEvent, out: RaftOutbox): void {
-  const { term, leader } = raft
-  const role = raft.role.type
+  const { term: oldTerm, leader: oldLeader } = raft
+  const oldRoleType = raft.role.type
   dispatch(raft, event, out)
   if (raft.role.type === 'leader') advanceMembershipChange(raft, raft.role, out)
   advanceForwardedReads(raft, out)
   if (raft.role.type === 'leader') serveQuorumConfirmedReads(raft, raft.role, out)
-  if (raft.role.type !== role || raft.term !== term || raft.leader !== leader) {
+  if (raft.role.type !== oldRoleType || raft.term !== oldTerm || raft.leader !== oldLeader) {
     out.roleChanged(raft.role.type, raft.term, raft.leader)
   }
 }
@@ -99,12 +100,12 @@ function onTick(raft: RaftNodeState, out: RaftOutbox): void {
   onDiskWaitTick(raft, out)
   onCommitWaitTick(raft)
   if (raft.role.type !== 'leader') return onElectionTick(raft, out)
-  const leader = raft.role
-  stepDownIfQuorumLost(raft, leader, out)
-  if (raft.role !== leader) return // the leader has stepped down
-  onLeadershipTransferTick(raft, leader)
-  onSnapshotResendTick(raft, leader, out)
-  onHeartbeatTick(raft, leader, out)
+  const leaderRole = raft.role
+  stepDownIfQuorumLost(raft, leaderRole, out)
+  if (raft.role !== leaderRole) return // we have stepped down
+  onLeadershipTransferTick(raft, leaderRole)
+  onSnapshotResendTick(raft, leaderRole, out)
+  onHeartbeatTick(raft, leaderRole, out)
 }
 
 function onDurable(raft: RaftNodeState, write: DiskWriteId, out: RaftOutbox): void {
@@ -114,17 +115,13 @@ function onDurable(raft: RaftNodeState, write: DiskWriteId, out: RaftOutbox): vo
 }
 
 function onMessage(raft: RaftNodeState, from: RaftMemberId, message: RaftMessage, out: RaftOutbox): void {
-  // A pre-vote is a trial election for a term that may never begin. So it does not change our term (thesis
-  // §9.6).
+  // A pre-vote is only a trial election, so its request does not change our term (thesis §9.6).
   if (message.type === 'pre-vote-request') return onPreVoteRequest(raft, from, message, out)
-  // Accept a pre-vote reply even if the voter's term is older than ours. A pre-vote does not update the
-  // voter's term, so a new member learns our term only later, from the real vote request.
-  if (message.type === 'pre-vote-reply' && message.term < raft.term)
-    return onPreVoteReply(raft, from, message, out)
   if (message.term < raft.term) return onStaleMessage(raft, from, message, out)
   if (message.term > raft.term) {
     // Ignore a vote request while our leader is alive. The candidate must be a member that cannot reach the
-    // leader, and its higher term would needlessly depose that leader (thesis §4.2.3).
+    // leader, and its higher term would needlessly depose that leader (thesis §4.2.3). The exception is an
+    // election that the leader itself has asked for, to transfer its leadership.
     if (message.type === 'vote-request' && !message.transfer && hasLiveLeader(raft)) return
     becomeFollower(raft, message.term, null, out)
   }
@@ -135,12 +132,10 @@ function onMessage(raft: RaftNodeState, from: RaftMemberId, message: RaftMessage
 function onCurrentMessage(
   raft: RaftNodeState,
   from: RaftMemberId,
-  message: RaftMessage,
+  message: TermCheckedMessage,
   out: RaftOutbox,
 ): void {
   switch (message.type) {
-    case 'pre-vote-request':
-      return onPreVoteRequest(raft, from, message, out)
     case 'pre-vote-reply':
       return onPreVoteReply(raft, from, message, out)
     case 'vote-request':
@@ -195,16 +190,20 @@ function onFollowerReply(
 }
 
 /**
- * Handles a message of an older term, which changes no state here. A stale candidate or leader gets a reply
- * with our term (Raft §5.1).
+ * Handles a message of an older term. A stale candidate or leader gets a reply with our term (Raft §5.1). A
+ * pre-vote reply and a request for a read index are valid in any term. All other messages are dropped.
  */
 function onStaleMessage(
   raft: RaftNodeState,
   from: RaftMemberId,
-  message: RaftMessage,
+  message: TermCheckedMessage,
   out: RaftOutbox,
 ): void {
   switch (message.type) {
+    case 'pre-vote-reply':
+      // A pre-vote does not update the voter's term. So a new member learns our term only later, from the
+      // real vote request, and its reply must count although its term is older.
+      return onPreVoteReply(raft, from, message, out)
     case 'vote-request':
       return out.send(
         from,
@@ -214,16 +213,22 @@ function onStaleMessage(
     case 'append-entries':
     case 'snapshot-chunk':
       return deposeStaleLeader(raft, from, message, out)
-    case 'read-index-request': // a read can be served whatever term its request has
+    case 'read-index-request':
       return onReadIndexRequest(raft, from, message, out)
+    case 'vote-reply':
+    case 'append-reply':
+    case 'snapshot-reply':
+    case 'read-index-reply':
+    case 'timeout-now':
+      return // these belong to an election or a leadership that has ended
     default:
-      return // replies from an earlier term, or messages of a finished election
+      return unreachable(message)
   }
 }
 
 /**
- * Sends our term to a stale leader, so that it steps down. The reply must not echo the request's heartbeat
- * round, chunk serial or index. Otherwise:
+ * Sends our term to a stale leader, so that it steps down. All other fields of the reply are placeholders.
+ * They must not repeat the request's `round`, `serial` or log index. Otherwise:
  * 1. The stale leader steps down, and wins an election in our term.
  * 2. A duplicate of this reply arrives there, and now has the current term.
  * 3. The leader mistakes it for the reply to a new request.
@@ -235,11 +240,11 @@ function deposeStaleLeader(
   out: RaftOutbox,
 ): void {
   const { term } = raft
-  const after = newestPendingDiskWrite(raft)
+  const afterWrite = newestPendingDiskWrite(raft)
   if (message.type === 'append-entries') {
     const outcome = { type: 'matched', index: NO_LOG_INDEX } as const
-    return out.send(from, { type: 'append-reply', term, round: 0, outcome }, after)
+    return out.send(from, { type: 'append-reply', term, round: 0, outcome }, afterWrite)
   }
-  const emptyFields = { round: 0, serial: 0, lastIndex: NO_LOG_INDEX, installed: false, nextOffset: 0 }
-  out.send(from, { type: 'snapshot-reply', term, ...emptyFields }, after)
+  const placeholders = { round: 0, serial: 0, lastIndex: NO_LOG_INDEX, installed: false, nextOffset: 0 }
+  out.send(from, { type: 'snapshot-reply', term, ...placeholders }, afterWrite)
 }

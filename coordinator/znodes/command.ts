@@ -15,7 +15,7 @@ import { EMPTY_RECORD, PATH_RECORD } from '../../protocol/zookeeper/records.ts'
 import { type AuthIdentities, asAuthIdentities } from './identities.ts'
 import type { SessionOwnerConnection } from './tree.ts'
 
-/** The `session` of a command that belongs to no session. */
+/** The session id of a command or a znode that belongs to no session. */
 export const NO_SESSION = 0n
 
 /** The content of a log entry: one change to the tree or to its sessions. */

@@ -1,7 +1,13 @@
 import { unreachable } from '../../protocol/invariants.ts'
 import type { MultiOp } from '../../protocol/zookeeper/multi.ts'
-import { ACL_PERMISSION_BITS, CREATE_FLAGS, type ZkResponseOfOp } from '../../protocol/zookeeper/ops.ts'
+import {
+  ACL_PERMISSION_BITS,
+  CREATE_FLAGS,
+  type ZkResponseOfOp,
+  ZNODE_TTL_MS_MAX,
+} from '../../protocol/zookeeper/ops.ts'
 import { isAllowedByAcl, validateAndExpandAcl } from './acl.ts'
+import { NO_SESSION } from './command.ts'
 import { hasSlashAndNoNul, isValidPath, parentPath, sequenceSuffix } from './paths.ts'
 import { fitsQuota } from './quota.ts'
 import {
@@ -13,53 +19,55 @@ import {
 } from './transaction.ts'
 import { newZnode, type ZnodeLifetime, znodeAt, znodeStat } from './tree.ts'
 
+/** A request to create a znode. Only these operations of a `multi` have an ACL. */
 export type CreateRequest = Extract<MultiOp, { readonly acl: unknown }>
 
 type CreateResponse = ZkResponseOfOp<'create' | 'create2' | 'createContainer' | 'createTTL'>
 
+/** The kind of znode that a request asks for, decoded from its operation and its flags. */
 interface CreateMode {
   readonly ephemeral: boolean
   readonly sequential: boolean
   readonly lifetime: ZnodeLifetime
 }
 
-const ORDINARY: CreateMode = { ephemeral: false, sequential: false, lifetime: 'endless' }
-/** ZooKeeper's limit: it stores a TTL in 40 bits. */
-const TTL_MS_MAX = 2n ** 40n - 1n
+const PERSISTENT: CreateMode = { ephemeral: false, sequential: false, lifetime: 'endless' }
 
-/** Returns `null` if the operation does not allow these flags, or if the TTL is invalid. */
-function createModeOf(request: CreateRequest): CreateMode | null {
+/** Returns the mode of a request, or null if its flags or its TTL are invalid for its operation. */
+function modeOfRequest(request: CreateRequest): CreateMode | null {
   const { flags } = request
   switch (request.type) {
     case 'create':
     case 'create2':
-      return plainModeOf(flags)
+      return modeOfFlags(flags)
     case 'createContainer':
       // Also accept flags of 0 (`persistent`). Some clients do not set the container flag, because the
       // operation `createContainer` already implies it.
       if (flags !== CREATE_FLAGS.container && flags !== CREATE_FLAGS.persistent) return null
-      return { ...ORDINARY, lifetime: 'container' }
+      return { ...PERSISTENT, lifetime: 'container' }
     case 'createTTL': {
-      if (request.ttlMs < 1n || request.ttlMs > TTL_MS_MAX) return null
-      if (flags === CREATE_FLAGS.ttl) return { ...ORDINARY, lifetime: 'ttl' }
-      return flags === CREATE_FLAGS.sequentialTtl ? { ...ORDINARY, sequential: true, lifetime: 'ttl' } : null
+      if (request.ttlMs < 1n || request.ttlMs > ZNODE_TTL_MS_MAX) return null
+      if (flags === CREATE_FLAGS.ttl) return { ...PERSISTENT, lifetime: 'ttl' }
+      if (flags === CREATE_FLAGS.sequentialTtl) return { ...PERSISTENT, sequential: true, lifetime: 'ttl' }
+      return null
     }
     default:
       return unreachable(request)
   }
 }
 
-function plainModeOf(flags: number): CreateMode | null {
+/** Returns the mode of a `create` or `create2` request, or null if these do not allow the flags. */
+function modeOfFlags(flags: number): CreateMode | null {
   switch (flags) {
     case CREATE_FLAGS.persistent:
-    case CREATE_FLAGS.container: // an ordinary znode, as in ZooKeeper 3.8; containers need createContainer
-      return ORDINARY
+    case CREATE_FLAGS.container: // as in ZooKeeper 3.8, only `createContainer` makes a container
+      return PERSISTENT
     case CREATE_FLAGS.ephemeral:
-      return { ...ORDINARY, ephemeral: true }
+      return { ...PERSISTENT, ephemeral: true }
     case CREATE_FLAGS.sequential:
-      return { ...ORDINARY, sequential: true }
+      return { ...PERSISTENT, sequential: true }
     case CREATE_FLAGS.ephemeralSequential:
-      return { ...ORDINARY, ephemeral: true, sequential: true }
+      return { ...PERSISTENT, ephemeral: true, sequential: true }
     default:
       return null
   }
@@ -71,7 +79,7 @@ export function applyZnodeCreate(
   request: CreateRequest,
 ): ZnodeOpOutcome<CreateResponse> {
   const { tree, zxid, timeWallMs, identities } = txn
-  const mode = createModeOf(request)
+  const mode = modeOfRequest(request)
   if (mode === null || !hasSlashAndNoNul(request.path)) return errorOutcome('BadArguments')
   const acl = validateAndExpandAcl(request.acl, identities)
   if (acl === null) return errorOutcome('InvalidAcl')
@@ -79,9 +87,10 @@ export function applyZnodeCreate(
   if (parent === undefined) return errorOutcome('NoNode')
   if (!isAllowedByAcl(parent.acl, ACL_PERMISSION_BITS.create, identities)) return errorOutcome('NoAuth')
   const path = mode.sequential ? request.path + sequenceSuffix(parent.createCount) : request.path
+  // Check the whole path only now: a sequential path such as `/queue/` is valid only with its suffix.
   if (!isValidPath(path)) return errorOutcome('BadArguments')
   if (tree.nodes.has(path)) return errorOutcome('NodeExists')
-  if (parent.ephemeralOwner !== 0n) return errorOutcome('NoChildrenForEphemerals')
+  if (parent.ephemeralOwner !== NO_SESSION) return errorOutcome('NoChildrenForEphemerals')
   const bytes = request.data?.length ?? 0
   if (!fitsQuota(tree, path, { count: 1, bytes })) return errorOutcome('QuotaExceeded')
 
@@ -93,7 +102,7 @@ export function applyZnodeCreate(
     pzxid: zxid,
     ctimeWallMs: timeWallMs,
     mtimeWallMs: timeWallMs,
-    ephemeralOwner: mode.ephemeral ? txn.session.id : 0n,
+    ephemeralOwner: mode.ephemeral ? txn.session.id : NO_SESSION,
     lifetime: mode.lifetime,
     ttlMs: request.type === 'createTTL' ? Number(request.ttlMs) : 0,
   })

@@ -148,6 +148,8 @@ export const CREATE_FLAGS = {
   ttl: 5,
   sequentialTtl: 6,
 } as const
+/** The longest time to live of a znode. ZooKeeper stores it in 40 bits. */
+export const ZNODE_TTL_MS_MAX = 2 ** 40 - 1
 export const ACL_PERMISSION_BITS = { read: 1, write: 2, create: 4, delete: 8, admin: 16, all: 31 } as const
 
 /**

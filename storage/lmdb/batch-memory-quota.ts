@@ -1,39 +1,50 @@
 /**
  * Shares the memory for batches among the stores of a process. Sizes here are fractions of a *full batch*,
- * which is the batch that a store gets if the process has no other store.
+ * which is the largest batch that a store may collect if the process has no other store.
  *
- * A batch costs memory twice. Its changes wait in an overlay, until they are written. And LMDB keeps the
- * buffers of the pages that a file's largest transaction has changed, until that file is closed. So both the
- * present batches and the largest past ones are limited.
+ * A batch costs memory twice. Its changes wait in an overlay until they are written. And LMDB keeps the
+ * buffers of the pages that a file's largest transaction has changed, until that file is closed. So there is
+ * a limit on the current batches, and another one on the largest batches that the stores have ever written.
  */
 
-/** The smallest quota of a store. Smaller batches would cost the disk too many syncs. */
+/** A batch may always reach this size. Smaller batches would cost the disk too many syncs. */
 const SIZE_MIN = 1 / 48
-/** The largest batches of all stores may together exceed their even shares by this much. */
-const EXCESS_MAX = 2
-/** A store counts as needing the size of its last batch for this long. */
+/** The limit of a batch is computed again whenever the batch has grown by this much. */
+const SIZE_STEP = SIZE_MIN
+/**
+ * A store's *excess* is the amount by which its largest batch so far exceeds its guaranteed size. No batch
+ * may grow so far that the excesses of all stores add up to more than this many full batches.
+ */
+const TOTAL_EXCESS_MAX = 2
+/** For this long after a store has sealed a batch, the other stores expect it to need that size again. */
 const RECENT_BATCH_MS = 5000
+/**
+ * If many stores are busy, their batches add up to about one full batch divided by this number. Smaller
+ * batches cost more syncs, but save most of the page buffers.
+ */
+const SHARING_DIVISOR = 4
+
+/** Returns the size that a store's batch may reach while this many other stores are busy. */
+const sharedBatchSize = (otherBusyStores: number): number => 1 / (1 + SHARING_DIVISOR * otherBusyStores)
 
 /**
- * Returns the size of a batch beside this many other busy stores. Many stores together get about a quarter of
- * a full batch. That costs more syncs, and saves most of their page buffers.
+ * Limits the batches of one store. A batch may always reach the *guaranteed size*, which is the size that it
+ * gets while all stores are busy. It may grow larger while other stores are not busy.
  */
-const batchSizeBeside = (busyStores: number): number => 1 / (1 + 4 * busyStores)
-
-/** One store's part of the memory for batches: an even share, and more while other stores are not busy. */
 export class BatchMemoryQuota {
-  readonly #quotas: Set<BatchMemoryQuota>
+  readonly #allQuotas: Set<BatchMemoryQuota>
   /** The size of the batch that the store is collecting. */
   #size = 0
   /** The size up to which the batch may grow before the limit is computed again. */
   #grantedSize = 0
-  #lastSize = 0
-  #lastAtMs = 0
+  #lastSealedSize = 0
+  #lastSealedAtMs = 0
+  /** The size of the store's largest batch so far, for which LMDB keeps page buffers. */
   #largestSize = 0
 
   /** @param quotas - the quotas of all open stores. This quota is in the set until it is closed. */
   constructor(quotas: Set<BatchMemoryQuota>) {
-    this.#quotas = quotas.add(this)
+    this.#allQuotas = quotas.add(this)
   }
 
   /**
@@ -42,37 +53,38 @@ export class BatchMemoryQuota {
    */
   mayGrow(size: number): boolean {
     this.#size = size
-    if (size >= this.#grantedSize) this.#grantedSize = Math.min(size + SIZE_MIN, this.#limit())
+    if (size >= this.#grantedSize) this.#grantedSize = Math.min(size + SIZE_STEP, this.#limit())
     return size < this.#grantedSize
   }
 
   /** Returns the size that this store's batch may reach, given what the other stores need now. */
   #limit(): number {
-    const evenShare = Math.max(SIZE_MIN, batchSizeBeside(this.#quotas.size - 1))
+    const guaranteedSize = Math.max(SIZE_MIN, sharedBatchSize(this.#allQuotas.size - 1))
     const nowMs = performance.now()
-    let busyStores = 0
-    let excessLeft = EXCESS_MAX
-    for (const other of this.#quotas) {
+    let otherBusyStores = 0
+    let excessLeft = TOTAL_EXCESS_MAX
+    for (const other of this.#allQuotas) {
       if (other === this) continue
-      const needed = Math.max(other.#size, nowMs - other.#lastAtMs < RECENT_BATCH_MS ? other.#lastSize : 0)
-      busyStores += Math.min(1, needed / evenShare) // a store that needs less than its share counts in part
-      excessLeft -= Math.max(0, other.#largestSize - evenShare)
+      const recentSize = nowMs - other.#lastSealedAtMs < RECENT_BATCH_MS ? other.#lastSealedSize : 0
+      // A store that needs less than the guaranteed size counts as a fraction of a busy store.
+      otherBusyStores += Math.min(1, Math.max(other.#size, recentSize) / guaranteedSize)
+      excessLeft -= Math.max(0, other.#largestSize - guaranteedSize)
     }
     // A size that this store has reached before needs no new page buffers.
-    const pageBufferLimit = Math.max(evenShare + excessLeft, this.#largestSize)
-    return Math.max(evenShare, Math.min(batchSizeBeside(busyStores), pageBufferLimit))
+    const pageBufferLimit = Math.max(guaranteedSize + excessLeft, this.#largestSize)
+    return Math.max(guaranteedSize, Math.min(sharedBatchSize(otherBusyStores), pageBufferLimit))
   }
 
-  /** Notes that the batch is complete, and that the next one begins. */
+  /** Notes that the store has sealed its batch. The store's next batch begins empty. */
   onSealed(): void {
-    this.#lastSize = this.#size
-    this.#lastAtMs = performance.now()
+    this.#lastSealedSize = this.#size
+    this.#lastSealedAtMs = performance.now()
     // One large entry can take a batch far beyond its limit. That must not raise the limit of later batches.
     this.#largestSize = Math.max(this.#largestSize, Math.min(this.#size, this.#grantedSize))
     this.#size = this.#grantedSize = 0
   }
 
   close(): void {
-    this.#quotas.delete(this)
+    this.#allQuotas.delete(this)
   }
 }

@@ -11,17 +11,18 @@ import { readFileOrEmpty } from '../../workbench/compare/process-cpu.ts'
 const WARM_UP_MS = { min: 10_000, max: 120_000 }
 
 /**
- * Lets the sides take turns of `turnMs` until their rates are level, and warns if one never is.
+ * Runs slices of `sliceMs` on the sides until their rates are level, and warns if one never is.
  *
- * @param turn - returns the rate of the side.
+ * @param runSlice - returns the rate of the side.
  */
 export async function warmUp<Side>(
   sides: readonly Side[],
-  turnMs: number,
-  turn: (side: Side) => Promise<number>,
+  sliceMs: number,
+  runSlice: (side: Side) => Promise<number>,
 ): Promise<void> {
-  const turns = { turnsMin: Math.ceil(WARM_UP_MS.min / turnMs), turnsMax: Math.ceil(WARM_UP_MS.max / turnMs) }
-  const cold = await warmUpUntilLevel(sides, turns, turn)
+  const slicesMin = Math.ceil(WARM_UP_MS.min / sliceMs)
+  const slicesMax = Math.ceil(WARM_UP_MS.max / sliceMs)
+  const cold = await warmUpUntilLevel(sides, { slicesMin, slicesMax }, runSlice)
   if (cold.length > 0) console.log('A side was still getting faster after its warm-up. Trust no ratio.')
 }
 

@@ -8,7 +8,7 @@ import { clusterStatusToJson } from '../../cli/cluster/status-json.ts'
 import { describePendingJoin } from '../../cli/commands/chain/add.ts'
 import { formatChainResetCandidates, predictChainReset } from '../../cli/commands/chain/reset.ts'
 import { formatRebalancePlan } from '../../cli/commands/rebalance.ts'
-import { describePendingReplicaScaling, withReplicationFactor } from '../../cli/commands/scale.ts'
+import { describePendingReplicaScaling, replicaCountChange } from '../../cli/commands/scale.ts'
 import { describePendingDurabilityChange, formatClusterSettings } from '../../cli/commands/settings.ts'
 import { ZnodeChildrenChangeDescriber, ZnodeDataChangeDescriber } from '../../cli/commands/znode/watch.ts'
 import {
@@ -255,13 +255,13 @@ describe('scale', () => {
   const options: ClusterOptions = { ...CLUSTER, replicationFactor: 3 }
 
   test('changes all chains, or one', () => {
-    expect(withReplicationFactor(options, 5, undefined)).toEqual({ replicationFactor: 5, chainReplicas: {} })
-    const onlyC2 = withReplicationFactor(options, 5, 'c2')
+    expect(replicaCountChange(options, 5, undefined)).toEqual({ replicationFactor: 5, chainReplicas: {} })
+    const onlyC2 = replicaCountChange(options, 5, 'c2')
     expect(onlyC2).toEqual({ chainReplicas: { c2: 5 } })
-    expect(withReplicationFactor({ ...options, ...onlyC2 }, 4, 'c1')).toEqual({
+    expect(replicaCountChange({ ...options, ...onlyC2 }, 4, 'c1')).toEqual({
       chainReplicas: { c1: 4, c2: 5 },
     })
-    expect(withReplicationFactor({ ...options, ...onlyC2 }, 3, 'c2')).toEqual({ chainReplicas: {} })
+    expect(replicaCountChange({ ...options, ...onlyC2 }, 3, 'c2')).toEqual({ chainReplicas: {} })
   })
 
   test('waits until each chain has exactly the wanted number of members', () => {

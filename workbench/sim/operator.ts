@@ -81,7 +81,7 @@ export class SimOperator {
   /** Changes the replication factor of all chains. */
   scale(replicas: number): void {
     this.#orderedReplicas = replicas
-    this.process.kernel.scheduler.promised()
+    this.process.kernel.scheduler.expectPromises()
     void this.#scale(replicas)
   }
 
@@ -126,7 +126,7 @@ export class SimOperator {
   /** Sends a request, and gives up if the coordinators refuse it or cannot be reached. */
   #tryOnce(request: (session: CoordinatorClient) => Promise<unknown>): void {
     if (this.#session === null) return
-    this.process.kernel.scheduler.promised()
+    this.process.kernel.scheduler.expectPromises()
     request(this.#session).catch((error) => {
       if (!isCoordinatorError(error)) throw error
     })
@@ -160,7 +160,7 @@ export class SimOperator {
 
   #order(path: string, action: 'create' | 'delete', data: string | null = null): void {
     this.#orders.set(path, action)
-    this.process.kernel.scheduler.promised()
+    this.process.kernel.scheduler.expectPromises()
     void this.#carryOut(path, action, data)
   }
 

@@ -4,6 +4,8 @@
  * committed entries never change, and a replica that is behind only delivers them late. The client keeps its
  * own position. So a replica stores only the waiting request, and a slow client costs it nothing.
  * A mirror's requests also carry its delegations (`client-caches/mirrors.ts`).
+ *
+ * A waiting request is *idle* if it has seen all committed entries, and *active* otherwise.
  */
 
 import type { EntryBatch } from '../../../protocol/codec/entry-batch.ts'
@@ -59,7 +61,7 @@ interface ChangefeedState {
   handledUpTo: Seq
   /**
    * The work of all changefeed requests in the current event loop iteration, counted in scanned entries.
-   * Large entries and large pages count as several.
+   * Large entries and large pages count as several entries.
    */
   scannedCount: number
   /** When the timeouts of the requests were last checked. */
@@ -92,42 +94,47 @@ export const newChangefeedState = (): ChangefeedState => ({
 })
 
 /**
- * Most log entries that one changefeed request scans for one reply. If several requests wait, they share this
- * number. The limit on the reply's size is not enough, because most entries may be for keys that the client
- * does not watch.
+ * A request scans at most this many log entries for one reply, divided by the number of active requests. The
+ * limit on the reply's size is not enough, because most entries may be for keys that the client does not
+ * watch.
  */
 const SCANNED_PER_REPLY_MAX = 8192
-/** One request may scan this many entries, however many other requests wait. */
+/** One request may scan this many entries, however many other requests are active. */
 const SCANNED_PER_REPLY_MIN = 1024
 /**
- * After this many scanned entries, the remaining requests wait for a later iteration. Otherwise a client that
- * sends a thousand requests at once would block the server.
+ * Once the requests of one iteration have scanned this many entries, the remaining requests wait for a later
+ * iteration. Otherwise a client that sends a thousand requests at once would block the server.
  */
 const SCANNED_PER_ITERATION_MAX = 2048
-/** A request that is more entries behind than this waits for the iteration's end, to share its search. */
+/**
+ * A request is handled on arrival if it is at most this many entries behind the commit point. Otherwise it
+ * waits for the end of the iteration, when several requests can share one pass over the log.
+ */
 const SCANNED_ON_ARRIVAL_MAX = 64
+/** An entry counts as one scanned entry, plus one more for each group of this many writes in it. */
+const WRITES_PER_SCANNED_ENTRY = 8
 /**
- * Large entries count more against the changefeed's limits on scanned entries: an entry counts as one, plus
- * one for every 8 writes in it.
+ * This many bytes of a page count as one scanned entry against `SCANNED_PER_ITERATION_MAX`. Otherwise
+ * hundreds of clients that are a few large values behind would all get their pages at once, while replication
+ * waits.
  */
-const WRITES_PER_ENTRY = 8
+const PAGE_BYTES_PER_SCANNED_ENTRY = 2048
+/** A request waits at most this long if its client's position is before the middle of the log in memory. */
+const OLD_POSITION_WAIT_MS_MAX = 2_000
 /**
- * This many bytes of a page count as one entry against the limit of an iteration. Otherwise hundreds of
- * clients that are a few large values behind would all get their pages at once, while replication waits.
- */
-const PAGE_BYTES_PER_ENTRY = 2048
-/** A request waits at most this long if its client's position is in the older half of the log. */
-const AGING_WAIT_MS = 2_000
-/**
- * The pause between two checks of the timeouts grows with the number of waiting requests. It stays below the
- * extra second that a client allows for the reply.
+ * A check of the timeouts looks at every waiting request. So the pause between two checks is 1 ms for each
+ * `requestsPerMs` requests. `pauseMsMax` is less than the extra second that a client allows for the reply.
  */
 const TIMEOUT_CHECK = { requestsPerMs: 5, pauseMsMax: 500 } as const
-/** A client names one position for each epoch in which it has read a page of its snapshot. */
+/**
+ * A request may have at most this many positions in `seen`. A client that reads all keys before it watches
+ * them sends one position for each epoch in which it has read a page of keys.
+ */
 const SEEN_POSITIONS_MAX = 1024
-const ALL_KEYS = asKey('')
+/** The prefix that matches every key. */
+const ALL_KEYS_PREFIX = asKey('')
 
-/** Begins a watch, or answers its next request at once or when there are changes. */
+/** Handles a client's request for changes. A request without a position begins a watch. */
 export function onChangefeedRequest(
   replica: Replica,
   { request, command, sender }: Extract<ReplicaEvent, { type: 'changes' }>,
@@ -145,8 +152,8 @@ export function onChangefeedRequest(
   ]
   const isBeyondLog = seen.some(({ seq }) => seq > log.last)
   const waiting = { request, command, after, knownSeq: after.seq, seen, since: nowMs, isBeyondLog, sender }
-  const isNear = log.commit.seq - after.seq <= SCANNED_ON_ARRIVAL_MAX
-  if (isNear && changefeed.scannedCount < SCANNED_PER_ITERATION_MAX)
+  const isNearCommit = log.commit.seq - after.seq <= SCANNED_ON_ARRIVAL_MAX
+  if (isNearCommit && changefeed.scannedCount < SCANNED_PER_ITERATION_MAX)
     return answerOrKeep(replica, waiting, out)
   changefeed.requests.active.push(waiting)
   changefeed.requests.isDue = true
@@ -164,8 +171,8 @@ function answerOrKeep(replica: Replica, waiting: WaitingChangefeedRequest, out: 
 
 /**
  * Finds the position at which a new watch begins, with a strong scan of its prefix. This replica's commit
- * point would not do. A client may have its answer from the tail while the ack is on its way here, and the
- * watch would then deliver that earlier write.
+ * point may be too old. The tail may have answered a client's write while the ack is still on its way here.
+ * The watch would then deliver a write that had finished before the watch began.
  *
  * The scan also checks that the client knows this chain's latest slot move. A client with an outdated map may
  * not watch all chains that own keys, and would miss changes.
@@ -184,9 +191,10 @@ function beginWatch(
 }
 
 /**
- * Answers the scan with which a watch begins. The client gets the commit point, and no keys. A client that
- * has a position will compare it with the commit point, so both must belong to one history. The strong read
- * has proved that this log has every entry that had committed before the request.
+ * Answers the scan with which a watch begins. The client gets the commit point, and no keys. The client will
+ * compare its positions in `seen` with the commit point, so all must belong to one history. The strong read
+ * has proved that this log has every entry that had committed before the request. So a position that the log
+ * lacks belongs to another history, and the request fails.
  */
 export function answerStartOfWatch(
   replica: Replica,
@@ -235,7 +243,8 @@ function validateRequest(replica: Replica, command: ChangefeedCommand): Failure 
 }
 
 /**
- * Makes a mirror read its keys again if a scrub has found a difference after the mirror's position.
+ * Refuses a mirror's request if a scrub has found a difference between the members since the mirror's
+ * position. The mirror may have copied a wrong row, so it must read its keys again.
  *
  * @returns whether the request was refused.
  */
@@ -245,7 +254,7 @@ function refuseMirrorWithWrongRow(
   out: ReplicaOutbox,
 ): boolean {
   if (command.mirror === undefined || !mayCopyHoldWrongRow(replica, knownSeq)) return false
-  const message = `mirror: the members of ${replica.chain} have differed in a key; read the keys again`
+  const message = `mirror: a scrub found that the members of ${replica.chain} differ; read the keys again`
   out.reply(request, newFailure('POSITION_LOST', message))
   return true
 }
@@ -265,10 +274,10 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
     out.reply(waiting.request, positionLostFailure(replica, waiting.after))
     return true
   }
-  if (waiting.isBeyondLog) return false
+  if (waiting.isBeyondLog) return false // only a lease can show whether the position is lost
   if (refuseMirrorWithWrongRow(replica, waiting, out)) return true
   if (log.mustRead(waiting.after.seq)) {
-    log.wantedAfter ??= waiting.after.seq
+    log.wantedAfter ??= waiting.after.seq // asks for these entries from the disk
     return false
   }
   const page = pageAfter(replica, waiting)
@@ -277,8 +286,8 @@ function tryAnswer(replica: Replica, waiting: WaitingChangefeedRequest, out: Rep
   if (hasNothingNew) {
     waiting.after = page.next
     const isAtCommitPoint = page.next.seq === log.commit.seq
-    const isDue = waiting.command.waitMs === 0 || hasNewsForMirror(replica, waiting)
-    if (!isAtCommitPoint || !isDue) return false
+    const needsEmptyPage = waiting.command.waitMs === 0 || hasNewsForMirror(replica, waiting)
+    if (!isAtCommitPoint || !needsEmptyPage) return false
   }
   replyWithPage(replica, waiting, page, out)
   return true
@@ -305,16 +314,16 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
   const upTo = log.commit.seq
   while (next.seq < upTo && scannedCount < scannedMax) {
     if (changes.length >= command.limit || bytes >= limits.changesPageBytes) break
-    const entry = log.entryAt((next.seq + 1) as Seq)
+    const entry = log.entryAt(asSeq(next.seq + 1))
     if (entry === null) break
     const { epoch } = entry
     move = slotMoveInEntry(entry)
     next = { epoch, seq: entry.seq }
-    scannedCount += 1 + Math.floor(entry.writes.length / WRITES_PER_ENTRY)
+    scannedCount += 1 + Math.floor(entry.writes.length / WRITES_PER_SCANNED_ENTRY)
     if (move !== null) break
     if (entry.copied !== undefined) continue // keys that arrive from another chain have not changed
     const seq = entryVersion(entry) // clients see versions in place of seqs
-    if (command.withEvents && command.prefix === ALL_KEYS) {
+    if (command.withEvents && command.prefix === ALL_KEYS_PREFIX) {
       if (isTrimStep(entry.writes)) continue
       const { events: value } = entry
       if (value !== undefined)
@@ -327,15 +336,16 @@ function pageAfter(replica: Replica, { after, command }: WaitingChangefeedReques
       bytes += key.length + (value?.length ?? 0)
     }
   }
-  replica.changefeed.scannedCount += scannedCount + Math.floor(bytes / PAGE_BYTES_PER_ENTRY)
+  changefeed.scannedCount += scannedCount + Math.floor(bytes / PAGE_BYTES_PER_SCANNED_ENTRY)
   return move === null ? { type: 'changes', changes, next } : { type: 'changes', changes, next, move }
 }
 
-/** Wakes the idle requests that may get something from entries that have just committed. */
+/** Wakes the idle requests whose keys may be changed by entries that have just committed. */
 export function wakeRequestsForCommit({ changefeed: { requests }, log }: Replica, entries: EntryBatch): void {
   if (!requests.hasIdle) return
   const before = log.positionAt(asSeq(entries.firstSeq - 1)) ?? log.base
-  requests.wakeWatchersOf(ALL_KEYS, before)
+  requests.wakeWatchersOf(ALL_KEYS_PREFIX, before)
+  // A null key stands for a slot move, which concerns all requests.
   visitWatchedKeys(entries, (key) =>
     key === null ? requests.wakeIf(() => true, before) : requests.wakeWatchersOf(key, before),
   )
@@ -367,22 +377,23 @@ export function answerChangefeedRequests(replica: Replica, out: ReplicaOutbox): 
   changefeed.scannedCount = 0
 }
 
-/** Handles each request that is not idle at most once. One that stays active moves to the end of the list. */
+/** Handles each active request at most once. A request that stays active moves to the end of the list. */
 function answerActiveRequests(replica: Replica, out: ReplicaOutbox): void {
   const { log, changefeed } = replica
   const { requests } = changefeed
   const count = requests.active.length
-  const lag = log.commit.seq - (requests.active[0]?.after.seq ?? 0)
-  if (count * lag > SCANNED_PER_ITERATION_MAX)
+  const firstRequestLag = log.commit.seq - (requests.active[0]?.after.seq ?? 0)
+  // If separate scans would probably exceed the limit, the requests first share one pass over the log.
+  if (count * firstRequestLag > SCANNED_PER_ITERATION_MAX)
     skipUnwatchedEntries(
       log,
-      requests.active.filter((active) => maySkip(replica, active)),
+      requests.active.filter((waiting) => maySkip(replica, waiting)),
     )
   let handledCount = 0
-  for (const active of requests.active) {
+  for (const waiting of requests.active) {
     if (handledCount === count || changefeed.scannedCount >= SCANNED_PER_ITERATION_MAX) break
     handledCount++
-    if (out.isWanted?.(active.request) !== false) answerOrKeep(replica, active, out)
+    if (out.isWanted?.(waiting.request) !== false) answerOrKeep(replica, waiting, out)
   }
   if (handledCount > 0) requests.active.splice(0, handledCount)
   requests.isDue = handledCount < count
@@ -390,19 +401,20 @@ function answerActiveRequests(replica: Replica, out: ReplicaOutbox): void {
 }
 
 /**
- * Whether a request may skip the entries that write none of its keys. It must be behind in this log. A watch
- * of all keys skips nothing, because it may also get keyspace events.
+ * Whether a request may skip the entries that write none of its keys. Its position must be an entry of this
+ * log that is in memory and before the commit point. A watch of all keys skips nothing, because it may also
+ * get keyspace events.
  */
 const maySkip = (replica: Replica, waiting: WaitingChangefeedRequest): boolean =>
   waiting.after.seq >= replica.log.base.seq &&
   waiting.after.seq < replica.log.commit.seq &&
-  waiting.command.prefix !== ALL_KEYS &&
+  waiting.command.prefix !== ALL_KEYS_PREFIX &&
   !waiting.isBeyondLog &&
   !isOfOtherLog(replica, waiting)
 
 /**
- * Ends the changefeed requests that have timed out: each gets an empty page and a newer position. Also drops
- * the requests of disconnected clients.
+ * Answers the changefeed requests that have timed out (see `answerTimedOutRequest`), and drops the requests
+ * of disconnected clients. Also wakes the requests of mirrors whose delegations must change.
  */
 export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox): void {
   const { nowMs, log, changefeed } = replica
@@ -417,7 +429,8 @@ export function timeOutChangefeedRequests(replica: Replica, out: ReplicaOutbox):
   const isLateOrAbandoned = (waiting: WaitingChangefeedRequest) =>
     isLate(waiting) || out.isWanted?.(waiting.request) === false
   for (const waiting of changefeed.requests.take(isLateOrAbandoned, log.commit))
-    if (isLate(waiting) && out.isWanted?.(waiting.request) !== false) endWait(replica, waiting, out)
+    if (isLate(waiting) && out.isWanted?.(waiting.request) !== false)
+      answerTimedOutRequest(replica, waiting, out)
 }
 
 /** Returns how long a request may wait, counted from its arrival. */
@@ -427,19 +440,27 @@ function allowedWaitMs(replica: Replica, waiting: WaitingChangefeedRequest): num
   if (waiting.isBeyondLog) {
     // Only a lease can show that a position beyond the log is lost, so such a request waits for one.
     if (isLeaseValid(replica)) return 0
+    // If the log has grown past the position, the request fails without a lease, so it need not wait longer.
     return hasLogPassedPosition(replica, waiting) ? requestedMs : limits.changesWaitMsMax
   }
   // Give the client a newer position before its old one is trimmed, so that it can resume at another replica.
+  // While the whole log is still in memory, no position counts as old.
   const middleSeq = log.base.seq === 0 ? 0 : (log.base.seq + log.commit.seq) / 2
-  return waiting.knownSeq < middleSeq ? Math.min(requestedMs, AGING_WAIT_MS) : requestedMs
+  return waiting.knownSeq < middleSeq ? Math.min(requestedMs, OLD_POSITION_WAIT_MS_MAX) : requestedMs
 }
 
 /**
- * Tells a waiting changefeed client that its keys have not changed. A replica cannot be sure of that if it
- * has no lease and has seen no new entry, because it may have been removed from the chain. In that case it
- * sends the client to another replica, with a newer cluster map.
+ * Answers a request that has timed out. Normally an empty page tells the client that its keys have not
+ * changed. The request fails instead in these cases:
+ * - Its position is lost, or its mirror may hold a wrong row.
+ * - This replica has no lease, and has no entry after the client's position. It may have been removed from
+ *   the chain, so the client must ask another replica.
  */
-function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: ReplicaOutbox): void {
+function answerTimedOutRequest(
+  replica: Replica,
+  waiting: WaitingChangefeedRequest,
+  out: ReplicaOutbox,
+): void {
   const { request, after } = waiting
   if (
     !replica.log.reaches(after.seq) ||
@@ -454,6 +475,11 @@ function endWait(replica: Replica, waiting: WaitingChangefeedRequest, out: Repli
   out.reply(request, newFailure('NOT_SERVING', message))
 }
 
+/**
+ * Fails all waiting changefeed requests, because this replica has stopped serving.
+ *
+ * @param reason - follows the server's name in the error message.
+ */
 export function failChangefeedRequests(replica: Replica, reason: string, out: ReplicaOutbox): void {
   const all = replica.changefeed.requests.take(() => true, replica.log.commit)
   const message = `${replica.self} ${reason}; ask another replica`

@@ -5,7 +5,6 @@ import { MILLIS_MAX } from '../../../protocol/limits.ts'
 import {
   isRowBefore,
   isSameRow,
-  SCRUB_HAS_FOUND,
   type ScrubRange,
   type ScrubRowId,
   type ScrubSummary,
@@ -24,6 +23,8 @@ import type { ScrubbedMember } from './scrub-state.ts'
 const NO_KEY = asKey('')
 /** Approximate size of one stored result of a session, without its values. */
 const RESULT_BYTES = 64
+/** Part of the reason for damage if the number of rows is wrong. The simulator looks for it. */
+export const SCRUB_HAS_FOUND = 'a scrub has found'
 
 /**
  * Reads and summarizes a range. The work is bounded by the range's limit and by `scrubBytesMax`, whatever the

@@ -2,7 +2,6 @@
 import type { ServerId } from '../../../protocol/ids.ts'
 import {
   isSameRow,
-  OUTVOTED_IN_SCRUB,
   type ScrubDifference,
   type ScrubProgress,
   type ScrubSummary,
@@ -18,6 +17,9 @@ interface Vote {
   readonly found: ScrubSummary | null
   readonly members: ServerId[]
 }
+
+/** Begins the reason for damage of a member that has lost a vote. The simulator looks for it. */
+export const OUTVOTED_IN_SCRUB = 'the other members have outvoted it in a scrub'
 
 const ROW_NAMES = { items: 'a key', expiries: 'an entry of the expiry index', sessions: 'a client session' }
 

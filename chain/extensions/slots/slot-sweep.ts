@@ -1,6 +1,7 @@
 /**
  * The *sweep* follows each move of slots (docs/internals/shards.md). The head scans its store, and deletes
- * the keys whose slots belong to other chains. It then records in `swept` that the move has left no keys.
+ * the *foreign* keys: those whose slots belong to other chains. It then stores the number of the move in the
+ * field `swept` of its slot move state, to record that no foreign key is left.
  */
 
 import { hasPastOrCurrentSlotMove, lastSlotMoveNumber } from '../../../protocol/chain-config.ts'
@@ -25,8 +26,9 @@ import { newestShift } from './version-shift.ts'
 const SWEEP_STEP_KEYS_MAX = 512
 
 /**
- * Sweeps the head's store after a move, a few keys in each step. It deletes the keys that now belong to
- * another chain, or that an aborted move has copied. A chain that has received slots has nothing to delete.
+ * Runs one step of the sweep, if this replica is the head and a sweep is due. Keys are foreign if the chain
+ * has given their slots away, or if an aborted move has copied them here. After a completed move to this
+ * chain, there is nothing to delete.
  */
 export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   const { config, slots, log } = replica
@@ -59,23 +61,27 @@ export function sweepAfterSlotMove(replica: Replica, out: ReplicaOutbox): void {
   }
   const isIdle = log.last === sweep?.lastSeq
   const { foreign, upTo } = findForeignItems(replica, { after: sweep?.upTo ?? null, isIdle }, isForeign)
-  // A copy to this chain waits for the sweep, so a long sweep must not look like a stalled copy.
+  // A later move to this chain waits for the sweep. Report progress, so that the move does not look stalled.
   recordSlotCopyStep(replica)
   const nextVersion = log.last + 1 + newestShift(replica)
-  const deletes = foreign.map(({ key, version }) => ({
+  // A copied key keeps its version from the other chain, which may be higher than `nextVersion`. The
+  // deletion must not have a lower version than the key.
+  const deletions = foreign.map(({ key, version }) => ({
     key,
     value: null,
     version: asSeq(Math.max(version, nextVersion)),
     expiresAtWallMs: NEVER_EXPIRES,
   }))
-  if (deletes.length > 0) appendCopies(replica, deletes, newestShift(replica), out)
-  slots.sweep = { lastMove, upTo, isOver: upTo === null, lastSeq: log.last, hasDeleted: deletes.length > 0 }
+  const hasDeleted = deletions.length > 0
+  if (hasDeleted) appendCopies(replica, deletions, newestShift(replica), out)
+  slots.sweep = { lastMove, upTo, isOver: upTo === null, lastSeq: log.last, hasDeleted }
 }
 
 /**
- * Scans the store for keys that belong to other chains. Returns those keys, and the last key scanned, which
- * is null at the end of the store. It scans one page. If that page has no such key and no client is writing,
- * it scans further pages until its budget is spent.
+ * Scans one page of the store for foreign keys. If it finds none and no client is writing, it scans further
+ * pages until it finds some or its budget is spent.
+ *
+ * @returns the foreign items, and in `upTo` the last key scanned, or null at the end of the store.
  */
 function findForeignItems(
   replica: Replica,
@@ -86,20 +92,20 @@ function findForeignItems(
   for (let upTo = after; ; ) {
     const { limit, bytesMax } = budget.scanBounds
     const bounds = { limit: Math.min(limit, SWEEP_STEP_KEYS_MAX), bytesMax, keysOnly: true }
-    // Include the keys that a scrub has found to differ. A key of another chain is deleted whatever its value
-    // is, and no client could repair it here by overwriting it.
-    const found = replica.store.unguarded.scan({ prefix: asKey(''), after: upTo, ...bounds })
-    for (const { key } of found) budget.skip(key.length)
-    const foreign = found.filter(isForeign)
-    upTo = found.at(-1)?.key ?? null
+    // `unguarded` also returns the keys that a scrub has found to differ between the members. A foreign key
+    // is deleted whatever its value is, and no client could repair it here by overwriting it.
+    const page = replica.store.unguarded.scan({ prefix: asKey(''), after: upTo, ...bounds })
+    for (const { key } of page) budget.skip(key.length)
+    const foreign = page.filter(isForeign)
+    upTo = page.at(-1)?.key ?? null
     if (foreign.length > 0 || upTo === null || !isIdle || budget.isSpent) return { foreign, upTo }
   }
 }
 
 /**
- * Speeds up the deletion of other chains' keys while this chain is idle. It runs the next step without
- * waiting for a tick, if the last step has committed and no client has written since. Larger steps would
- * be faster too, but they would delay the server's other chains.
+ * Speeds up the sweep while this chain is idle. It runs the next step without waiting for a tick, if the
+ * deletions of the last step have committed and no client has written since. Larger steps would be faster
+ * too, but they would delay the server's other chains.
  */
 export function continueSweepIfIdle(replica: Replica, out: ReplicaOutbox): void {
   const { slots, log } = replica
@@ -107,19 +113,18 @@ export function continueSweepIfIdle(replica: Replica, out: ReplicaOutbox): void 
     sweepAfterSlotMove(replica, out)
 }
 
-/**
- * Describes the stored keys of other chains' slots: how many a move has copied here, and whether there are
- * any at all, including leftovers of an earlier move.
- */
-export function summarizeKeysOfOtherChains({ config, store }: Replica): {
-  readonly copied: number
-  readonly any: boolean
+/** Describes the foreign keys in the store, for the replica's status. */
+export function summarizeForeignKeys({ config, store }: Replica): {
+  /** How many keys a move has copied here whose slots this chain does not own. */
+  readonly copiedCount: number
+  /** Whether there may be foreign keys, because a copy has begun or the last move has not been swept yet. */
+  readonly mayExist: boolean
 } {
-  if (config === null || !hasPastOrCurrentSlotMove(config)) return { copied: 0, any: false }
+  if (config === null || !hasPastOrCurrentSlotMove(config)) return { copiedCount: 0, mayExist: false }
   const { copy, swept } = decodeStoredSlotMoveState(store.get(SLOT_MOVE_STATE_KEY))
   const ownsCopiedSlots = copy !== null && rangesContainRanges(config.slots, copy.slots)
   return {
-    copied: ownsCopiedSlots ? 0 : (copy?.keys ?? 0),
-    any: copy !== null || swept !== lastSlotMoveNumber(config),
+    copiedCount: ownsCopiedSlots ? 0 : (copy?.keys ?? 0),
+    mayExist: copy !== null || swept !== lastSlotMoveNumber(config),
   }
 }

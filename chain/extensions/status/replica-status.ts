@@ -7,13 +7,13 @@ import { describeDecodeFailure } from '../../recovery/decode-failures.ts'
 import { isLeaseValid, type Replica } from '../../state.ts'
 import { hasBackgroundWork } from '../background/background.ts'
 import { newestSlotHandover } from '../slots/slot-owner.ts'
-import { summarizeKeysOfOtherChains } from '../slots/slot-sweep.ts'
+import { summarizeForeignKeys } from '../slots/slot-sweep.ts'
 import { waitingRequestCount } from '../waiting-requests.ts'
 
 /** Describes one replica for status pages. */
 export function replicaStatus(replica: Replica): ReplicaStatus {
   const { log, config, downstream, upstream } = replica
-  const foreign = orIfDamaged(() => summarizeKeysOfOtherChains(replica), { copied: 0, any: true })
+  const foreign = orIfDamaged(() => summarizeForeignKeys(replica), { copiedCount: 0, mayExist: true })
   const damagedRows = [...replica.damagedRows.keys()]
   return {
     chain: replica.chain,
@@ -29,8 +29,8 @@ export function replicaStatus(replica: Replica): ReplicaStatus {
     commit: log.commit.seq,
     dirty: log.dirtyCount,
     retainedBytes: log.retainedBytes,
-    keys: replica.store.keyCount - foreign.copied,
-    holdsForeign: foreign.any,
+    keys: replica.store.keyCount - foreign.copiedCount,
+    holdsForeign: foreign.mayExist,
     hasGivenSlotsUp: orIfDamaged(() => newestSlotHandover(replica), null) !== null,
     sessions: replica.store.sessionCount,
     isLeaseValid: isLeaseValid(replica),

@@ -13,28 +13,29 @@ import { printToStdout } from '../../output/print.ts'
 export const cancelSlotMoveCommand = defineCommand({
   command: 'cancel',
   describe: 'Cancel the running move of slots, and all pending ones',
-  options: { wait: flagOption('Wait until no slots move any more'), ...coordinatorConnectionOptions },
-  examples: { '$0 slots cancel --wait': 'returns once the old chain serves the slots again' },
+  options: { wait: flagOption('Wait until no slots are moving'), ...coordinatorConnectionOptions },
+  examples: { '$0 slots cancel --wait': 'returns when the move has been undone' },
   epilogue:
-    'Slots that have already arrived stay with their new chain. A chain that is being removed, and still has slots, stays in the cluster. The manager undoes the move, so this needs the coordinators.',
+    'Slots that have already arrived stay with their new chain. A chain that is being removed, and still has slots, stays in the cluster. The manager undoes the move, so this command needs the coordinators.',
   handler: async (args) => {
     await withDiscoveredCoordinatorSession({ ...args, endless: args.wait }, async (client) => {
       const { slotOrders } = await readClusterMetadata(client)
-      const { orders, kept } = await cancelSlotMoveOrders(client)
+      const { orders: cancelledOrders, kept: keptChains } = await cancelSlotMoveOrders(client)
       for (const { name, to, slots } of slotOrders)
-        if (orders.includes(name))
+        if (cancelledOrders.includes(name))
           printToStdout(`${name} is cancelled: ${to} will not get ${formatSlotRanges(slots)}`)
-      for (const chain of kept)
+      for (const chain of keptChains)
         printToStdout(`${chain} is no longer being removed, because it still has slots`)
-      if (orders.length + kept.length === 0) printToStdout('no move of slots is pending')
+      if (cancelledOrders.length + keptChains.length === 0) printToStdout('no move of slots is pending')
       if (!args.wait) return
-      await waitForClusterState(client, describePendingMove, 'the manager continues to undo the move')
-      printToStdout('no slots are moving; catenary slots list shows which chain has which')
+      await waitForClusterState(client, describeRunningMove, 'The manager continues to undo the move')
+      printToStdout('no slots are moving; `catenary slots list` shows the slots of each chain')
     })
   },
 })
 
-function describePendingMove({ chains }: ClusterMetadata): string | null {
+/** Describes a move that the manager has not undone yet, or returns null if no slots are moving. */
+function describeRunningMove({ chains }: ClusterMetadata): string | null {
   const [move] = chains.flatMap(({ config }) => config?.moving ?? [])
   return move === undefined
     ? null

@@ -1,3 +1,4 @@
+import type { SlotMove } from '../../../protocol/chain-config.ts'
 import {
   countSlots,
   formatSlotRanges,
@@ -18,21 +19,36 @@ import { type DiscoveredClusterTarget, discoverCluster } from '../../connection/
 import { resolveClusterTarget } from '../../connection/target.ts'
 import { formatTable, printJson, printToStderr, printToStdout } from '../../output/print.ts'
 
+/** How much data some slots hold. The counts are null if their chain did not answer. */
+interface SlotUsage {
+  readonly slots: readonly SlotRange[]
+  readonly keys: number | null
+  readonly bytes: number | null
+}
+
+/** The usage of all slots of a chain together, and of each of its ranges. `--json` prints these fields. */
+interface ChainUsage extends SlotUsage {
+  readonly chain: string
+  readonly ranges: readonly SlotUsage[]
+  /** The move of slots to or from this chain that is under way, if any. */
+  readonly moving: SlotMove | null
+}
+
 export const listSlotsCommand = defineCommand({
   command: 'list',
   describe:
     'List the ranges of slots of every chain, with their keys and bytes, and moves that are under way',
   options: { ...jsonOption, ...coordinatorConnectionOptions },
-  examples: { '$0 slots list': 'before slots are moved' },
+  examples: { '$0 slots list': 'shows which ranges are large, before you move slots' },
   epilogue:
-    'One member of each chain reads all of its data for this. The command asks it through its http port.',
+    'The command asks one member of each chain through its HTTP port. That member reads all of its data to count it.',
   handler: async (args) => {
     const target = await discoverCluster(resolveClusterTarget(args))
     const metadata = await withCoordinatorSession(target, {}, readClusterMetadata)
     const chains = await fetchChainUsages(target, metadata)
-    const receivingChains = [...metadata.slotOrders, ...chains.flatMap(({ moving }) => moving ?? [])].map(
-      ({ to }) => to,
-    )
+    const moves = chains.flatMap(({ moving }) => moving ?? [])
+    // Show the manager's notes only for the chains that are to get slots. They may say why a move waits.
+    const receivingChains = [...metadata.slotOrders, ...moves].map(({ to }) => to)
     const notes = metadata.notes.filter(({ chain }) => receivingChains.includes(chain))
     if (args.json) return printJson({ chains, orders: metadata.slotOrders, notes })
     printUsageTable(chains)
@@ -42,17 +58,18 @@ export const listSlotsCommand = defineCommand({
   },
 })
 
-type ChainUsages = Awaited<ReturnType<typeof fetchChainUsages>>
-
-/** Counts the keys and bytes of each chain and each range. A chain that does not answer has null counts. */
-async function fetchChainUsages(target: DiscoveredClusterTarget, metadata: ClusterMetadata) {
-  const chains = []
+/** Counts the keys and bytes of each chain and each range. If a chain does not answer, it prints why. */
+async function fetchChainUsages(
+  target: DiscoveredClusterTarget,
+  metadata: ClusterMetadata,
+): Promise<ChainUsage[]> {
+  const chains: ChainUsage[] = []
   for (const { chain, config } of metadata.chains) {
     const sizes = await fetchChainSlotSizes(target, metadata, chain).catch(({ message }: Error) => {
       printToStderr(message)
       return null
     })
-    const usageOf = (slots: readonly SlotRange[]) => ({
+    const usageOf = (slots: readonly SlotRange[]): SlotUsage => ({
       slots,
       keys: sizes ? sumOverSlots(slots, sizes.keys) : null,
       bytes: sizes ? sumOverSlots(slots, sizes.bytes) : null,
@@ -64,11 +81,11 @@ async function fetchChainUsages(target: DiscoveredClusterTarget, metadata: Clust
 }
 
 /** Prints a row for each range of slots, and one for each chain that has no slots. */
-function printUsageTable(chains: ChainUsages): void {
+function printUsageTable(chains: readonly ChainUsage[]): void {
   const rows = chains.flatMap((usage) =>
     (usage.ranges.length > 0 ? usage.ranges : [usage]).map(({ slots, keys, bytes }) => {
-      const leaving = intersectRanges(slots, usage.moving?.slots ?? [])
-      const moveText = leaving.length === 0 ? '' : `${formatSlotRanges(leaving)} go to ${usage.moving?.to}`
+      const moving = intersectRanges(slots, usage.moving?.slots ?? [])
+      const moveText = moving.length === 0 ? '' : `${formatSlotRanges(moving)} go to ${usage.moving?.to}`
       return [usage.chain, formatSlotRanges(slots), countSlots(slots), keys ?? '?', bytes ?? '?', moveText]
     }),
   )

@@ -1,4 +1,9 @@
-import type { CoordinatorClient, WatchEvent, Znode } from '../../../client/coordinator/client.ts'
+import type {
+  CoordinatorClient,
+  CoordinatorState,
+  WatchEvent,
+  Znode,
+} from '../../../client/coordinator/client.ts'
 import { bytesToJsonField } from '../../../runtime/json-records.ts'
 import { defineCommand } from '../../command.ts'
 import { withDiscoveredCoordinatorSession } from '../../connection/connect-coordinators.ts'
@@ -12,7 +17,7 @@ export const watchZnodeCommand = defineCommand({
   describe: 'Print what happens to a znode and its children, until Ctrl-C',
   positionals: znodePathPositional,
   options: {
-    recursive: { ...flagOption('Also show changes below it, at any depth'), alias: 'R' },
+    recursive: { ...flagOption('Also show changes of the znodes below the path, at any depth'), alias: 'R' },
     ...znodeCommandOptions,
   },
   examples: {
@@ -21,29 +26,38 @@ export const watchZnodeCommand = defineCommand({
     '$0 znode watch / --recursive': 'everything that happens, as it happens',
   },
   epilogue:
-    'It first shows the present state. If changes follow each other fast, some may be skipped, but never the last.',
+    'Without --recursive, the command first shows the present state. It may skip changes that follow each other fast, but never the last one. With --recursive, it shows only changes, and misses those that happen while it is disconnected.',
   handler: async (args) => {
     const path = parseZnodePath(args.path)
     const watch = args.recursive ? watchRecursively : watchOneZnode
     return withDiscoveredCoordinatorSession({ ...args, endless: true }, (client) =>
-      watch(client, path, args.json),
+      watch(client, path, { json: args.json }),
     )
   },
 })
 
+interface OutputOptions {
+  readonly json: boolean
+}
+
+/**
+ * One line of the output. `absent`, `present` and `children` describe the state at the start. The other types
+ * describe changes. An event has a `znode` if the znode's data could be read.
+ */
 type ZnodeEvent =
   | { readonly type: 'absent' | WatchEvent['type'] }
   | { readonly type: 'present' | WatchEvent['type']; readonly znode: Znode }
   | { readonly type: 'children'; readonly children: readonly string[] }
   | { readonly type: 'child-created' | 'child-deleted'; readonly child: string }
 
-async function watchOneZnode(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
-  const print = (event: ZnodeEvent) => printEvent(path, event, { json })
-  const data = new ZnodeDataChangeDescriber()
-  const children = new ZnodeChildrenChangeDescriber()
+/** Prints the state of a znode, and then the changes of its data and of its list of children. */
+async function watchOneZnode(client: CoordinatorClient, path: string, output: OutputOptions): Promise<void> {
+  const print = (event: ZnodeEvent) => printEvent(path, event, output)
+  const dataChanges = new ZnodeDataChangeDescriber()
+  const childrenChanges = new ZnodeChildrenChangeDescriber()
   const stops = [
-    client.watchData(path, (znode) => data.next(znode).forEach(print)),
-    client.watchChildren(path, (names) => children.next(names).forEach(print)),
+    client.watchData(path, (znode) => dataChanges.next(znode).forEach(print)),
+    client.watchChildren(path, (names) => childrenChanges.next(names).forEach(print)),
     client.onState(printSessionState),
   ]
   await waitForInterrupt()
@@ -51,18 +65,22 @@ async function watchOneZnode(client: CoordinatorClient, path: string, json: bool
 }
 
 /**
- * Prints every change of the znodes below a path. A znode's data is read after the change is reported, so the
- * printed data may come from a later change.
+ * Prints the changes of a znode and of all znodes below it. A znode's data is read after the change is
+ * reported, so the printed data may come from a later change.
  */
-async function watchRecursively(client: CoordinatorClient, path: string, json: boolean): Promise<void> {
-  // Print the events one after the other, in their order.
+async function watchRecursively(
+  client: CoordinatorClient,
+  path: string,
+  output: OutputOptions,
+): Promise<void> {
+  // Each event waits for the one before it. Otherwise a deletion, which needs no read, could overtake.
   let printing = Promise.resolve()
   const deliver = ({ type, path: changedPath }: WatchEvent) => {
     // If the read fails, as after a deletion, the event is printed without data.
     const pendingRead = type === 'deleted' ? null : client.getData(changedPath).catch(() => null)
     printing = printing.then(async () => {
       const znode = await pendingRead
-      printEvent(changedPath, znode === null ? { type } : { type, znode }, { json })
+      printEvent(changedPath, znode === null ? { type } : { type, znode }, output)
     })
   }
   const addWatch = () => client.addWatch(path, deliver, { recursive: true })
@@ -74,7 +92,7 @@ async function watchRecursively(client: CoordinatorClient, path: string, json: b
     if (state === 'connected' && isWatchLost) {
       isWatchLost = false
       addWatch().catch(() => {
-        isWatchLost = true
+        isWatchLost = true // try again at the next connection
       })
     }
   })
@@ -96,6 +114,7 @@ export class ZnodeDataChangeDescriber {
     if (previous === undefined) return [znode === null ? { type: 'absent' } : { type: 'present', znode }]
     if (znode === null) return previous === null ? [] : [{ type: 'deleted' }]
     if (previous === null) return [{ type: 'created', znode }]
+    // Another `czxid` (the zxid of the creation) means that the znode was deleted and created again.
     if (previous.stat.czxid !== znode.stat.czxid) return [{ type: 'deleted' }, { type: 'created', znode }]
     return previous.stat.mzxid === znode.stat.mzxid ? [] : [{ type: 'data-changed', znode }]
   }
@@ -103,12 +122,13 @@ export class ZnodeDataChangeDescriber {
 
 /** Describes the changes of a znode's children between two reads. */
 export class ZnodeChildrenChangeDescriber {
-  #previous: readonly string[] | null = null
+  /** The names from the previous read, or undefined before the first one. An absent znode has none. */
+  #previous: readonly string[] | undefined
 
   next(names: readonly string[] | null): ZnodeEvent[] {
     const previous = this.#previous
     this.#previous = names ?? []
-    if (previous === null)
+    if (previous === undefined)
       return names === null || names.length === 0 ? [] : [{ type: 'children', children: names }]
     const currentNames = new Set(names)
     const previousNames = new Set(previous)
@@ -123,10 +143,10 @@ export class ZnodeChildrenChangeDescriber {
   }
 }
 
-const printSessionState = (state: string): void =>
+const printSessionState = (state: CoordinatorState): void =>
   printToStderr(`${new Date().toISOString()}  coordinators: ${state}`)
 
-function printEvent(path: string, event: ZnodeEvent, { json }: { readonly json: boolean }): void {
+function printEvent(path: string, event: ZnodeEvent, { json }: OutputOptions): void {
   const time = new Date().toISOString()
   if (json) printJson({ time, path, ...eventJson(event) })
   else printToStdout(`${time}  ${path}  ${eventText(event)}`)

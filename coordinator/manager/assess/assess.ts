@@ -6,7 +6,7 @@ import { type Blame, blameStall, blameStayingMembers } from './blame.ts'
 import { findOwnFault, mayBeHead, whyRetiring } from './conditions.ts'
 import { estimateBytesToCopy, trackHoldBackMs, trackOutrun } from './copies.ts'
 import { assessDelays } from './delays.ts'
-import type { AssessedChain, AssessedServer, Condition, ListedServer } from './grades.ts'
+import type { AssessedChain, AssessedServer, Condition, ServerInRole } from './grades.ts'
 import { hasRunningProbation, reviewProbation } from './probation.ts'
 import { isLinkCut } from './reports.ts'
 import { assessRoom } from './room.ts'
@@ -20,10 +20,10 @@ import { assessRoom } from './room.ts'
  */
 export function assessChain(chain: ChainContext): AssessedChain {
   const { view, config } = chain
-  const members = config.members.map((member): ListedServer => ({ role: 'member', ...member }))
+  const members = config.members.map((member): ServerInRole => ({ role: 'member', ...member }))
   const listed = config.joining ? [...members, asNonMember(config.joining, 'joiner')] : members
   const { faultOf, dispute } = findFaults(chain, listed)
-  const isHealthyAndStaying = (who: ListedServer) => !who.leaving && faultOf(who) === null
+  const isHealthyAndStaying = (who: ServerInRole) => !who.leaving && faultOf(who) === null
 
   const spares = once(() =>
     [...view.servers.values()]
@@ -37,7 +37,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
     [...staying, ...spares().filter(isHealthyAndStaying)].filter((who) => lowRoomOf(who) === null)
   const { slownessOf, ...delays } = assessDelays(chain, staying, candidates, isHealthyAndStaying)
 
-  const assess = (who: ListedServer): AssessedServer => {
+  const assess = (who: ServerInRole): AssessedServer => {
     const condition = faultOf(who) ?? (who.leaving ? null : (lowRoomOf(who) ?? slownessOf(who)))
     return {
       condition,
@@ -82,7 +82,7 @@ export function assessChain(chain: ChainContext): AssessedChain {
  *
  * A spare can only have a fault of its own, which `faultOf` looks up at its first call for that spare.
  */
-function findFaults(chain: ChainContext, listed: readonly ListedServer[]) {
+function findFaults(chain: ChainContext, listed: readonly ServerInRole[]) {
   const faults = new Map(listed.map((who) => [who, findOwnFault(chain, who)]))
   const healthyMembers = () => listed.filter((who) => who.role === 'member' && faults.get(who) === null)
   const healthyStayers = () => healthyMembers().filter(({ leaving }) => !leaving)
@@ -95,7 +95,7 @@ function findFaults(chain: ChainContext, listed: readonly ListedServer[]) {
   const hasOneCulprit = stall !== null && stall.tiedWith.length === 0
   if (hasOneCulprit) faults.set(stall.who, stall.condition)
 
-  const faultOf = (who: ListedServer) => {
+  const faultOf = (who: ServerInRole) => {
     if (!faults.has(who)) faults.set(who, findOwnFault(chain, who))
     return faults.get(who) ?? null
   }
@@ -106,7 +106,7 @@ function findFaults(chain: ChainContext, listed: readonly ListedServer[]) {
  * Whether the manager still waits for further reports before it acts on a condition. That wait is called a
  * hearing. The first call begins it.
  */
-const isInHearing = (chain: ChainContext, who: ListedServer, condition: Condition | null): boolean =>
+const isInHearing = (chain: ChainContext, who: ServerInRole, condition: Condition | null): boolean =>
   condition?.hearingMs !== undefined && !hasLasted(chain, who, `${condition.cause}`, condition.hearingMs)
 
 function toDispute(
@@ -117,7 +117,7 @@ function toDispute(
   return { among: servers.filter(({ server }) => tied.includes(server)), condition }
 }
 
-const asNonMember = ({ server, incarnation }: ServerIncarnation, role: 'joiner' | 'spare'): ListedServer => ({
+const asNonMember = ({ server, incarnation }: ServerIncarnation, role: 'joiner' | 'spare'): ServerInRole => ({
   server,
   incarnation,
   role,

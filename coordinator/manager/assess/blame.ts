@@ -13,14 +13,14 @@ import { serverSilenceTimeoutMs } from '../../../protocol/cluster.ts'
 import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
 import { compareTuples } from '../ranking.ts'
 import { currentReplicaReport, formatServerIds } from '../view.ts'
-import type { Condition, ListedServer } from './grades.ts'
+import type { Condition, ServerInRole } from './grades.ts'
 import { isLinkCut, reportedLinkHealth, reportsUnreachable } from './reports.ts'
 
 export interface Blame {
-  readonly who: ListedServer
+  readonly who: ServerInRole
   readonly condition: Condition
   /** The members that accuse `who` and are accused by it, with equally strong evidence. */
-  readonly tiedWith: readonly ListedServer[]
+  readonly tiedWith: readonly ServerInRole[]
 }
 
 /**
@@ -31,7 +31,7 @@ export interface Blame {
  * @param members - the staying members with which nothing else is wrong.
  */
 // Mutant: cut-off-member-stays
-export function blameStall(chain: ChainContext, members: readonly ListedServer[]): Blame | null {
+export function blameStall(chain: ChainContext, members: readonly ServerInRole[]): Blame | null {
   const { view } = chain
   const replaceable = members.filter((who) => members.some((other) => other !== who && other.serving))
   if (!members.some((one) => members.some((other) => isLinkCut(view, one, other))))
@@ -57,9 +57,9 @@ export function blameStall(chain: ChainContext, members: readonly ListedServer[]
 /** Returns how long the manager waits for further reports before it acts on the silence of `who`. */
 function chooseHearingMs(
   chain: ChainContext,
-  members: readonly ListedServer[],
-  who: ListedServer,
-  accusers: readonly ListedServer[],
+  members: readonly ServerInRole[],
+  who: ServerInRole,
+  accusers: readonly ServerInRole[],
 ): number {
   const { view } = chain
   const { hearingMs, longHearingMs } = hearingDurations(chain)
@@ -94,8 +94,8 @@ function chooseHearingMs(
  */
 function blameStuckLink(
   chain: ChainContext,
-  members: readonly ListedServer[],
-  replaceable: readonly ListedServer[],
+  members: readonly ServerInRole[],
+  replaceable: readonly ServerInRole[],
 ): Blame | null {
   for (const who of replaceable.toReversed()) {
     const reporter = members.find((other) => other !== who && stuckNeighbourOf(chain, other) === who.server)
@@ -117,11 +117,11 @@ function blameStuckLink(
  */
 export function blameStayingMembers(
   chain: ChainContext,
-  leavers: readonly ListedServer[],
-  staying: readonly ListedServer[],
-): (readonly [ListedServer, Condition | null])[] {
+  leavers: readonly ServerInRole[],
+  staying: readonly ServerInRole[],
+): (readonly [ServerInRole, Condition | null])[] {
   const { view } = chain
-  const accuse = (leaver: ListedServer, who: ListedServer) => {
+  const accuse = (leaver: ServerInRole, who: ServerInRole) => {
     const isFrozen =
       reportedReplicaState(chain, who) === undefined &&
       reportsUnreachable(view, leaver.server, who.server) &&

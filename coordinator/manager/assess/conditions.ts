@@ -10,11 +10,11 @@ import { type ChainContext, reportedReplicaState } from '../chain-context.ts'
 import { isMemberAlive, isServerDraining, type ManagerClusterView, reportedDamage } from '../view.ts'
 import { cutOffFrom, findGoneFault, hearingDurations, stuckNeighbourOf } from './blame.ts'
 import { hungMemberWaitMs } from './futile-replacements.ts'
-import type { Condition, ListedServer } from './grades.ts'
+import type { Condition, ServerInRole } from './grades.ts'
 import { hasHungDisk, isLinkCut, registeredMembersNotLeaving, reportedHealth } from './reports.ts'
 import { classifyRoom } from './room.ts'
 
-type FaultCheck = (chain: ChainContext, who: ListedServer) => Condition | null
+type FaultCheck = (chain: ChainContext, who: ServerInRole) => Condition | null
 
 /** The first check that finds something decides, so the worse conditions come first. */
 const FAULTS: readonly FaultCheck[] = [
@@ -100,7 +100,7 @@ const FAULTS: readonly FaultCheck[] = [
   },
 ]
 
-export function findOwnFault(chain: ChainContext, who: ListedServer): Condition | null {
+export function findOwnFault(chain: ChainContext, who: ServerInRole): Condition | null {
   for (const check of FAULTS) {
     const condition = check(chain, who)
     if (condition) return condition
@@ -126,7 +126,7 @@ export const mayBeHead = (view: ManagerClusterView, server: ServerId): boolean =
   whyUnfitAsHead(view, server) === null
 
 /** Whether the server has reported in this epoch, which shows that its process and disk worked recently. */
-const hasReported = (chain: ChainContext, who: ListedServer): boolean =>
+const hasReported = (chain: ChainContext, who: ServerInRole): boolean =>
   reportedReplicaState(chain, who) !== undefined
 
 const cannotJoin = (why: string): Condition => ({ grade: 'cannot-join', why })

@@ -5,7 +5,7 @@
 import type { ServerId } from '../../../protocol/ids.ts'
 import { type ChainContext, hasLasted, reportedReplicaState, SERVING_MEMBERS_MIN } from '../chain-context.ts'
 import { currentReplicaReport } from '../view.ts'
-import type { ListedServer } from './grades.ts'
+import type { ServerInRole } from './grades.ts'
 
 /** A smaller store counts as this large, because even a small snapshot costs more than a few entries. */
 const WHOLE_COPY_BYTES_MIN = 1024 * 1024
@@ -21,7 +21,7 @@ export const chainBytesOf = ({ view, config }: ChainContext): number =>
   Math.max(0, ...config.members.map(({ server }) => view.servers.get(server)?.bytes?.[config.chain] ?? 0))
 
 /** Whether a joiner reports that it has caught up, and no member reports that the joiner is behind. */
-export function hasCaughtUp(chain: ChainContext, who: ListedServer): boolean {
+export function hasCaughtUp(chain: ChainContext, who: ServerInRole): boolean {
   const { config, reports } = chain
   if (reportedReplicaState(chain, who) !== 'synced') return false
   return !config.members.some((one) => currentReplicaReport(reports, config, one)?.isJoinerBehind)
@@ -32,7 +32,7 @@ export function hasCaughtUp(chain: ChainContext, who: ListedServer): boolean {
  * member has lost a row, because that snapshot could never finish. A server that has a complete copy needs no
  * snapshot, and may still have the lost row.
  */
-export function estimateBytesToCopy(chain: ChainContext, who: ListedServer): number {
+export function estimateBytesToCopy(chain: ChainContext, who: ServerInRole): number {
   if (who.role === 'member' || hasCaughtUp(chain, who)) return 0
   const { view, config, reports } = chain
   const heldBy = ({ server }: { server: ServerId }) => view.servers.get(server)?.holds[config.chain]
@@ -64,7 +64,7 @@ export function estimateBytesToCopy(chain: ChainContext, who: ListedServer): num
  * The result is always false for a chain with one serving member, which needs even a slow joiner.
  */
 // Mutant: outrun-joiner-stays
-export function trackOutrun(chain: ChainContext, who: ListedServer): boolean {
+export function trackOutrun(chain: ChainContext, who: ServerInRole): boolean {
   const { view, state, config, reports } = chain
   if (who.role === 'member' || hasCaughtUp(chain, who)) return false
   const serving = config.members.filter((one) => one.serving && !one.leaving)
@@ -86,7 +86,7 @@ export function trackOutrun(chain: ChainContext, who: ListedServer): boolean {
  * not assess the spares.
  */
 // Mutant: crashing-server-starves-joiner
-export function trackHoldBackMs(chain: ChainContext, who: ListedServer): number {
+export function trackHoldBackMs(chain: ChainContext, who: ServerInRole): number {
   const { displacers, limits } = chain.state
   const joins = displacers.get(`${chain.config.chain}/${who.server}`)?.joins ?? 0
   if (who.role !== 'spare' || joins < JOINS_WITHOUT_WAIT) return 0

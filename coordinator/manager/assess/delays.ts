@@ -16,7 +16,7 @@ import { once } from '../once.ts'
 import type { SlownessRecord } from '../planner-state.ts'
 import { formatServerIds, type ManagerClusterView } from '../view.ts'
 import { noteSlowMembers, slowMemberWaitMs } from './futile-replacements.ts'
-import { alternativeSize, type Condition, type Delays, type ListedServer } from './grades.ts'
+import { alternativeSize, type Condition, type Delays, type ServerInRole } from './grades.ts'
 import { hasHungDisk, reportedHealth, reportedLinkHealth } from './reports.ts'
 
 /** A round trip may be this many times the normal one before the rest counts as a delay. */
@@ -31,7 +31,7 @@ const LOAD_TOLERANCE = 4
 /** Once a part is no longer slow, the share of the patience that it has used up falls to 0 in this time. */
 const SLOWNESS_FADES_MS = 2_000
 
-type Part = readonly [ListedServer] | readonly [ListedServer, ListedServer]
+type Part = readonly [ServerInRole] | readonly [ServerInRole, ServerInRole]
 
 /**
  * Returns functions that give the delay of any chain of these servers, and the slowness of one server. A
@@ -43,10 +43,10 @@ type Part = readonly [ListedServer] | readonly [ListedServer, ListedServer]
  */
 export function assessDelays(
   chain: ChainContext,
-  staying: readonly ListedServer[],
-  candidates: () => readonly ListedServer[],
-  isHealthy: (who: ListedServer) => boolean,
-): Delays & { slownessOf: (who: ListedServer) => Condition | null } {
+  staying: readonly ServerInRole[],
+  candidates: () => readonly ServerInRole[],
+  isHealthy: (who: ServerInRole) => boolean,
+): Delays & { slownessOf: (who: ServerInRole) => Condition | null } {
   const { view, state } = chain
   const isEnabled = view.options.demoteSlow !== false
   const quickest = once(() =>
@@ -67,7 +67,7 @@ export function assessDelays(
   }
 
   // The members sync in parallel, so only the slowest counts. The delays of the links add up.
-  const delayOf = (list: readonly ListedServer[], certainty: 'proven' | 'suspected'): number => {
+  const delayOf = (list: readonly ServerInRole[], certainty: 'proven' | 'suspected'): number => {
     const msOf = (part: Part) => {
       const found = slownessIn(part)
       return found && (found.isProven || certainty === 'suspected') ? found.delayMs : 0
@@ -83,7 +83,7 @@ export function assessDelays(
   }
 
   const members = staying.filter(({ role }) => role === 'member')
-  const slownessOf = (who: ListedServer): Condition | null => {
+  const slownessOf = (who: ServerInRole): Condition | null => {
     const i = members.indexOf(who)
     const neighbours = i < 0 ? members.slice(-1) : members.filter((_, j) => Math.abs(i - j) === 1)
     const parts: Part[] = [[who], ...neighbours.map((other) => [who, other] as const)]
@@ -171,7 +171,7 @@ function tolerateSlowParts(
   const waitMs = records.size === 0 ? 0 : slowMemberWaitMs(chain)
   if (waitMs === 0) return records
   const kept = new Map(records)
-  const slow: ListedServer[] = []
+  const slow: ServerInRole[] = []
   for (const part of parts.filter(([one]) => one.role === 'member')) {
     const record = records.get(keyOf(part))
     if (record === undefined || record.provenForMs >= waitMs) continue
@@ -197,7 +197,7 @@ function attributableDelayOf(view: ManagerClusterView, part: Part): number {
 }
 
 /** Lists each server, and each link that has a member at one end. */
-const partsOf = (servers: readonly ListedServer[]): Part[] =>
+const partsOf = (servers: readonly ServerInRole[]): Part[] =>
   servers.flatMap((one, i): Part[] => [
     [one],
     ...(one.role === 'member' ? servers.slice(i + 1).map((other) => [one, other] as const) : []),
@@ -215,7 +215,7 @@ type Baseline = Pick<SlownessRecord, 'size' | 'quickestMs' | 'toleratedMs'>
 // Mutant: slow-members-shield-each-other
 function findQuickestChain(
   { view, state }: ChainContext,
-  healthy: readonly ListedServer[],
+  healthy: readonly ServerInRole[],
   size: number,
 ): Baseline {
   const { slowMs, slowFactor } = state.limits

@@ -14,7 +14,7 @@ import type { PlannerLimits } from '../limits.ts'
 import type { ProbationTimers } from '../planner-state.ts'
 import { lowestBy } from '../ranking.ts'
 import { hearingDurations } from './blame.ts'
-import type { ListedServer } from './grades.ts'
+import type { ServerInRole } from './grades.ts'
 import { hasHungDisk, registeredMembersNotLeaving, reportsUnreachable } from './reports.ts'
 
 /** Returns the chain's probation with the highest `streak`, which is the last one that was added to it. */
@@ -45,7 +45,7 @@ export const slowMemberWaitMs = (chain: ChainContext): number =>
  * hang now and then, only a longer hang than theirs shows a failure. So the wait is the streak's longest
  * hang. There is no wait if the member shows any other sign of a failure.
  */
-export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number {
+export function hungMemberWaitMs(chain: ChainContext, who: ServerInRole): number {
   const { view, state, config } = chain
   const record = lastProbationOfStreak(chain)?.record
   const hasFailed =
@@ -54,7 +54,7 @@ export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number
       reportsUnreachable(view, server, who.server),
     )
   if (hasFailed || countFutileReplacements(record) === 0) return 0
-  return Math.min(state.limits.passingHangMs, record?.longestHangMs ?? 0)
+  return Math.min(state.limits.transientHangMs, record?.longestHangMs ?? 0)
 }
 
 /**
@@ -63,10 +63,11 @@ export function hungMemberWaitMs(chain: ChainContext, who: ListedServer): number
  *
  * @param running - the server's probation, if one is running.
  */
-export function noteHang(chain: ChainContext, who: ListedServer, running: ProbationTimers | undefined): void {
+export function noteHang(chain: ChainContext, who: ServerInRole, running: ProbationTimers | undefined): void {
   if (who.role !== 'member' && !running?.awaitsRecovery) return
   const hangMs = endedAfterMs(chain, who, 'timed hang', hasHungDisk(chain.view, who))
-  if (hangMs === null || hangMs > hearingDurations(chain).hearingMs + chain.state.limits.passingHangMs) return
+  if (hangMs === null) return
+  if (hangMs > hearingDurations(chain).hearingMs + chain.state.limits.transientHangMs) return
   const probation = running ?? lastProbationOfStreak(chain)
   if (probation) keepLongestHang(probation, Math.ceil(hangMs))
 }
@@ -82,16 +83,16 @@ function keepLongestHang(probation: ProbationTimers, hangMs: number): void {
  */
 export function noteRecovery(chain: ChainContext, probation: ProbationTimers): void {
   const { record, sinceMs } = probation
-  const { passingHangMs, passingSlownessMs } = chain.state.limits
+  const { transientHangMs, transientSlownessMs } = chain.state.limits
   if (record.cause !== 'slow' && record.cause !== 'hung') return
-  if (chain.view.nowMs - sinceMs > (record.cause === 'slow' ? passingSlownessMs : passingHangMs)) return
+  if (chain.view.nowMs - sinceMs > (record.cause === 'slow' ? transientSlownessMs : transientHangMs)) return
   const last = lastProbationOfStreak(chain)
   if (last !== probation) probation.record = { ...record, streak: (last?.record.streak ?? 0) + 1 }
   keepLongestHang(probation, last?.record.longestHangMs ?? 0)
 }
 
 /** Keeps a streak from being forgotten, as long as the slowness goes on moving between the members. */
-export function noteSlowMembers(chain: ChainContext, members: readonly ListedServer[]): void {
+export function noteSlowMembers(chain: ChainContext, members: readonly ServerInRole[]): void {
   const last = members.length === 0 ? undefined : lastProbationOfStreak(chain)
   if (!last?.record.isOver) return
   const servers = toServerIds(members)

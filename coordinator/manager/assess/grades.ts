@@ -10,7 +10,7 @@ export const GRADES = {
   'cannot-join': 'It does not serve yet, and is drained, too old, too busy or too small, or has just failed.',
   'blocks-commits': 'It runs, but its disk hangs, it is cut off, or it reports that it cannot take part.',
   gone: 'Its process refuses connections. It may come back with a whole copy.',
-  damaged: 'Its copy is not whole. It can serve only its other keys.',
+  damaged: 'Some rows of its copy are damaged. It can serve only the keys that are not affected.',
   expired: 'Its session has ended, or it has restarted. This incarnation never comes back.',
 } as const
 export type Grade = keyof typeof GRADES
@@ -37,13 +37,14 @@ export interface Condition {
 }
 
 /**
- * A member, or a server that could become one. A new member is listed in the chain, but does not serve yet.
+ * A server with its role for one chain: a member, or a server that could become one. The role `member`
+ * includes a new member, which is listed in the chain but does not serve yet.
  */
-export interface ListedServer extends Member {
+export interface ServerInRole extends Member {
   readonly role: 'member' | 'joiner' | 'spare'
 }
 
-export interface AssessedServer extends ListedServer {
+export interface AssessedServer extends ServerInRole {
   /** The worst thing that is wrong with the server, or null. */
   readonly condition: Condition | null
   readonly grade: Grade
@@ -66,9 +67,9 @@ export interface AssessedServer extends ListedServer {
 
 /** Functions that return the delay that a chain's slow servers and links add to a write, in milliseconds. */
 export interface Delays {
-  readonly provenDelayOf: (members: readonly ListedServer[]) => number
+  readonly provenDelayOf: (members: readonly ServerInRole[]) => number
   /** This also counts the delays that have not yet lasted long enough to be proven. */
-  readonly suspectedDelayOf: (members: readonly ListedServer[]) => number
+  readonly suspectedDelayOf: (members: readonly ServerInRole[]) => number
 }
 
 export interface AssessedChain extends ChainContext, Delays {
@@ -89,7 +90,7 @@ export interface AssessedChain extends ChainContext, Delays {
 }
 
 /** Whether a chain of these members has a delay that is suspected, but not proven yet. */
-export const isDelayInDoubt = (delays: Delays, members: readonly ListedServer[]): boolean =>
+export const isDelayInDoubt = (delays: Delays, members: readonly ServerInRole[]): boolean =>
   delays.suspectedDelayOf(members) > delays.provenDelayOf(members)
 
 /** Says what is wrong with a server, for the log and for its probation. */
@@ -97,10 +98,11 @@ export const describeCondition = ({ why, evidence }: Condition): string =>
   evidence === undefined ? why : `${why} (${evidence})`
 
 /**
- * Returns the length of the alternative chain with which a server's speed and room are compared.
+ * A server counts as slow, or as short of room, only if a better chain could be formed from `servers`. That
+ * chain is the *alternative* (see delays.ts and room.ts). Returns how many servers it must have.
  *
- * With only two servers the length is 1, so they are compared with each other. Neither is removed for being
+ * With only two servers the size is 1, so they are compared with each other. Neither is removed for being
  * worse, but operators are told, and the result breaks the tie in a dispute.
  */
-export const alternativeSize = ({ wanted }: ChainContext, servers: readonly ListedServer[]): number =>
+export const alternativeSize = ({ wanted }: ChainContext, servers: readonly ServerInRole[]): number =>
   servers.length > SERVING_MEMBERS_MIN ? Math.min(wanted, SERVING_MEMBERS_MIN) : 1

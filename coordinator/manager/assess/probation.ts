@@ -14,7 +14,7 @@ import type { PlannerLimits } from '../limits.ts'
 import type { PlannerState, ProbationTimers } from '../planner-state.ts'
 import type { ManagerClusterView } from '../view.ts'
 import { noteHang, noteRecovery, waitAfterStreakMs } from './futile-replacements.ts'
-import type { Condition, ListedServer } from './grades.ts'
+import type { Condition, ServerInRole } from './grades.ts'
 import { hasHungDisk, registeredMembersNotLeaving } from './reports.ts'
 import { haveMembersAmpleRoom } from './room.ts'
 
@@ -99,7 +99,7 @@ export const liftedProbations = ({ orders, probations = [] }: ManagerClusterView
  */
 export function reviewProbation(
   chain: ChainContext,
-  who: ListedServer,
+  who: ServerInRole,
   condition: Condition | null,
 ): DemotionCause | null {
   const { view, config, state } = chain
@@ -123,7 +123,7 @@ export function reviewProbation(
 /** Records since when a server on probation has been well. Its first recovery may extend the streak. */
 function trackRecovery(
   chain: ChainContext,
-  { incarnation, role, leaving }: ListedServer,
+  { incarnation, role, leaving }: ServerInRole,
   condition: Condition | null,
   probation: ProbationTimers,
 ): void {

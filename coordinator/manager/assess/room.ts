@@ -12,7 +12,7 @@ import { AMPLE_MEMBERS_TO_LEAVE, isSpaceAtOrBelow } from '../../../protocol/spac
 import type { ChainContext } from '../chain-context.ts'
 import { once } from '../once.ts'
 import { chainBytesOf } from './copies.ts'
-import { alternativeSize, type Condition, type ListedServer } from './grades.ts'
+import { alternativeSize, type Condition, type ServerInRole } from './grades.ts'
 import { registeredMembersNotLeaving } from './reports.ts'
 
 /** The room that a member has, or that a spare would have after it has copied the chain. */
@@ -48,8 +48,8 @@ const SMALL_COPY_FRACTION = 1 / 8
 // Mutant: full-member-stays
 export function assessRoom(
   chain: ChainContext,
-  candidates: () => readonly ListedServer[],
-): (who: ListedServer) => Condition | null {
+  candidates: () => readonly ServerInRole[],
+): (who: ServerInRole) => Condition | null {
   const hasAmpleAlternative = once(
     () => countAmple(chain, candidates()) >= alternativeSize(chain, candidates()),
   )
@@ -60,18 +60,18 @@ export function assessRoom(
       : null
 }
 
-const countAmple = (chain: ChainContext, servers: readonly ListedServer[]): number =>
+const countAmple = (chain: ChainContext, servers: readonly ServerInRole[]): number =>
   servers.filter((who) => classifyRoom(chain, who) === 'ample').length
 
 /** Whether so many staying members have ample room that a full member could leave. */
 export function haveMembersAmpleRoom(chain: ChainContext): boolean {
   const members = registeredMembersNotLeaving(chain.view, chain.config)
-  const listed = members.map((member): ListedServer => ({ role: 'member', ...member }))
+  const listed = members.map((member): ServerInRole => ({ role: 'member', ...member }))
   return countAmple(chain, listed) >= AMPLE_MEMBERS_TO_LEAVE
 }
 
 /** Classifies a member by the level that it reports, and a spare by its estimated room after the copy. */
-export function classifyRoom(chain: ChainContext, { server, role }: ListedServer): RoomClass {
+export function classifyRoom(chain: ChainContext, { server, role }: ServerInRole): RoomClass {
   // A joiner's report is ignored, because it may count an old copy that the join is about to replace. A
   // joiner that really runs out of room aborts the join itself.
   if (role === 'joiner') return 'ample'

@@ -1,21 +1,26 @@
 /**
- * Says which sites a chain's members belong in, and in which order (CRAQ §3).
+ * Measures how a chain's members are spread over sites and machines, and whether they are in a good order
+ * (CRAQ §3). The *placement* is the operator's list of sites, with the number of members that each must have.
  *
  * A write crosses to another site wherever two neighbours are in different sites. So the members of a site
  * should be next to each other: they should form one *piece*. A rotation keeps the chain's order as a *ring*,
- * in which the head follows the tail. So rotations alone can mend a chain if each site is one piece of the
- * ring.
+ * in which the head follows the tail. So rotations alone can put a chain in order if each site is one piece
+ * of the ring.
  */
 import type { ServerRegistration } from '../../../protocol/cluster.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { ManagerClusterView } from '../view.ts'
 
-const RANK_BEFORE_ALL = -1
+/** The best result of `rankSiteForTail`. It is below every index in a list of sites. */
+const BEST_RANK = -1
 
 export const siteOfServer = (view: ManagerClusterView, server: ServerId): string | undefined =>
   view.servers.get(server)?.site
 
-/** Returns how many more machines these servers could use. Servers with the same `host` share a machine. */
+/**
+ * Counts how many of these servers share a machine (`host`) needlessly. That is the number of machines that
+ * so many servers of the cluster could be spread over, minus the number that these use.
+ */
 export function countAvoidablySharedHosts(view: ManagerClusterView, servers: readonly ServerId[]): number {
   const countHosts = (ids: Iterable<ServerId>) =>
     new Set(Array.from(ids, (server) => view.servers.get(server)?.host ?? server)).size
@@ -35,19 +40,20 @@ export const countServersInSite = (
   site: string | undefined,
 ): number => servers.filter((server) => siteOfServer(view, server) === site).length
 
-/** Returns the sites in which these servers are fewer than the placement asks for. */
+/** Returns the sites that have fewer of these servers than the placement wants, in the placement's order. */
 export const underfilledSites = (view: ManagerClusterView, servers: readonly ServerId[]) =>
   (view.options.placement ?? [])
     .map(({ site, members }) => ({ site, wanted: members, count: countServersInSite(view, servers, site) }))
     .filter(({ wanted, count }) => count < wanted)
 
-/** Returns how many members a chain of these servers lacks in the sites of the placement. */
+/** Counts the members that a chain of these servers would still need to fill all sites of the placement. */
 export const countMembersMissingInSites = (view: ManagerClusterView, servers: readonly ServerId[]): number =>
   underfilledSites(view, servers).reduce((sum, { wanted, count }) => sum + wanted - count, 0)
 
 /**
- * Ranks a site as the home of the next tail. Lower is better. Sites that lack members come first, and among
- * them the site of the present tail, because that site then stays in one piece.
+ * Ranks a site for the next member, which joins at the tail. Lower is better. Sites that lack members come
+ * first, in the placement's order. But the present tail's site is the best of them, because it then stays in
+ * one piece.
  */
 export function rankSiteForTail(
   view: ManagerClusterView,
@@ -59,10 +65,10 @@ export function rankSiteForTail(
   const tail = members.at(-1)
   if (position < 0) return underfilled.length
   const isSiteOfTail = tail !== undefined && siteOfServer(view, tail) === site
-  return isSiteOfTail ? RANK_BEFORE_ALL : position
+  return isSiteOfTail ? BEST_RANK : position
 }
 
-/** Returns the site in which the head belongs: the first of the placement that has one of these members. */
+/** Returns the site in which the head belongs: the placement's first site that has one of these members. */
 export const preferredHeadSite = (
   view: ManagerClusterView,
   members: readonly ServerId[],
@@ -70,38 +76,39 @@ export const preferredHeadSite = (
   view.options.placement?.find(({ site }) => countServersInSite(view, members, site) > 0)?.site
 
 /**
- * Returns the site of each member, or an empty list if a member has none. The order of such a chain is left
- * alone, so that it is not rearranged at every step while an operator gives its servers their sites.
+ * Returns the site of each member, or an empty list if any member has no site. Such a chain counts as being
+ * in order, so that it is not rearranged again and again while an operator assigns sites server by server.
  */
-function sitesOf(view: ManagerClusterView, members: readonly ServerId[]): string[] {
+function sitesIfAllKnown(view: ManagerClusterView, members: readonly ServerId[]): string[] {
   const sites = members.flatMap((server) => siteOfServer(view, server) ?? [])
   return sites.length === members.length ? sites : []
 }
 
 /** Whether each site is in one piece, and the head is in the site in which it belongs. */
 export function isInSiteOrder(view: ManagerClusterView, members: readonly ServerId[]): boolean {
-  const sites = sitesOf(view, members)
+  const sites = sitesIfAllKnown(view, members)
   if (sites.length === 0) return true
-  const pieces = sites.filter((site, i) => site !== sites[i - 1])
-  return pieces.length === new Set(sites).size && sites[0] === (preferredHeadSite(view, members) ?? sites[0])
+  const pieceCount = sites.filter((site, i) => site !== sites[i - 1]).length
+  return pieceCount === new Set(sites).size && sites[0] === (preferredHeadSite(view, members) ?? sites[0])
 }
 
 /**
  * Counts the *strays*: the members that are outside the longest piece of their site on the ring. A rotation
  * does not change this number. If it is 0, rotations can put the chain in order.
  *
- * @param head - the member that is to be the head, if any. The piece of its site must begin with it.
+ * @param head - the member that is to be the head, if any. In its site, only the piece that begins with
+ * this member counts.
  */
 export function countStrays(view: ManagerClusterView, members: readonly ServerId[], head?: ServerId): number {
-  const sites = sitesOf(view, members)
-  const longest = new Map<string, number>()
+  const sites = sitesIfAllKnown(view, members)
+  const longestPieceBySite = new Map<string, number>()
   for (const [start, site] of sites.entries()) {
     if (head !== undefined && site === siteOfServer(view, head) && members[start] !== head) continue
     let length = 1
     while (length < sites.length && sites[(start + length) % sites.length] === site) length++
-    longest.set(site, Math.max(length, longest.get(site) ?? 0))
+    longestPieceBySite.set(site, Math.max(length, longestPieceBySite.get(site) ?? 0))
   }
-  return [...longest.values()].reduce((strays, length) => strays - length, sites.length)
+  return [...longestPieceBySite.values()].reduce((strays, length) => strays - length, sites.length)
 }
 
 /** Puts the items with the same key next to each other. The groups and the items in them keep their order. */

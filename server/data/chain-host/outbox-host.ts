@@ -17,10 +17,9 @@ import {
   restoreReplica,
 } from '../../../chain/recovery/restore.ts'
 import { isHead, type Replica } from '../../../chain/state.ts'
-import type { CrossChainRecipient } from '../../../protocol/chain-config.ts'
-import { findMember, servingMembers } from '../../../protocol/chain-config.ts'
+import { type CrossChainRecipient, findMember, servingMembers } from '../../../protocol/chain-config.ts'
 import type { ChainMessage } from '../../../protocol/chain-messages.ts'
-import type { ReplicaReport } from '../../../protocol/cluster.ts'
+import { desiredChainLength, type ReplicaReport } from '../../../protocol/cluster.ts'
 import { CodecError } from '../../../protocol/codec/field-reader.ts'
 import type { Entry } from '../../../protocol/entry.ts'
 import {
@@ -29,6 +28,7 @@ import {
   type Epoch,
   type Key,
   type LogPosition,
+  NO_EPOCH,
   NO_SEQ,
   type RequestId,
   type RowId,
@@ -46,11 +46,11 @@ export type ChainHostEvent = ProtocolEvent<ChainMessage> | OwnEvent
 /** Damaged data is deleted only if at least this many other servers have the chain. */
 const COPIES_BEFORE_DISCARD_MIN = 2
 
-/** The servers' codec already knows the chain's messages, so they need no wrapping. */
+/** Passes the chain's messages through unchanged, because the codec between servers already knows them. */
 const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
   pack: (message) => message,
   unpack: (message) => {
-    if (message.type === 'encoded') throw new CodecError('a chain has no encoded messages')
+    if (message.type === 'encoded') throw new CodecError('a chain received a message of another protocol')
     return message
   },
 }
@@ -61,12 +61,13 @@ const CHAIN_MESSAGES: MessageCodec<ChainMessage> = {
  */
 export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> implements ReplicaOutbox {
   abstract readonly replica: Replica
-  /** Whether this iteration has had a reader that needs the server's lease. */
+  /** Whether the replica has had a reader in this iteration for which the server must keep its lease. */
   #needsLease = false
-  /** Whether this iteration has had a reader that has asked for a delegation. */
+  /** Whether a reader has asked this replica, as the head, for a delegation in this iteration. */
   #hasCachingReader = false
+  /** Whether damaged data has been discarded, and the store has not yet written that to the disk. */
   #isDiscarding = false
-  /** Whether the replica has paused for its store, and so needs a flush when the store has written a batch. */
+  /** Whether `isStoreBehind` has paused the replica, which then needs a flush when a batch is written. */
   #awaitsStore = false
 
   constructor(options: ReplicaHostOptions) {
@@ -87,8 +88,8 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     const { damagedRows } = this.replica
     if (damagedRows.has(row)) return
     this.run({ type: 'damaged-row', row, reason })
-    // Request a flush only if the row has just been marked as damaged. Every flush may read the same row,
-    // such as the record of a slot move, so the flushes would otherwise never end.
+    // Request a flush only if the row has just been marked as damaged. A flush may itself read the row, such
+    // as the record of a slot move. If each such read requested another flush, the flushes would never end.
     if (damagedRows.has(row)) this.scheduleFlush()
   }
 
@@ -101,6 +102,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
     if (this.#isDiscarding || !this.#isReplaced()) return
     // Only single rows are damaged. Mark the whole store first, so that a later tick discards it.
     if (replica.damage === null) return this.reportDamage('a row is damaged, and only members repair rows')
+    // This store may have the only good copy of a key on which the members differ. Wait to learn those keys.
     if (awaitsDifferingKeys(replica)) return
     this.#isDiscarding = true
     discardDamagedData(replica, this)
@@ -109,7 +111,8 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
       .then(
         () => {
           this.#isDiscarding = false
-          if (!this.#isReplaced() || replica.incoming !== null || replica.log.last > 0) return
+          // If the replica has begun to join again meanwhile, it stays marked until it has been rebuilt.
+          if (!this.#isReplaced() || replica.incoming !== null || replica.log.last > NO_SEQ) return
           replica.damage = null
           server.damage.forget(this.chain)
         },
@@ -118,19 +121,21 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
       .catch(server.environment.onBug)
   }
 
-  /** Whether the chain has all the members that it wants, and this server is not one of them. */
+  /** Whether other servers serve the chain with all the members that it wants, and no server is joining. */
   #isReplaced(): boolean {
     const { server } = this
-    const replicationFactor = server.environment.savedState?.options?.replicationFactor ?? Infinity
-    const wantedMemberCount = Math.max(COPIES_BEFORE_DISCARD_MIN, replicationFactor)
-    const { members = [], joining = null, epoch = 0 } = this.config ?? {}
-    // A configuration from the disk may be outdated. Trust it only if it is newer than our last membership.
+    const options = server.environment.savedState?.options
+    if (!options) return false
+    const wantedMemberCount = Math.max(COPIES_BEFORE_DISCARD_MIN, desiredChainLength(options, this.chain))
+    const { members = [], joining = null, epoch = NO_EPOCH } = this.config ?? {}
+    // A configuration from the disk may be outdated. Trust it only if it is newer than the last epoch in
+    // which this server was a member.
     if (epoch <= this.store.meta.memberEpoch) return false
     const areAllServingElsewhere = members.every((member) => member.serving && member.server !== server.id)
     return areAllServingElsewhere && joining === null && members.length >= wantedMemberCount
   }
 
-  /** Makes the next flush tell the server that it needs its lease. */
+  /** Records a reader. The next flush then tells the server to keep its lease. */
   protected noteReader(): void {
     this.#needsLease = true
   }
@@ -163,7 +168,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
 
   *uncommittedEntries(): Generator<Entry, void> {
     const { log } = this.replica
-    // The entries after an unreadable one may build on its writes.
+    // Stop before an unreadable entry, because the entries after it may depend on its writes.
     const upTo = Math.min(log.last, (this.held?.unreadable ?? Infinity) - 1)
     for (const entries of log.batchesAfter(log.commit.seq, upTo)) yield* entries
   }
@@ -204,9 +209,10 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   }
 
   /**
-   * Whether the scrub is left to the replica's protocol. If false, the chain serves without this replica,
-   * which only checks its own rows. That check must not run while the chain is down: the replica would forget
-   * the rows in which the members' votes were tied, and it may be the only one that knows them.
+   * Whether the scrub is left to the replica's protocol. This is false only if the chain serves without this
+   * replica. The server then checks the replica's rows by themselves. That check must not run while the chain
+   * is down: the replica would forget the rows on which the members' votes were tied, and it may be the only
+   * replica that knows of them.
    */
   get scrubsItself(): boolean {
     const { config, self } = this.replica
@@ -226,8 +232,9 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   }
 
   /**
-   * Whether the replica must pause for its store. If so, it gets a flush when the store has written a batch.
-   * One batch is being written and the next one is filled, so a second waiting batch means a slow disk.
+   * Whether the replica must pause until its store has written more, because the disk is slow or short of
+   * space. If so, this also arranges a flush of the replica for when the store has written a batch. One
+   * waiting batch is normal, because it is filled while the previous one is written.
    */
   isStoreBehind(): boolean {
     this.#awaitsStore = this.store.waitingBatchCount > 1 || this.server.space.mustPause
@@ -240,7 +247,7 @@ export abstract class ChainOutboxHost extends BaseHost<ChainMessage, OwnEvent> i
   }
 
   reportRow(row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
-    this.server.damage.onRow(this.chain, row, state)
+    this.server.damage.onRowRepair(this.chain, row, state)
     this.store.flush().catch((error) => this.server.failStorage(error))
   }
 
@@ -278,7 +285,7 @@ const asksForDelegation = (event: ChainHostEvent): boolean =>
     ? event.holder !== undefined
     : event.type === 'changes' && event.sender?.mayDelegate === true
 
-/** Whether an event shows that the replica has a reader, for whom the server must keep its lease. */
+/** Whether an event shows that the replica has a reader for which the server must keep its lease. */
 function needsLease(event: ChainHostEvent, replica: Replica): boolean {
   if (event.type === 'read') return event.options.consistency.type !== 'eventual'
   if (event.type === 'message')
@@ -296,7 +303,7 @@ export function describeStoredData(replica: Replica): ReplicaHost['held'] {
   // Either epoch may be missing. A chain that was never written has no entry. After a power cut, a new member
   // may have lost the record of its membership, but it still has the entries that it confirmed.
   const epoch = asEpoch(Math.max(store.meta.memberEpoch, log.lastPosition.epoch))
-  if (epoch === 0 || incoming !== null) return null
+  if (epoch === NO_EPOCH || incoming !== null) return null
   return {
     epoch,
     last: log.last,

@@ -9,7 +9,7 @@ import { type ChainConfig, servingMembers } from '../../../protocol/chain-config
 import { desiredChainLength } from '../../../protocol/cluster.ts'
 import { decodeCollectionPartKey } from '../../../protocol/collections.ts'
 import type { Entry } from '../../../protocol/entry.ts'
-import type { ChainId, Key, RowId } from '../../../protocol/ids.ts'
+import { type ChainId, isSessionRow, type Key, type RowId } from '../../../protocol/ids.ts'
 import { ALL_SLOTS, mergeRanges, rangesContainRanges } from '../../../protocol/slots.ts'
 import type { DamageStatus } from '../../../protocol/status.ts'
 import { OWN_MARK_SUFFIX, type SetAsideCause } from '../../../storage/damage-files.ts'
@@ -18,11 +18,11 @@ import type { ServerContext } from '../context.ts'
 import type { CurrentIteration } from '../current-iteration.ts'
 import type { HostedReplicas } from './hosted-replicas.ts'
 
-/** A longer reason is cut, because it is copied into registrations and reports. */
+/** The reason for a mark is cut to this length, because it is copied into registrations and reports. */
 const REASON_CHARACTERS_MAX = 300
 /** The log names at most this many damaged keys of one chain, because clients can ask for any number. */
 const LOGGED_KEYS_MAX = 1000
-/** A chain with this many serving members no longer needs a damaged log. */
+/** Damaged logs are kept until each chain has this many serving members, or all that it should have. */
 const SAFE_MEMBER_COUNT = 2
 
 export interface DataServerForDamage extends ServerContext {
@@ -35,16 +35,18 @@ export interface DataServerForDamage extends ServerContext {
 
 export class DamageTracker {
   readonly #server: DataServerForDamage
+  /** Maps each marked chain to the reason for its mark. */
   readonly #marks = new Map<ChainId, string>()
   readonly #markedByOperator = new Set<ChainId>()
-  /** The chains in whose present stores damage was reported. A mark may be about an earlier store. */
-  readonly #reportedStores = new Set<ChainId>()
+  /** The chains whose open store was reported as damaged. A mark may also be about an earlier store. */
+  readonly #chainsWithReportedStore = new Set<ChainId>()
   /** The chains whose replicas have not heard of their mark yet. */
   readonly #pendingMarks = new Set<ChainId>()
   /** The damaged rows that replicas have not heard of yet, each with its reason. */
   readonly #pendingRows = new Map<ChainId, Map<RowId, string>>()
+  /** The damaged keys that the log has already named, for each chain. */
   readonly #loggedKeys = new Map<ChainId, Set<string>>()
-  /** Logs are set aside only at a start, so they need to be deleted only once. */
+  /** False once `onTick` has tried to delete the damaged logs. Logs are set aside only at a start. */
   #mayHaveLogsAside = true
   #foundCount = 0
   #repairCount = 0
@@ -58,6 +60,7 @@ export class DamageTracker {
     }
   }
 
+  /** Whether an operator has created the chain's mark by hand, and not the server itself. */
   isMarkedByOperator(chain: ChainId): boolean {
     return this.#markedByOperator.has(chain)
   }
@@ -67,7 +70,7 @@ export class DamageTracker {
     return this.#marks.get(chain) ?? null
   }
 
-  /** Whether the log or the chain's store was set aside as damaged, so that the replica may lack writes. */
+  /** Whether the write-ahead log or the chain's store was set aside as damaged. Writes may then be lost. */
   hasLostFiles(chain: ChainId): boolean {
     return (this.#server.environment.damage?.listAside() ?? []).some(
       (files) => files.cause === 'log' || (files.chain === chain && files.cause !== 'diverged'),
@@ -79,11 +82,11 @@ export class DamageTracker {
    * of a replica's step or before the replica is open: the replica gets the event `damaged` afterwards. Only
    * the first report about each open store counts. The mark keeps its first reason.
    */
-  report(chain: ChainId, wholeReason: string): void {
+  report(chain: ChainId, fullReason: string): void {
     const { environment, iteration, replicas } = this.#server
     const isMarked = this.#marks.has(chain)
-    if (isMarked && (this.#reportedStores.has(chain) || !replicas.has(chain))) return
-    const reason = wholeReason.slice(0, REASON_CHARACTERS_MAX)
+    if (isMarked && (this.#chainsWithReportedStore.has(chain) || !replicas.has(chain))) return
+    const reason = fullReason.slice(0, REASON_CHARACTERS_MAX)
     this.#foundCount++
     environment.logger.error({ event: 'damaged', chain }, `${chain} is damaged on this server: ${reason}`)
     if (!isMarked) {
@@ -93,35 +96,45 @@ export class DamageTracker {
       )
     }
     if (!replicas.has(chain)) return
-    this.#reportedStores.add(chain)
+    this.#chainsWithReportedStore.add(chain)
     this.#pendingMarks.add(chain)
     iteration.schedule()
   }
 
-  /** Handles damage that a store has found. Like `report`, it may be called at any time. */
+  /**
+   * Handles damage that a store has found. If it is limited to one row, and the replica can repair rows, the
+   * replica is told later. Otherwise the whole chain is marked. Like `report`, it may be called at any time.
+   */
   onStoreDamage(chain: ChainId, reason: string, where?: Pick<DamagedRowError, 'key' | 'row'>): void {
     const { key = null, row = null } = where ?? {}
     const hosted = this.#server.replicas.get(chain)
-    if (row === null || (hosted !== undefined && hosted.onDamagedRow === undefined))
-      this.report(chain, reason)
+    // If the replica is not open yet, `#tellRows` finds out later whether it can repair rows.
+    const mayRepairRows = hosted === undefined || hosted.onDamagedRow !== undefined
+    if (row === null || !mayRepairRows) this.report(chain, reason)
     else {
-      this.#pendingRows.set(chain, (this.#pendingRows.get(chain) ?? new Map()).set(row, reason))
+      const rows = this.#pendingRows.get(chain) ?? new Map<RowId, string>()
+      this.#pendingRows.set(chain, rows.set(row, reason))
       if (hosted !== undefined) this.#server.iteration.schedule()
     }
     if (key !== null) this.#logKey(chain, key)
   }
 
-  /** Logs and counts the beginning or the end of a row's repair, unless the whole store is to be rebuilt. */
-  onRow(chain: ChainId, row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
+  /**
+   * Logs and counts a step in the repair of one row, unless the whole store is to be rebuilt.
+   *
+   * @param state - `damaged` begins a repair, and `repaired` ends it. `replaced` means that the row was
+   * intact but stale, and now has the newest version.
+   */
+  onRowRepair(chain: ChainId, row: RowId, state: 'damaged' | 'repaired' | 'replaced'): void {
     if (this.#marks.has(chain)) return
     const { logger, clock } = this.#server.environment
-    const what = typeof row === 'number' ? 'a client session' : 'a value'
+    const what = isSessionRow(row) ? 'a client session' : 'a value'
     if (state === 'damaged') {
       this.#foundCount++
       return logger.error({ event: 'damaged-row', chain }, `${what} of ${chain} is damaged on this server`)
     }
     if (state === 'replaced') {
-      // The rebuild at the end of the scrub counts as the repair.
+      // Do not count a repair yet. The scrub has this replica rebuilt when it ends, and that is counted.
       this.#foundCount++
       this.#lastRepair = { chain, reason: 'a newer version has outvoted a stale row', atWallMs: clock.wallMs }
       return logger.error(
@@ -132,7 +145,7 @@ export class DamageTracker {
     this.#loggedKeys.delete(chain)
     this.#repairCount++
     this.#lastRepair = { chain, reason: `${what} did not match its checksum`, atWallMs: clock.wallMs }
-    const name = typeof row === 'number' ? what : `the key ${quotedKey(row)}`
+    const name = isSessionRow(row) ? what : `the key ${quotedKey(row)}`
     logger.info({ event: 'repaired-row', chain }, `${name} of ${chain} was repaired`)
   }
 
@@ -155,7 +168,7 @@ export class DamageTracker {
   tellReplicas(): void {
     if (this.#pendingMarks.size + this.#pendingRows.size === 0) return
     for (const chain of [...this.#pendingRows.keys()]) this.#tellRows(chain)
-    for (const chain of this.#pendingMarks) this.tellReplica(chain)
+    for (const chain of this.#pendingMarks) this.tellMark(chain)
   }
 
   #tellRows(chain: ChainId): void {
@@ -168,22 +181,24 @@ export class DamageTracker {
     }
   }
 
-  tellReplica(chain: ChainId): void {
+  /** Tells an open replica that its chain is marked, if it is. The replica must not be in a step. */
+  tellMark(chain: ChainId): void {
     this.#pendingMarks.delete(chain)
     const reason = this.#marks.get(chain)
     if (reason !== undefined) this.#server.tellDamaged(chain, reason)
   }
 
   /**
-   * Moves a chain's store into the folder `aside`, together with `entries`, and leaves an empty store in its
-   * place. `SetAsideCause` says what happens if the disk has no room.
+   * Moves a chain's store into the folder `aside`, and leaves an empty store in its place. `SetAsideCause`
+   * says what happens if the disk has no room.
    *
-   * @returns whether the old store is kept.
+   * @param entries - log entries to keep in a file beside the old store.
+   * @returns whether the old store was moved into `aside`.
    */
   setAside(chain: ChainId, cause: SetAsideCause, entries: readonly Entry[] = []): boolean {
     const { environment, replicas } = this.#server
     replicas.get(chain)?.store.catchUp()
-    this.#reportedStores.delete(chain)
+    this.#chainsWithReportedStore.delete(chain)
     const path = this.#tryOnDisk(chain, 'set the store aside', () =>
       environment.damage?.setAside(chain, cause, entries),
     )
@@ -207,7 +222,7 @@ export class DamageTracker {
     logger.info({ event: 'repaired', chain }, `${chain} was rebuilt from another server`)
   }
 
-  /** Counts damage on the device that was repaired from the page cache, so that no row was affected. */
+  /** Logs and counts pages that were wrong on the disk, and were written again from the page cache. */
   onRewritten(chain: ChainId, reason: string): void {
     const { logger, clock } = this.#server.environment
     this.#foundCount++
@@ -215,7 +230,7 @@ export class DamageTracker {
     this.#lastRepair = { chain, reason, atWallMs: clock.wallMs }
     logger.error(
       { event: 'rewritten', chain },
-      `${chain}: ${reason}. They were written again. Check the disk`,
+      `${chain}: ${reason}. These pages were written again. Check the disk`,
     )
   }
 
@@ -237,17 +252,21 @@ export class DamageTracker {
     if (!this.#mayHaveLogsAside || this.#marks.size > 0) return
     const { view, environment } = this.#server
     const chains = view.chains.filter(({ removed }) => !removed)
-    const areAllKnown = rangesContainRanges(mergeRanges(chains.flatMap(({ slots }) => slots)), ALL_SLOTS)
-    if (!areAllKnown || !chains.every((config) => this.#isSafeElsewhere(config))) return
+    // If the chains do not cover all slots, this server has not heard of some chain yet.
+    const knownSlots = mergeRanges(chains.flatMap(({ slots }) => slots))
+    const areAllChainsKnown = rangesContainRanges(knownSlots, ALL_SLOTS)
+    if (!areAllChainsKnown || !chains.every((config) => this.#isSafeElsewhere(config))) return
     this.#mayHaveLogsAside = false
     this.#tryOnDisk(null, 'delete the damaged logs', () => environment.damage?.deleteLogs())
   }
 
-  /** Whether other servers serve a chain, and the chain cannot have lost an acknowledged write. */
+  /** Whether enough members serve a chain, one of them elsewhere, and it has lost no acknowledged write. */
   #isSafeElsewhere(config: ChainConfig): boolean {
     const { id, replicas, environment } = this.#server
     const options = environment.savedState?.options
-    if (!options || config.lastMembers !== undefined || config.wentOnAlone !== undefined) return false
+    // A chain may lack writes while it recovers from an outage, or after a member has gone on alone.
+    const mayLackWrites = config.lastMembers !== undefined || config.wentOnAlone !== undefined
+    if (!options || mayLackWrites) return false
     const serving = servingMembers(config)
     // A configuration that names an earlier incarnation may still rely on the records of the damaged log.
     if (serving.some(({ server, incarnation }) => server === id && incarnation !== replicas.incarnation))
@@ -277,8 +296,8 @@ export class DamageTracker {
   }
 
   /**
-   * Runs a disk operation, and returns null if it fails. The failure is only logged, because this server may
-   * have the last copy, and must go on serving its other keys.
+   * Runs a disk operation, and returns its result, or null if it has none or fails. A failure is only logged,
+   * because this server may have the last copy of the data, and must go on serving its intact keys.
    */
   #tryOnDisk<Result>(chain: ChainId | null, what: string, work: () => Result | undefined): Result | null {
     try {
@@ -291,7 +310,8 @@ export class DamageTracker {
 }
 
 /**
- * Returns the key that a client knows, for the log. For a part of a collection, that is the collection's key.
+ * Formats a stored key for the log, as quoted UTF-8 text. For a part of a collection, such as a hash field,
+ * it gives the collection's key, because clients know only that one.
  */
 function quotedKey(storedKey: Key): string {
   const key = decodeCollectionPartKey(storedKey)?.key ?? storedKey

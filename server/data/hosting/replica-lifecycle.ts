@@ -204,7 +204,7 @@ export class ReplicaLifecycle {
       programRunner,
       server: server.forHosts,
     })
-    this.#replicas.add(hosted, () => server.damage.tellReplica(chain))
+    this.#replicas.add(hosted, () => server.damage.tellMark(chain))
     return hosted
   }
 

@@ -1,7 +1,8 @@
 import { desiredChainLength } from '../../../protocol/cluster.ts'
+import { NO_EPOCH } from '../../../protocol/ids.ts'
 import type { DataServerStatus, HostedReplicaStatus } from '../../../protocol/status.ts'
 
-const NOT_REGISTERED = 'this server is not registered at the coordinators yet'
+const NOT_REGISTERED_REASON = 'this server is not registered at the coordinators yet'
 
 /**
  * Checks whether clients should be sent to a data server. `/readyz` reports this. A spare or a joining server
@@ -13,10 +14,10 @@ const NOT_REGISTERED = 'this server is not registered at the coordinators yet'
 export function whyServerNotReady(status: DataServerStatus): string | null {
   const problem = whyCannotServe(status)
   if (problem !== null) return problem
-  if (!status.admitted && !status.replicas.some(({ serving }) => serving))
-    return whyOtherCluster(status) ?? NOT_REGISTERED
-  const isServed = status.configurations.some(({ members }) => members.some(({ serving }) => serving))
-  return isServed ? null : 'no chain has a member that serves'
+  const isServing = status.replicas.some(({ serving }) => serving)
+  if (!status.admitted && !isServing) return describeClusterMismatch(status) ?? NOT_REGISTERED_REASON
+  const isAnyChainServed = status.configurations.some(({ members }) => members.some(({ serving }) => serving))
+  return isAnyChainServed ? null : 'no chain has a member that serves'
 }
 
 /**
@@ -27,9 +28,9 @@ export function whyServerNotReady(status: DataServerStatus): string | null {
  * @returns null if the server is synced, otherwise the reason.
  */
 export function whyServerNotSynced(status: DataServerStatus): string | null {
-  const problem = whyCannotServe(status) ?? whyOtherCluster(status)
+  const problem = whyCannotServe(status) ?? describeClusterMismatch(status)
   if (problem !== null) return problem
-  if (!status.admitted) return NOT_REGISTERED
+  if (!status.admitted) return NOT_REGISTERED_REASON
   for (const replica of status.replicas) {
     const reason = whyReplicaNotSynced(replica, status)
     if (reason !== null) return `${replica.chain}: ${reason}`
@@ -39,32 +40,35 @@ export function whyServerNotSynced(status: DataServerStatus): string | null {
   return null
 }
 
+/** Returns why a rolling restart must still wait for this replica, or null if it need not wait. */
 function whyReplicaNotSynced(
   replica: HostedReplicaStatus,
   { server, cluster }: DataServerStatus,
 ): string | null {
   const { chain, members, serving, leaving, role, epoch, holdsData, unreadable } = replica
   if (unreadable) return unreadable.text
-  if (role === 'joining') return 'joining, receiving a copy of the data'
+  if (role === 'joining') return 'joining: this server is receiving a copy of the data'
   if (members.some((member) => member.server === server)) {
-    if (leaving) return 'leaving'
-    return serving ? null : 'a member, not serving yet'
+    if (leaving) return 'leaving: this server has been asked to leave the chain'
+    return serving ? null : 'this server is a member, but is not serving yet'
   }
-  // A server that still has the chain's data is expected to join again, if the chain needs it.
+  // This server is not a member. If it still has the chain's data and the chain lacks members, it is expected
+  // to join again.
   if (!holdsData) return null
-  if (epoch === 0) return 'its configuration is not known here yet'
+  if (epoch === NO_EPOCH) return "the chain's configuration is not known here yet"
   const servingCount = members.filter((member) => member.serving).length
   const lacksMembers = cluster !== null && servingCount < desiredChainLength(cluster, chain)
-  return lacksMembers ? 'it lacks members, and this server has not joined it yet' : null
+  return lacksMembers ? 'the chain lacks members, and this server has not joined it yet' : null
 }
 
+/** Returns the fault of the disk or the network that keeps the server from serving any chain, or null. */
 function whyCannotServe(status: DataServerStatus): string | null {
   if (status.storage !== 'ok') return `the disk failed: ${status.storage}`
-  if (status.health?.isDiskHung) return 'the disk hangs: a sync has not ended for seconds'
+  if (status.health?.isDiskHung) return 'the disk hangs: a sync has been running for several seconds'
   return status.cutOff ?? null
 }
 
-const whyOtherCluster = ({ otherCluster, clusterId }: DataServerStatus): string | null =>
+const describeClusterMismatch = ({ otherCluster, clusterId }: DataServerStatus): string | null =>
   otherCluster === null
     ? null
     : `the coordinators serve another cluster (${otherCluster}), not that of this server's data (${clusterId})`

@@ -11,6 +11,7 @@ import type { ClusterOptions } from '../../../protocol/cluster.ts'
 import { asServerId, type Incarnation } from '../../../protocol/ids.ts'
 import { checkEarlierUpgradeIsFinished } from '../../../protocol/release-0-4.ts'
 import { REPLICATION_PROTOCOLS, type ReplicationProtocolName } from '../../../protocol/replication.ts'
+import { SCRUB_ORDER_BYTES_MAX } from '../../../protocol/scrub.ts'
 import type { DataServerStatus } from '../../../protocol/status.ts'
 import { checkClusterNodeOrSiteName, type TransportEvents } from '../../../protocol/transport.ts'
 import { asError } from '../../../runtime/as-error.ts'
@@ -81,8 +82,6 @@ import { openStartListener, type StartListener } from './start-listener.ts'
 import { checkStoresAfterDeaths } from './store-check.ts'
 import { waitForClusterOptions } from './wait-for-options.ts'
 
-/** Any client of the coordinators may have written the order to scrub, so only this much of it is kept. */
-const SCRUB_ORDER_BYTES_MAX = 64
 const FAULT_LINES_PER_SECOND = 1
 
 interface ServerProcessOptions {

@@ -1,7 +1,7 @@
 /**
  * Decides which keys a Lua script may use besides those that it declares in KEYS. This file checks the user's
  * permissions and the key's slot, at each command of the script. After the script has run, the replica checks
- * that it has these keys and may use them now (`undeclared-keys.ts`).
+ * that it has these keys and may use them now (`chain/extensions/programs/undeclared-keys.ts`).
  */
 
 import { validateKey } from '../../../chain/commands/validation.ts'
@@ -12,32 +12,39 @@ import { KEY_BYTES_MAX } from '../../../protocol/limits.ts'
 import { slotOfKey } from '../../../protocol/slots.ts'
 import { ReplyError } from '../resp/reply-error.ts'
 
-/** The rules that decide which keys a Lua script may use besides those that it declares in KEYS. */
+/** The rules for an *undeclared* key: a key that a Lua script uses but does not list in KEYS. */
 export interface UndeclaredKeyPolicy {
+  /** Tells the replica which undeclared keys the script has used, so that it can check them afterwards. */
   readonly undeclared: UndeclaredKeyAccess
   /**
-   * The users who must all have permission for such a key: the Redis client's user, and the user who sent the
-   * commands to the replica.
+   * The users who must all have permission for an undeclared key: the Redis client's user, and the user who
+   * sent the program to the replica.
    */
   readonly users: readonly Principal[]
   /**
-   * True if the commands come from a Redis proxy. A script may then use any key of the chain. Otherwise it
-   * may use only keys in the same slots as its declared KEYS.
+   * True if the program comes from a Redis listener in proxy mode. A script may then use any key of the
+   * chain. Otherwise it may use only keys in the slots of its KEYS. A script without KEYS has no such slots,
+   * and may use keys only if the cluster has a single chain.
    */
-  readonly isOfProxy: boolean
+  readonly isFromProxy: boolean
 }
 
-/** Checks which keys one run of a Lua script may use, and tracks its KEYS for a caching client. */
+/**
+ * Checks each key that one run of a Lua script uses. If the client caches what it reads (`CLIENT TRACKING`),
+ * the guard also records the script's KEYS as read.
+ */
 export class ScriptKeyGuard {
   readonly #declared: ReadonlySet<Key>
   readonly #policy: UndeclaredKeyPolicy | null
   readonly #trackedKeys: Set<Key> | null
   #hasTrackedDeclaredKeys = false
-  #slots: ReadonlySet<number> | null = null
+  /** The slots of the declared keys, or null until they are first needed. */
+  #declaredSlots: ReadonlySet<number> | null = null
 
   /**
-   * @param program - the program that runs the script. Its `undeclaredKeyPolicy` says which undeclared keys
-   * are allowed. At the first read, the declared keys are added to its `trackedKeys`, for a caching client.
+   * @param declared - the script's KEYS.
+   * @param program.undeclaredKeyPolicy - null if the script may use only its KEYS.
+   * @param program.trackedKeys - collects the keys that a caching client has read, or is null without one.
    */
   constructor(
     declared: readonly Key[],
@@ -52,16 +59,11 @@ export class ScriptKeyGuard {
   }
 
   /**
-   * Call this before a command sees the key.
+   * Checks that the script may use a key. Call this before a command of the script reads or writes the key.
    * @throws {ReplyError} the script may not use the key.
    */
   admit(key: Key, role: 'read' | 'write'): void {
-    // As in Redis 7.0, all KEYS of a script are tracked for a caching client once the script has read any
-    // key.
-    if (role === 'read' && this.#trackedKeys !== null && !this.#hasTrackedDeclaredKeys) {
-      for (const declared of this.#declared) this.#trackedKeys.add(declared)
-      this.#hasTrackedDeclaredKeys = true
-    }
+    if (role === 'read') this.#trackDeclaredKeys()
     if (this.#declared.has(key)) return
     const policy = this.#policy
     if (policy === null)
@@ -72,15 +74,22 @@ export class ScriptKeyGuard {
       )
     const refusal = validateKey(key, KEY_BYTES_MAX)
     if (refusal !== null) throw new ReplyError(`ERR ${refusal.message}`)
-    if (!policy.isOfProxy) this.#checkSlot(key, policy)
+    if (!policy.isFromProxy) this.#checkSlot(key, policy)
     policy.undeclared.use(key)
   }
 
+  /** Tracks all KEYS, whichever key the script has read. Redis 7.0 does the same. */
+  #trackDeclaredKeys(): void {
+    if (this.#trackedKeys === null || this.#hasTrackedDeclaredKeys) return
+    for (const key of this.#declared) this.#trackedKeys.add(key)
+    this.#hasTrackedDeclaredKeys = true
+  }
+
   #checkSlot(key: Key, { undeclared }: UndeclaredKeyPolicy): void {
-    this.#slots ??= new Set([...this.#declared].map(slotOfKey))
-    if (this.#slots.size === 0 && !undeclared.isOnlyChain)
+    this.#declaredSlots ??= new Set([...this.#declared].map(slotOfKey))
+    if (this.#declaredSlots.size === 0 && !undeclared.isOnlyChain)
       throw new ReplyError('ERR a script without KEYS may use keys only in a cluster of one chain')
-    if (this.#slots.size > 0 && !this.#slots.has(slotOfKey(key)))
+    if (this.#declaredSlots.size > 0 && !this.#declaredSlots.has(slotOfKey(key)))
       throw new ReplyError('ERR Script attempted to access keys that do not hash to the same slot')
   }
 }

@@ -19,16 +19,18 @@ export type ListEnd = 'left' | 'right'
 /** The number of the first item of a new list. It leaves room to grow in both directions. */
 const FIRST_ITEM_NUMBER = 2 ** 52
 /**
- * The most removed or renumbered items that one command reports to watchers. A larger removal is finished in
- * the background, and a larger renumbering is not reported.
+ * The most items whose removal or renumbering one operation reports to watchers. If it removes more, a
+ * background job deletes and reports most of them. If it renumbers more, the renumbering is not reported.
  */
 const REPORTED_ITEMS_MAX = 1000
-/** Finding this many equal items counts as one unit of work. */
+/** A search is charged one unit of work for this many matching items. */
 const MATCHES_PER_UNIT = 8
 
 /**
- * A Redis list, as commands read and change it. Indices begin at 0, and a range excludes its `to`. Call
- * `close` after any change.
+ * A Redis list, as commands read and change it. Call `close` after any change.
+ *
+ * Commands address an item by its *index*, which begins at 0. `ListItemStorage` addresses it by its *number*,
+ * which stays the same when items are pushed or popped. A range of either kind excludes its end.
  */
 export class RedisList {
   readonly #keyspace: ProgramKeyspace
@@ -43,12 +45,13 @@ export class RedisList {
     return this.#items.end - this.#items.first
   }
 
+  /** Returns the items from index `from` up to `to`. */
   between(from: number, to: number): Uint8Array[] {
     return this.#items.read(this.#items.first + from, this.#items.first + to)
   }
 
   /**
-   * Writes the items of a range into a reply, but only as far as one chunk reaches.
+   * Writes the items from index `from` up to `to` into a reply, but stops at the end of the first chunk.
    * @returns the index at which to continue.
    */
   replyWithChunk(from: number, to: number, reply: ReplyWriter): number {
@@ -57,6 +60,7 @@ export class RedisList {
     const count = Math.min(to - from, items.endOfChunk(number) - number)
     const encoded = items.encodedItemsAt(number)
     const { bytes } = encoded
+    // Small items are stored in the format of a reply, so their bytes are copied. Only large ones are read.
     let at = itemOffset(encoded, number)
     let copiedUpTo = at
     for (let i = 0; i < count; i++) {
@@ -78,6 +82,7 @@ export class RedisList {
     const wanted = new Uint8Array(encodedItemsBytes([item], items.inlineMax))
     encodeListItems([item], items.inlineMax, wanted, 0)
     const count = Math.min(itemsMax, this.size)
+    // The numbers from `low` up to `high` remain to be searched. Each pass takes one chunk from `fromEnd`.
     let low = fromEnd === 'left' ? items.first : items.end - count
     for (let high = low + count; low < high; ) {
       const from = fromEnd === 'left' ? low : Math.max(low, items.startOfChunk(high - 1))
@@ -92,7 +97,7 @@ export class RedisList {
     }
   }
 
-  /** Returns the numbers, from a range within one chunk, whose items are encoded as `wanted`. */
+  /** Returns the numbers of the items whose encoding is `wanted`, in a range of numbers within one chunk. */
   #findInChunk(wanted: Uint8Array, from: number, to: number): number[] {
     const encoded = this.#items.encodedItemsAt(from)
     const { bytes } = encoded
@@ -109,7 +114,7 @@ export class RedisList {
     return found
   }
 
-  /** Adds items at an end, one after the other. */
+  /** Adds items at an end, one after the other. So the last of them ends up outermost. */
   push(end: ListEnd, added: readonly Uint8Array[]): void {
     const items = this.#items
     if (this.size === 0) items.keep(FIRST_ITEM_NUMBER, FIRST_ITEM_NUMBER)
@@ -120,7 +125,7 @@ export class RedisList {
   }
 
   /**
-   * Removes items from an end, one after the other.
+   * Removes `count` items from an end, one after the other. The list must have that many.
    * @returns the items, in the order of their removal.
    */
   pop(end: ListEnd, count: number): Uint8Array[] {
@@ -130,30 +135,31 @@ export class RedisList {
     return taken
   }
 
-  /** Removes items from an end. If they are more than `REPORTED_ITEMS_MAX`, the background deletes most. */
+  /** Removes `count` items from an end. Above `REPORTED_ITEMS_MAX`, a background job deletes most of them. */
   drop(end: ListEnd, count: number): void {
     const items = this.#items
     const from = end === 'left' ? items.first : items.end - count
     const to = from + count
     if (end === 'left') items.keep(to, items.end)
     else items.keep(items.first, from)
-    if (count <= REPORTED_ITEMS_MAX) return this.#release(from, to)
-    if (this.size === 0) return // the list is deleted, and its tombstone covers all parts
-    // Only full chunks are left to the background. At least one item is removed now, so that watchers are
-    // shown the removal of an item, and not a change of the key itself.
-    const low = items.endOfChunk(from)
-    const high = items.startOfChunk(to)
-    this.#release(from, low)
-    this.#release(high, to)
-    scheduleTrimCleanup(this.#keyspace, items.key, items.born, encodeTrimJob(low, high))
+    if (count <= REPORTED_ITEMS_MAX) return this.#reportAndRelease(from, to)
+    if (this.size === 0) return // `close` deletes an empty list, and all its chunks with it
+    // The job gets only whole chunks. At least one item is deleted now, so that watchers are shown the
+    // removal of an item, and not a change of the key itself.
+    const jobFrom = items.endOfChunk(from)
+    const jobTo = items.startOfChunk(to)
+    this.#reportAndRelease(from, jobFrom)
+    this.#reportAndRelease(jobTo, to)
+    scheduleTrimCleanup(this.#keyspace, items.key, items.born, encodeTrimJob(jobFrom, jobTo))
   }
 
-  #release(from: number, to: number): void {
+  /** Reports the removal of a range of numbers to watchers, and deletes what is stored for them. */
+  #reportAndRelease(from: number, to: number): void {
     for (let number = from; number < to; number++) this.#items.noteRemoved(number)
     this.#items.release(from, to)
   }
 
-  /** Replaces existing items, from an index on. */
+  /** Replaces existing items, from an index on. Above `REPORTED_ITEMS_MAX`, watchers are not told. */
   set(index: number, items: readonly Uint8Array[]): void {
     const from = this.#items.first + index
     if (items.length <= REPORTED_ITEMS_MAX)
@@ -164,13 +170,16 @@ export class RedisList {
   /** Adds an item before an index. It renumbers the items on the shorter side. */
   insert(index: number, item: Uint8Array): void {
     const items = this.#items
-    const isLeft = index < this.size - index
-    const rewritten = isLeft ? [...this.between(0, index), item] : [item, ...this.between(index, this.size)]
+    const movesLeftSide = index < this.size - index
+    const rewritten = movesLeftSide
+      ? [...this.between(0, index), item]
+      : [item, ...this.between(index, this.size)]
     if (rewritten.length > REPORTED_ITEMS_MAX) {
-      items.write(isLeft ? items.first - 1 : items.first + index, rewritten)
+      items.write(movesLeftSide ? items.first - 1 : items.first + index, rewritten)
       return items.noteReplaced(items.first + index, item)
     }
-    if (isLeft) {
+    // Overwrite the existing numbers, and push the outermost item, so that watchers are shown each change.
+    if (movesLeftSide) {
       this.set(0, rewritten.slice(1))
       this.push('left', rewritten.slice(0, 1))
     } else {
@@ -179,23 +188,24 @@ export class RedisList {
     }
   }
 
-  /** Removes the items at these ascending indices. Items from the nearer end move up to fill the gaps. */
+  /** Removes the items at these ascending indices. The items on the shorter side move into the gaps. */
   remove(indices: readonly number[]): void {
     const low = indices[0] ?? 0
     const high = (indices.at(-1) ?? 0) + 1
-    const isLeft = high < this.size - low
-    const from = isLeft ? 0 : low
+    const movesLeftSide = high < this.size - low
+    const from = movesLeftSide ? 0 : low
     let removedCount = 0
-    const kept = this.between(from, isLeft ? high : this.size).filter((_, i) => {
+    const kept = this.between(from, movesLeftSide ? high : this.size).filter((_, i) => {
       if (indices[removedCount] !== from + i) return true
       removedCount++
       return false
     })
-    if (isLeft) this.drop('left', removedCount)
+    if (movesLeftSide) this.drop('left', removedCount)
     this.set(from, kept)
-    if (!isLeft) this.drop('right', removedCount)
+    if (!movesLeftSide) this.drop('right', removedCount)
   }
 
+  /** Writes the list's root, or deletes the list if it is empty. */
   close(): void {
     this.#items.close()
   }
@@ -225,13 +235,15 @@ export function replaceKeyWithList(keyspace: ProgramKeyspace, key: Key, items: r
   list.close()
 }
 
-/** Encodes the job of a large trim: the range of numbers that its chunks cover. */
+/** Encodes the background job of a large `drop`: the range of numbers whose chunks it must delete. */
 const encodeTrimJob = (from: number, to: number): Uint8Array => encodeLatin1(`${from} ${to}`)
 
+/** Runs a job that `drop` has scheduled. It deletes one chunk after another until the budget is spent. */
 export const cleanUpTrimmedList: TrimCleaner = (keyspace, key, root, job, budget) => {
   const items = new ListItemStorage(keyspace, key, root)
   let [from = 0, to = 0] = decodeLatin1(job).split(' ').map(Number)
   do {
+    // A chunk that needs no deletion still costs a lookup, so it counts as one item.
     const count = Math.max(1, items.deleteTrimmed(from))
     budget.spend(count * key.length, count)
     from = items.endOfChunk(from)

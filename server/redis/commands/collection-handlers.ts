@@ -16,20 +16,21 @@ import type { ReplyWriter } from '../resp/reply-writer.ts'
 import type { RespRequestArguments } from '../resp/request-reader.ts'
 
 /** The methods of a collection that scans and random draws use. */
-interface Members extends Pick<HashOrSetCollection, 'draw'> {
+interface ScannableCollection extends Pick<HashOrSetCollection, 'draw'> {
+  /** Yields the members from `position` on. `wanted` is how many of them the caller expects to take. */
   members(position: number, wanted: number): Iterable<ScannedMember>
 }
 
 /**
- * Describes how the commands of one collection type put a member's value into a reply. That value is a
- * field's value in a hash, and a score in a sorted set.
+ * Tells the shared handlers how to open one type of collection, and how to put a member's value into a reply.
+ * That value is a field's value in a hash, and a score in a sorted set.
  */
 export interface CollectionTypeAdapter {
   /**
-   * Opens the collection at a key, or returns null.
+   * Opens the collection at a key, or returns null if the key is absent.
    * @throws {ReplyError} the key holds another type.
    */
-  readonly open: (keyspace: ProgramKeyspace, key: Key) => Members | null
+  readonly open: (keyspace: ProgramKeyspace, key: Key) => ScannableCollection | null
   /**
    * The option with which HRANDFIELD or ZRANDMEMBER also returns values, such as WITHVALUES. Absent for sets,
    * whose members have no values.
@@ -42,16 +43,17 @@ export interface CollectionTypeAdapter {
 }
 
 /**
- * Parses a non-negative integer argument.
+ * Parses a non-negative integer argument. The default message is that of Redis, which says "positive"
+ * although it accepts 0.
  * @throws {ReplyError} the argument is not such an integer.
  */
 export function parseCountArgument(
   args: RespRequestArguments,
   index: number,
-  refusal = 'ERR value is out of range, must be positive',
+  errorMessage = 'ERR value is out of range, must be positive',
 ): number {
   const count = parseInt64OrNull(args.text(index))
-  if (count === null || count < 0n) throw new ReplyError(refusal)
+  if (count === null || count < 0n) throw new ReplyError(errorMessage)
   return Number(count)
 }
 
@@ -72,15 +74,19 @@ export const removeMembersHandler =
   (type: HashOrSetType): KeyspaceCommandHandler =>
   (keyspace, args, reply) => {
     const collection = openHashOrSet(keyspace, readKeyArgument(args, 1), type)
-    const count = collection === null ? 0 : args.texts(2).filter((name) => collection.delete(name)).length
-    if (count > 0) collection?.close()
-    reply.integer(count)
+    if (collection === null) return reply.integer(0)
+    const removedCount = args.texts(2).filter((name) => collection.delete(name)).length
+    if (removedCount > 0) collection.close()
+    reply.integer(removedCount)
   }
 
-/** The maximum number of random members when repetitions are allowed. Redis has no such limit. */
-const REPEATED_MAX = 10_000
-/** Redis refuses a count from here on if values are wanted, because twice the count overflows 64 bits. */
-const PAIR_COUNT_LIMIT = 2 ** 62
+/** The most random members that one command may draw with repeats. Redis has no such limit. */
+const DRAWS_WITH_REPEATS_MAX = 10_000
+/**
+ * The lowest count that is refused if values are wanted. Redis refuses it, because the reply has two elements
+ * per member, and their number would overflow a signed 64-bit integer.
+ */
+const COUNT_WITH_VALUES_LIMIT = 2 ** 62
 
 /**
  * Implements HRANDFIELD, SRANDMEMBER or ZRANDMEMBER: key [count [option]]. With a negative count, a member
@@ -96,13 +102,14 @@ export const randomMembersHandler =
     const count = parseIntegerArgument(args, 2)
     const withValues = args.count > 3
     if (args.count > 4 || (withValues && args.upper(3) !== withValuesOption)) throwSyntaxError()
-    if (count < -REPEATED_MAX || (withValues && count >= PAIR_COUNT_LIMIT))
+    if (count < -DRAWS_WITH_REPEATS_MAX || (withValues && count >= COUNT_WITH_VALUES_LIMIT))
       throw new ReplyError('ERR value is out of range')
     const drawn = draw(Math.abs(count), count < 0 ? 'with-repeats' : 'distinct')
     // With a negative count, a member can be returned many times although it was read only once. Count the
     // work for each copy, so that the work limit also bounds this reply.
     if (count < 0)
       for (const { name, value } of drawn) keyspace.spendOnItem(name.length + (withValues ? value.length : 0))
+    // RESP3 has one array for each member and its value. RESP2 has one flat array.
     const isNested = withValues && reply.protocol === 3
     reply.array(withValues && !isNested ? 2 * drawn.length : drawn.length)
     for (const { name, value } of drawn) {
@@ -120,7 +127,7 @@ interface ScanOptions {
 const DEFAULT_SCAN_OPTIONS: ScanOptions = { pattern: null, count: 10 }
 /** A scan returns fewer members than requested once their total size reaches this limit. */
 const SCANNED_BYTES_MAX = 1024 * 1024
-/** A position is a 32-bit hash. */
+/** The number of possible *positions*. Scans visit members by position, a 32-bit hash of their names. */
 const POSITION_COUNT = 2 ** 32
 
 function parseScanOptions(args: RespRequestArguments): ScanOptions {
@@ -138,7 +145,7 @@ function parseScanOptions(args: RespRequestArguments): ScanOptions {
 
 /**
  * Implements HSCAN, SSCAN or ZSCAN: key cursor [MATCH pattern] [COUNT n]. The cursor is the position of the
- * next member.
+ * next member, or 0 at the start and at the end of the scan.
  */
 export const scanMembersHandler =
   ({ open, formatForScan }: CollectionTypeAdapter): KeyspaceCommandHandler =>
@@ -154,10 +161,11 @@ export const scanMembersHandler =
     let seenCount = 0
     let lastPosition = 0
     let seenBytes = 0
+    // One more member is read than the page holds, because its position is the next cursor.
     const members = collection?.members(Number(cursor) % POSITION_COUNT, count + 1) ?? []
     for (const { name, value, position, isStale } of members) {
-      // End the page only where the position (the hash of a member's name) changes. The cursor is a position,
-      // so it could not point between two members with the same hash.
+      // End the page only where the position changes. A cursor cannot point between two members with the
+      // same position.
       if ((seenCount >= count || seenBytes >= SCANNED_BYTES_MAX) && position !== lastPosition) {
         nextCursor = position
         break
@@ -174,8 +182,8 @@ export const scanMembersHandler =
     reply.array(2)
     reply.text(String(nextCursor))
     reply.array(elements.length)
-    for (const each of elements) {
-      if (typeof each === 'string') reply.text(each)
-      else reply.bulk(each)
+    for (const element of elements) {
+      if (typeof element === 'string') reply.text(element)
+      else reply.bulk(element)
     }
   }

@@ -40,7 +40,7 @@ function* listKeys(keyspace: ProgramKeyspace, range: KeyRange): Generator<Key, v
   const { databasePrefix, pageKeys: limit = KEYS_PER_PAGE } = range
   const wantedPrefix = asKey(databasePrefix + (range.prefix ?? ''))
   const policy = declareListing(keyspace, wantedPrefix)
-  const skipsOtherDatabases = policy.isOfProxy && databasePrefix === ''
+  const skipsOtherDatabases = policy.isFromProxy && databasePrefix === ''
   const isSkipped = (key: Key) => skipsOtherDatabases && isOutsideDefaultDatabase(key)
   // Scan only the prefixes that the last user may read. Each key is still checked for all users.
   for (const prefix of permittedReadPrefixesUnder(policy.users.at(-1) ?? null, wantedPrefix)) {
@@ -65,7 +65,7 @@ function* listKeys(keyspace: ProgramKeyspace, range: KeyRange): Generator<Key, v
 function declareListing({ undeclaredKeyPolicy: policy }: ProgramKeyspace, prefix: Key): UndeclaredKeyPolicy {
   // If the prefix contains a complete `{tag}`, all its keys are in one slot. So only the prefix is checked.
   const [taggedPrefix] = /^[^{]*\{[^}]+\}/.exec(prefix) ?? []
-  if (policy?.isOfProxy && taggedPrefix !== undefined) policy.undeclared.use(asKey(taggedPrefix))
+  if (policy?.isFromProxy && taggedPrefix !== undefined) policy.undeclared.use(asKey(taggedPrefix))
   else if (!policy?.undeclared.isOnlyChain) throw new ReplyError(ERR_NEEDS_ONE_CHAIN)
   policy.undeclared.useAll()
   return policy

@@ -43,7 +43,7 @@ const LINE_BYTES_MAX = 64 * 1024
 /** The first byte of compiled code. */
 const BYTECODE_SIGNATURE = '\x1b'
 
-const NULL_POINTER = 0
+export const NULL_POINTER = 0
 const SIZE_T_BYTES = 4
 const BYTES_TO_WORDS_SHIFT = 2
 /** The level of Lua's call stack that has called the running function. */

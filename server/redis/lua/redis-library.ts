@@ -1,4 +1,4 @@
-/** `redis.call` and the other functions of the table `redis`, and `math.random`, which Redis has replaced. */
+/** Implements the Lua table `redis`, and Redis's own versions of `math.random` and `math.randomseed`. */
 
 import { REDIS_VERSION } from '../listener/settings.ts'
 import { sha1 } from '../programs/sha1.ts'
@@ -6,12 +6,12 @@ import { formatDouble } from '../resp/numbers.ts'
 import { RespRequestArguments } from '../resp/request-reader.ts'
 import { castToInt, readLuaIntArgument } from './integers.ts'
 import type { LuaLibrary } from './library.ts'
-import { LUA_TYPE, type LuaVm } from './lua-vm.ts'
+import { LUA_TYPE, type LuaVm, NULL_POINTER } from './lua-vm.ts'
 import { LuaRandom } from './random.ts'
 import { pushLuaErrorTable, pushSingleFieldTable, ReplyToLuaConverter } from './reply-to-lua.ts'
 
+/** A script with its keys and arguments. In all these strings, each character stands for one byte. */
 export interface LuaScriptInvocation {
-  /** The text of the script. In all these strings, each character stands for one byte. */
   readonly source: string
   readonly keys: readonly string[]
   readonly args: readonly string[]
@@ -35,26 +35,34 @@ export type RedisCallHandler = (args: RespRequestArguments, protocol: 2 | 3) => 
 const SHARED_BUFFER_BYTES = 16 * 1024
 /** Up to this length, a loop copies faster than a native call. */
 const LOOP_COPY_BYTES_MAX = 64
-/** The units of work for calling a command, for an argument that is a number, and for a hash. */
+/** The units of work (see `LuaVm.spend`) for collecting the arguments of one command. */
 const COST_OF_COMMAND = 1
+/** The units of work for converting one numeric argument to text. */
 const COST_OF_NUMBER = 0.3
-const COST_OF_HASH = 3
+/** The units of work for one `redis.sha1hex`, in addition to the work for its bytes. */
+const COST_OF_SHA1 = 3
 /** Hashing a byte counts as this many times the work of copying it. */
-const HASH_COST_FACTOR = 2
+const SHA1_BYTE_COST_FACTOR = 2
 /** An error reply begins with `-`. */
 const RESP_ERROR_BYTE = 0x2d
+/** The highest level of `redis.log`, which scripts know as `redis.LOG_WARNING`. */
 const LOG_LEVEL_MAX = 3
-const REPLICATE_ALL = 3
+/** All flag bits that `redis.set_repl` accepts: `REPL_AOF | REPL_REPLICA`. */
+const REPL_ALL = 3
 const WRONG_ARGUMENTS = 'wrong number or type of arguments'
 
+/**
+ * The functions that Redis gives to scripts, and their state during one script. As in Lua's C API, each
+ * function takes its arguments from the stack of `thread`, pushes its results, and returns their number.
+ */
 export class LuaRedisLibrary {
-  /** The protocol version that the script chose with `redis.setresp`. */
+  /** The RESP version in which the script gets the replies of commands. `redis.setresp` changes it. */
   protocol: 2 | 3 = 2
   readonly #lua: LuaVm
   readonly #args = new RespRequestArguments()
   readonly #sharedBuffer = Buffer.alloc(SHARED_BUFFER_BYTES)
   readonly #replyConverter: ReplyToLuaConverter
-  #call: RedisCallHandler | null = null
+  #executeCommand: RedisCallHandler | null = null
   #isAllowed: LuaScriptInvocation['isAllowed']
   /** The random generator that all scripts share, as in Redis. */
   readonly #random = new LuaRandom()
@@ -67,15 +75,16 @@ export class LuaRedisLibrary {
   }
 
   /** Prepares the next script. */
-  begin(call: RedisCallHandler, isAllowed: LuaScriptInvocation['isAllowed']): void {
-    this.#call = call
+  begin(executeCommand: RedisCallHandler, isAllowed: LuaScriptInvocation['isAllowed']): void {
+    this.#executeCommand = executeCommand
     this.#isAllowed = isAllowed
     this.protocol = 2
     this.#seededRandom = null
   }
 
+  /** Ends a script, and lets go of its handler and of any large buffer with its arguments. */
   end(): void {
-    this.#call = null
+    this.#executeCommand = null
     this.#args.buffer = this.#sharedBuffer
   }
 
@@ -91,18 +100,18 @@ export class LuaRedisLibrary {
         REPL_AOF: 1,
         REPL_SLAVE: 2,
         REPL_REPLICA: 2,
-        REPL_ALL: REPLICATE_ALL,
+        REPL_ALL,
         REDIS_VERSION,
         REDIS_VERSION_NUM: (major << 16) | (minor << 8) | patch,
         call: (thread) => this.#callCommand(thread, 'raise'),
         pcall: (thread) => this.#callCommand(thread, 'return'),
         error_reply: (thread) => this.#errorReply(thread),
         status_reply: (thread) => this.#statusReply(thread),
-        acl_check_cmd: (thread) => this.#checkRights(thread),
-        sha1hex: (thread) => this.#sha1(thread),
+        acl_check_cmd: (thread) => this.#checkAcl(thread),
+        sha1hex: (thread) => this.#sha1Hex(thread),
         log: (thread) => this.#checkLogArguments(thread),
         setresp: (thread) => this.#setProtocol(thread),
-        set_repl: (thread) => this.#setReplication(thread),
+        set_repl: (thread) => this.#checkReplicationFlags(thread),
         replicate_commands: (thread) => this.#returnBoolean(thread, true),
         breakpoint: (thread) => this.#returnBoolean(thread, false),
         debug: () => 0,
@@ -119,7 +128,8 @@ export class LuaRedisLibrary {
     }
   }
 
-  #fail(thread: number, text: string): never {
+  /** Raises an error in Redis's form, `{err = ...}`. In contrast, `LuaVm.fail` raises a plain string. */
+  #raiseRedisError(thread: number, text: string): never {
     pushLuaErrorTable(this.#lua, thread, text)
     return this.#lua.raise(thread)
   }
@@ -137,23 +147,25 @@ export class LuaRedisLibrary {
       pushLuaErrorTable(lua, thread, problem)
       return onError === 'raise' ? lua.raise(thread) : 1
     }
-    if (this.#call === null) throw new Error('a script runs, but nothing carries out its commands')
-    const reply = this.#call(this.#args, this.protocol)
+    if (this.#executeCommand === null) throw new Error('a script called a command outside `begin` and `end`')
+    const reply = this.#executeCommand(this.#args, this.protocol)
     const isError = reply[0] === RESP_ERROR_BYTE
     this.#replyConverter.push(thread, reply)
     return onError === 'raise' && isError ? lua.raise(thread) : 1
   }
 
-  #checkRights(thread: number): number {
+  /** Implements `redis.acl_check_cmd`, which tells the script whether its user may run a command. */
+  #checkAcl(thread: number): number {
     const problem = this.#collectArguments(thread)
-    if (problem !== null) return this.#fail(thread, problem)
+    if (problem !== null) return this.#raiseRedisError(thread, problem)
     const isAllowed = this.#isAllowed === undefined || this.#isAllowed(this.#args)
-    if (isAllowed === null) return this.#fail(thread, 'Invalid command passed to redis.acl_check_cmd()')
+    if (isAllowed === null)
+      return this.#raiseRedisError(thread, 'Invalid command passed to redis.acl_check_cmd()')
     return this.#returnBoolean(thread, isAllowed)
   }
 
   /**
-   * Collects the arguments of a command from the stack.
+   * Copies the arguments of a command from the stack into `#args`.
    * @returns an error message, or null if they are valid.
    */
   #collectArguments(thread: number): string | null {
@@ -171,9 +183,9 @@ export class LuaRedisLibrary {
         lua.pushText(thread, formatDouble(lua.api.lua_tonumber(thread, i)))
         lua.api.lua_replace(thread, i)
       }
-      const at = lua.stringAddress(thread, i)
-      if (at === 0) return 'Lua redis lib command arguments must be strings or integers'
-      args.add(at, at + lua.stringLength)
+      const address = lua.stringAddress(thread, i)
+      if (address === NULL_POINTER) return 'Lua redis lib command arguments must be strings or integers'
+      args.add(address, address + lua.stringLength)
       bytes += lua.stringLength
     }
     lua.checkSize(bytes)
@@ -199,32 +211,35 @@ export class LuaRedisLibrary {
   }
 
   #errorReply(thread: number): number {
-    const isText = this.#isOneText(thread)
-    const text = isText ? this.#lua.line(thread, 1) : WRONG_ARGUMENTS
-    pushLuaErrorTable(this.#lua, thread, isText && !text.startsWith('-') ? `-${text}` : text)
+    if (this.#hasOneStringArgument(thread)) {
+      // The leading `-` makes the first word of the script's text the error code.
+      const text = this.#lua.line(thread, 1)
+      pushLuaErrorTable(this.#lua, thread, text.startsWith('-') ? text : `-${text}`)
+    } else pushLuaErrorTable(this.#lua, thread, WRONG_ARGUMENTS)
     return 1
   }
 
   #statusReply(thread: number): number {
-    if (this.#isOneText(thread)) pushSingleFieldTable(this.#lua, thread, 'ok', this.#lua.line(thread, 1))
+    if (this.#hasOneStringArgument(thread))
+      pushSingleFieldTable(this.#lua, thread, 'ok', this.#lua.line(thread, 1))
     else pushLuaErrorTable(this.#lua, thread, WRONG_ARGUMENTS)
     return 1
   }
 
-  #isOneText(thread: number): boolean {
+  #hasOneStringArgument(thread: number): boolean {
     const { api } = this.#lua
     return api.lua_gettop(thread) === 1 && api.lua_type(thread, 1) === LUA_TYPE.string
   }
 
-  #sha1(thread: number): number {
+  #sha1Hex(thread: number): number {
     const lua = this.#lua
-    if (lua.api.lua_gettop(thread) !== 1) return this.#fail(thread, 'wrong number of arguments')
+    if (lua.api.lua_gettop(thread) !== 1) return this.#raiseRedisError(thread, 'wrong number of arguments')
     // An argument that is neither a string nor a number counts as the empty string.
-    const at = lua.stringAddress(thread, 1)
+    const address = lua.stringAddress(thread, 1)
     lua.checkSize(lua.stringLength)
-    lua.spend(COST_OF_HASH)
-    lua.spendBytes(HASH_COST_FACTOR * lua.stringLength)
-    lua.pushText(thread, sha1(lua.buffer.subarray(at, at + lua.stringLength)))
+    lua.spend(COST_OF_SHA1)
+    lua.spendBytes(SHA1_BYTE_COST_FACTOR * lua.stringLength)
+    lua.pushText(thread, sha1(lua.buffer.subarray(address, address + lua.stringLength)))
     return 1
   }
 
@@ -234,19 +249,20 @@ export class LuaRedisLibrary {
   #checkLogArguments(thread: number): number {
     const { api } = this.#lua
     const count = api.lua_gettop(thread)
-    if (count < 2) return this.#fail(thread, 'redis.log() requires two arguments or more.')
+    if (count < 2) return this.#raiseRedisError(thread, 'redis.log() requires two arguments or more.')
     if (api.lua_isnumber(thread, 1) === 0)
-      return this.#fail(thread, 'First argument must be a number (log level).')
+      return this.#raiseRedisError(thread, 'First argument must be a number (log level).')
     const level = castToInt(api.lua_tonumber(thread, 1))
-    if (!(level >= 0 && level <= LOG_LEVEL_MAX)) return this.#fail(thread, 'Invalid debug level.')
+    if (!(level >= 0 && level <= LOG_LEVEL_MAX)) return this.#raiseRedisError(thread, 'Invalid debug level.')
     return 0
   }
 
   #setProtocol(thread: number): number {
     const { api } = this.#lua
-    if (api.lua_gettop(thread) !== 1) return this.#fail(thread, 'redis.setresp() requires one argument.')
+    if (api.lua_gettop(thread) !== 1)
+      return this.#raiseRedisError(thread, 'redis.setresp() requires one argument.')
     const protocol = castToInt(api.lua_tonumber(thread, 1))
-    if (protocol !== 2 && protocol !== 3) return this.#fail(thread, 'RESP version must be 2 or 3.')
+    if (protocol !== 2 && protocol !== 3) return this.#raiseRedisError(thread, 'RESP version must be 2 or 3.')
     this.protocol = protocol
     return 0
   }
@@ -254,15 +270,17 @@ export class LuaRedisLibrary {
   /**
    * Implements `redis.set_repl`. It only checks the argument, because every replica always gets every write.
    */
-  #setReplication(thread: number): number {
+  #checkReplicationFlags(thread: number): number {
     const { api } = this.#lua
     // The message is that of Redis, although the function takes one argument.
-    if (api.lua_gettop(thread) !== 1) return this.#fail(thread, 'redis.set_repl() requires two arguments.')
-    if ((castToInt(api.lua_tonumber(thread, 1)) & ~REPLICATE_ALL) === 0) return 0
+    if (api.lua_gettop(thread) !== 1)
+      return this.#raiseRedisError(thread, 'redis.set_repl() requires two arguments.')
+    if ((castToInt(api.lua_tonumber(thread, 1)) & ~REPL_ALL) === 0) return 0
     const names = 'REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE'
-    return this.#fail(thread, `Invalid replication flags. Use ${names}.`)
+    return this.#raiseRedisError(thread, `Invalid replication flags. Use ${names}.`)
   }
 
+  /** Implements `math.random()`, `math.random(max)` and `math.random(min, max)`. */
   #nextRandom(thread: number): number {
     const lua = this.#lua
     const { api } = lua

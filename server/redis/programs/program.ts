@@ -85,7 +85,7 @@ export class RedisProgram implements ProgramCall {
     // Repeated keys do no harm, but count toward the limit on the keys of one command.
     this.keys = keys.length <= REDIS_LISTENER_LIMITS.readKeysMax ? keys : [...new Set(keys)]
     this.requests = expandScriptHashes(given, listener.programServices.scripts)
-    this.flags = { protocol, reportsKeys, mayEndEarly, isOfProxy: listener.proxies }
+    this.flags = { protocol, reportsKeys, mayEndEarly, isFromProxy: listener.proxies }
     this.user = principal
     this.watched = watched ?? NOTHING_WATCHED
   }
@@ -217,12 +217,12 @@ const userWith = (grants: readonly AccessGrant[]): Principal => ({
  */
 function undeclaredKeyPolicyFor(
   call: ProgramCall,
-  { user, flags: { isOfProxy = false } }: ProgramContent,
+  { user, flags: { isFromProxy = false } }: ProgramContent,
   { undeclared }: ProgramStoreView,
 ): UndeclaredKeyPolicy | null {
   const sender = call instanceof RedisProgram ? user : call.senderGrants && userWith(call.senderGrants)
   if (!sender || undeclared === undefined) return null
-  return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isOfProxy }
+  return { undeclared, users: user === null || user === sender ? [sender] : [sender, user], isFromProxy }
 }
 
 /**

@@ -68,18 +68,32 @@ test.each([
 
 test('HSCAN shows every field once, while others come and go', async () => {
   await createLargeHash('h')
-  const seen = new Map<string, number>()
+  const unseen = new Set(Array.from({ length: FIELDS }, (_, i) => `f${i}`))
+  const seen: string[] = []
+  const deletedUnseen: string[] = []
   let cursor = '0'
-  do {
-    const [next = '0', ...fields] = wordsOf(await wire.ask('HSCAN', 'h', cursor, 'COUNT', '500'))
+  for (;;) {
+    const [next = '0', ...fieldsAndValues] = wordsOf(await wire.ask('HSCAN', 'h', cursor, 'COUNT', '500'))
     cursor = next
-    for (const field of fields.filter((each) => /^f\d+$/.test(each)))
-      seen.set(field, (seen.get(field) ?? 0) + 1)
-    await wire.ask('HSET', 'h', `new${cursor}`, 'x')
-    await wire.ask('HDEL', 'h', `new${cursor}`)
-  } while (cursor !== '0')
-  expect(seen.size).toBe(FIELDS)
-  expect(new Set(seen.values())).toEqual(new Set([1]))
+    const page = fieldsAndValues.filter((_, i) => i % 2 === 0)
+    seen.push(...page)
+    for (const field of page) unseen.delete(field)
+    if (cursor === '0') break
+
+    // The number of fields before the cursor shrinks, so a cursor that is an offset would skip some.
+    const beforeCursor = page.slice(0, 10)
+    const afterCursor = [...unseen].slice(0, 3)
+    const added = ['a', 'b', 'c'].flatMap((name) => [`new-${name}-${cursor}`, 'x'])
+    await wire.ask('HDEL', 'h', ...beforeCursor, ...afterCursor)
+    await wire.ask('HSET', 'h', ...added)
+    for (const field of afterCursor) unseen.delete(field)
+    deletedUnseen.push(...afterCursor)
+  }
+
+  expect(deletedUnseen).not.toEqual([])
+  expect([...unseen], 'skipped fields').toEqual([])
+  expect(seen.length - new Set(seen).size, 'repeated fields').toBe(0)
+  expect(deletedUnseen.filter((field) => seen.includes(field))).toEqual([])
 })
 
 const TOO_LONG_FIELD = 'x'.repeat(5000)

@@ -329,7 +329,7 @@ describe('a connection', () => {
       await expect.poll(() => sockets.length).toBe(1)
       sockets[0]?.destroy()
       expect(await waiting).toMatch(new RegExp(`^${endpoint}: `))
-      expect(await submitOne(target, update('a', '1'))).toMatch(/^no member is connected/)
+      expect(await submitOne(target, update('a', '1'))).toMatch(/^no server is connected/)
 
       // The driver reconnects by itself.
       isAnswering = true

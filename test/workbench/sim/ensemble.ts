@@ -152,7 +152,7 @@ export class Session {
   begin<T>(work: () => Promise<T>, onEnd: (end: { value: T } | { error: unknown }) => void): void {
     this.#ensemble.scheduler.after(0, () =>
       this.process.run(() => {
-        this.#ensemble.scheduler.promised()
+        this.#ensemble.scheduler.expectPromises()
         work().then(
           (value) => onEnd({ value }),
           (error: unknown) => onEnd({ error }),

@@ -69,7 +69,7 @@ describe('time', () => {
     const { scheduler } = createSim()
     const seen: string[] = []
     scheduler.at(1, () => {
-      scheduler.promised()
+      scheduler.expectPromises()
       void (async () => {
         for (let i = 0; i < 10; i++) await null
         seen.push('promise')

@@ -1,30 +1,31 @@
 /**
  * The costs of work on the simulated machines. The costs are the same for every protocol, because they depend
- * only on requests, messages and bytes. Each replica has one core. Clients and coordinators need no CPU time.
+ * only on requests, messages and bytes. Each replica has one CPU core. Clients and coordinators need no CPU
+ * time. All times are in microseconds.
  */
 import * as v from 'valibot'
 import { nonArrayObjectSchema } from '../../../protocol/json.ts'
 
 export interface SimulatedHardwareCosts {
-  /** The CPU time of the replica that gets a read from a client. */
+  /** The CPU time that a replica needs for each read that it gets from a client. */
   readonly readUs: number
-  /** The CPU time of the replica that gets a write from a client. */
+  /** The CPU time that a replica needs for each write that it gets from a client. */
   readonly writeUs: number
-  /** The CPU time of every replica for each value that it puts into its store. */
+  /** The CPU time that a replica needs for each value that it puts into its store. */
   readonly storeUs: number
   /** The CPU time to send or to receive one message. A message may be a batch. */
   readonly messageUs: number
   /** The CPU time to send or to receive 1,000 bytes. */
   readonly kilobyteUs: number
-  /** The time of one sync of the disk, whatever its size. It needs no CPU time. */
+  /** The duration of one sync of the disk, however much data it covers. It needs no CPU time. */
   readonly syncUs: number
-  /** The time that a message takes one way, before the delay of its link is added. */
+  /** The one-way latency of every message. An experiment may add a delay for single links. */
   readonly latencyUs: number
   /** Whether a process handles all waiting events before it sends anything, as a real one does. */
   readonly batching: boolean
 }
 
-/** These costs are assumed, and not measured. They are round numbers for a slow core, an SSD and a LAN. */
+/** The default costs. They are not measured: they are round numbers for a slow CPU, an SSD and a LAN. */
 export const DEFAULT_SIMULATED_HARDWARE_COSTS: SimulatedHardwareCosts = {
   readUs: 10,
   writeUs: 15,
@@ -36,12 +37,16 @@ export const DEFAULT_SIMULATED_HARDWARE_COSTS: SimulatedHardwareCosts = {
   batching: true,
 }
 
-const US_MAX = 100_000
+/** The highest value that an experiment may give to any cost. */
+const COST_US_MAX = 100_000
 const microsecondsSchema = v.optional(
-  v.message(v.pipe(v.number(), v.minValue(0), v.maxValue(US_MAX)), `microseconds from 0 to ${US_MAX}`),
+  v.message(
+    v.pipe(v.number(), v.minValue(0), v.maxValue(COST_US_MAX)),
+    `microseconds from 0 to ${COST_US_MAX}`,
+  ),
 )
 
-const FIELDS = {
+const COST_SCHEMAS = {
   readUs: microsecondsSchema,
   writeUs: microsecondsSchema,
   storeUs: microsecondsSchema,
@@ -52,10 +57,11 @@ const FIELDS = {
   batching: v.optional(v.boolean()),
 }
 
+/** Validates the costs in an experiment's description. Each cost is optional. */
 export const simulatedHardwareCostsSchema = v.pipe(
   nonArrayObjectSchema,
   v.transform((data): unknown => data), // only widens the type, so that `strictObject` may follow
-  v.strictObject(FIELDS, `one of the fields ${Object.keys(FIELDS).join(', ')}`),
+  v.strictObject(COST_SCHEMAS, `one of the fields ${Object.keys(COST_SCHEMAS).join(', ')}`),
 )
 
 /** Fills in the default of each cost that is not given. */

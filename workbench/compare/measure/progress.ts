@@ -6,7 +6,7 @@ import type { Experiment, MeasurementPoint } from '../description/experiment.ts'
 import { loadSpecForPoint } from '../load/load-spec-for-point.ts'
 import type { ResultsRecorder } from '../results.ts'
 import type { MeasurementStage } from './plan.ts'
-import { levellingTurnsAt, needsSliceToAdapt } from './warm-up.ts'
+import { levellingSlicesAt, needsSliceToAdapt } from './warm-up.ts'
 
 export interface StepDurationEstimate {
   readonly kind: (typeof KINDS)[number]
@@ -44,7 +44,7 @@ function stepsOf(experiment: Experiment, stage: MeasurementStage): StepDurationE
     ...points.map((point) => {
       const step = estimateTimeSliceDuration(point)
       const adaptingSlices = needsSliceToAdapt(point, experiment.warmUpMs) ? 1 : 0
-      const unrecordedSlices = levellingTurnsAt(point, experiment.warmUpMs)?.turnsMin ?? adaptingSlices
+      const unrecordedSlices = levellingSlicesAt(point, experiment.warmUpMs)?.slicesMin ?? adaptingSlices
       return { ...step, estimatedMs: step.estimatedMs * (unrecordedSlices + experiment.roundsAt(point)) }
     }),
   ])

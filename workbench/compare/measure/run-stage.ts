@@ -24,7 +24,7 @@ import {
   estimateWarmUpDuration,
   type ProgressEstimator,
 } from './progress.ts'
-import { buildWarmUpLoads, levellingTurnsAt, needsSliceToAdapt, warmUpUntilLevel } from './warm-up.ts'
+import { buildWarmUpLoads, levellingSlicesAt, needsSliceToAdapt, warmUpUntilLevel } from './warm-up.ts'
 
 /** The settings and services that all stages of a run share. */
 export interface MeasurementContext {
@@ -164,14 +164,14 @@ class StageRun {
   async #warmUp(): Promise<void> {
     const { warmUpMs } = this.#context.experiment
     // A system that serves two sides must not get twice the warm-up.
-    const turns = this.#sides.flatMap((side) =>
-      buildWarmUpLoads(side.points, warmUpMs / this.#sides.length).map((load, turn) => ({
+    const slices = this.#sides.flatMap((side) =>
+      buildWarmUpLoads(side.points, warmUpMs / this.#sides.length).map((load, round) => ({
         side,
         load,
-        turn,
+        round,
       })),
     )
-    for (const { side, load } of turns.sort((a, b) => a.turn - b.turn)) {
+    for (const { side, load } of slices.sort((a, b) => a.round - b.round)) {
       const [point] = side.points
       if (point === undefined) continue
       await this.#attempt(side, () =>
@@ -197,8 +197,8 @@ class StageRun {
       })
       return perSecond
     }
-    const turns = levellingTurnsAt(point, warmUpMs)
-    if (turns !== null) return warmUpUntilLevel(sides, turns, runUnrecordedSlice)
+    const levellingSlices = levellingSlicesAt(point, warmUpMs)
+    if (levellingSlices !== null) return warmUpUntilLevel(sides, levellingSlices, runUnrecordedSlice)
     if (needsSliceToAdapt(point, warmUpMs)) for (const side of sides) await runUnrecordedSlice(side)
     return []
   }

@@ -21,13 +21,14 @@ import { step } from './core/step.ts'
 import { decodeAbdMessage, encodeAbdMessage } from './wire.ts'
 
 interface AbdHostOptions extends ReplicaHostOptions {
+  /** Whether a read stores its value at a majority before it answers. Linearizability needs that. */
   readonly writesBack: boolean
 }
 
 export class AbdHost extends RegisterHost<AbdMessage> {
-  /** The group, or null until the manager has named its members. They never change. */
+  /** The group's configuration, or null until one names this server. Its members never change. */
   config: ChainConfig | null = null
-  /** The state of the core. It is null while there is no group. */
+  /** The state of the core. It is null as long as `config` is null. */
   abd: AbdState | null = null
   readonly outbox: AbdOutbox = {
     send: (to, message) => {
@@ -39,6 +40,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   }
   readonly #writesBack: boolean
   readonly #limits: ChainLimits
+  /** The servers of the group. The core names each member by its index in this list. */
   #members: readonly ServerId[] = []
   #currentIncarnation: Incarnation
   #nowMs = asMillis(0)
@@ -64,8 +66,8 @@ export class AbdHost extends RegisterHost<AbdMessage> {
 
   get status(): ReplicaStatus {
     const { abd, config } = this
-    // The first record marks the disk as a member's (see `createAbdState`). A member that restarts before
-    // that record is synced can never serve, so the group must not look complete until then.
+    // A member's first log record marks its disk (see `createAbdState`). If the member restarts before that
+    // record is durable, it can never serve. So it does not report that it is serving until then.
     const serving = abd?.refusal === null && this.registers.durable > 0
     return {
       chain: this.chain,
@@ -84,26 +86,26 @@ export class AbdHost extends RegisterHost<AbdMessage> {
     switch (event.type) {
       case 'clock':
         this.#nowMs = event.nowMs
-        return this.#step(event)
+        return this.#stepCore(event)
       case 'read':
         return this.#onRead(event)
       case 'write':
         return this.#onWrite(event)
       case 'message': {
         const from = this.#members.indexOf(event.from)
-        return from === -1 ? undefined : this.#step({ type: 'message', from, message: event.message })
+        return from === -1 ? undefined : this.#stepCore({ type: 'message', from, message: event.message })
       }
       case 'peer-down': {
         const member = this.#members.indexOf(event.server)
-        return member === -1 ? undefined : this.#step({ type: 'peer-down', member })
+        return member === -1 ? undefined : this.#stepCore({ type: 'peer-down', member })
       }
       case 'durable':
       case 'flush':
       case 'tick':
-        return this.#step(event)
+        return this.#stepCore(event)
       case 'storage-failed':
         this.#hasStorageFailed = true
-        return this.#step(event)
+        return this.#stepCore(event)
       case 'config':
         return this.#onConfig(event.config)
       case 'incarnation':
@@ -112,31 +114,34 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       case 'lease':
       case 'session-lost':
         return // the members are fixed, so ABD does not depend on the coordinators
-      case 'store-flushed':
       case 'damaged':
+        return // `RegisterHost.step` has already stopped this member
+      case 'store-flushed':
       case 'space':
       case 'returned':
       case 'changes':
-        return // ABD never asks for a flush, and has neither client caches nor a changefeed
+        return // ABD has no store flushes of its own, no space limits, no client caches and no changefeed
       default:
         return unreachable(event)
     }
   }
 
-  #step(event: AbdEvent): void {
+  /** Gives an event to the core. While there is no core, it refuses requests and drops all other events. */
+  #stepCore(event: AbdEvent): void {
     if (this.abd !== null) step(this.abd, event, this.outbox)
     else if ('request' in event)
       this.reply(event.request, newFailure('NOT_SERVING', `${this.server.id} takes no part in ${this.chain}`))
   }
 
+  /** Creates the core from the first configuration that names this server, and ignores all later ones. */
   #onConfig(config: ChainConfig): void {
     const self = config.members.findIndex(({ server }) => server === this.server.id)
     const foundingIncarnation = config.members[self]?.incarnation
     if (this.abd !== null || foundingIncarnation === undefined || this.#hasStorageFailed) return
     this.config = config
     this.#members = config.members.map(({ server }) => server)
-    // A process gets a new incarnation with each session at the coordinators. It is the founder if the
-    // configuration names any of its incarnations.
+    // This process is a *founder* if the group was formed with it, and not with an earlier process of this
+    // server. A process gets a new incarnation with each coordinator session, so any of those counts.
     const firstIncarnation = this.server.options.incarnation
     const isFounder =
       firstIncarnation <= foundingIncarnation && foundingIncarnation <= this.#currentIncarnation
@@ -148,7 +153,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
       writesBack: this.#writesBack,
       registers: this.registers,
     })
-    this.#step({ type: 'clock', nowMs: this.#nowMs })
+    this.#stepCore({ type: 'clock', nowMs: this.#nowMs })
     const { refusal } = this.abd
     if (refusal !== null)
       this.server.environment.logger.error(
@@ -161,9 +166,10 @@ export class AbdHost extends RegisterHost<AbdMessage> {
   #onRead({ request, command }: Extract<ReplicaHostEvent, { type: 'read' }>): void {
     const refusal = validateReadFields(command, this.#limits)
     if (refusal !== null) return this.reply(request, refusal)
+    // The server has already refused a `get` of several keys, because ABD lacks the feature `multi-get`.
     const key = command.type === 'get' ? command.keys[0] : undefined
     if (key === undefined) return this.reply(request, newFailure('BAD_ARGUMENT', 'a read must name one key'))
-    this.#step({ type: 'read', request, key })
+    this.#stepCore({ type: 'read', request, key })
   }
 
   #onWrite({ request, command }: Extract<ReplicaHostEvent, { type: 'write' }>): void {
@@ -172,7 +178,7 @@ export class AbdHost extends RegisterHost<AbdMessage> {
     if (command.type !== 'put' && command.type !== 'delete')
       return this.reply(request, newFailure('BAD_ARGUMENT', unsupportedFeatureMessage(command.type)))
     const value = command.type === 'put' ? command.value : null
-    this.#step({ type: 'write', request, key: command.key, value })
+    this.#stepCore({ type: 'write', request, key: command.key, value })
   }
 }
 

@@ -19,7 +19,7 @@ export function encodeAbdMessage(message: AbdMessage): Uint8Array {
   writer.millis(sentAtMs)
   if (message.type === 'query') writer.list(message.items, writeRegisterQuery)
   else if (message.type === 'store') writer.list(message.items, writeKeyedRegister)
-  else writer.flag(message.settles)
+  else writer.flag(message.isInOrder)
   if (message.type === 'answer') writer.list(message.registers, encodeRegisterFields)
   return writer.end()
 }
@@ -46,23 +46,28 @@ function readMessage(reader: FieldReader): AbdMessage {
     case KIND.store:
       return { type: 'store', header, items: reader.list(readKeyedRegister) }
     case KIND.answer:
-      return { type: 'answer', header, settles: reader.flag(), registers: reader.list(decodeRegisterFields) }
+      return {
+        type: 'answer',
+        header,
+        isInOrder: reader.flag(),
+        registers: reader.list(decodeRegisterFields),
+      }
     case KIND.ack:
-      return { type: 'ack', header, settles: reader.flag() }
+      return { type: 'ack', header, isInOrder: reader.flag() }
     default:
       return throwUnknownKind('message', kind)
   }
 }
 
-function writeRegisterQuery(writer: FieldWriter, { key, known }: RegisterQuery): void {
+function writeRegisterQuery(writer: FieldWriter, { key, knownTag }: RegisterQuery): void {
   writer.key(key)
-  writer.flag(known !== null)
-  if (known !== null) encodeTagFields(writer, known)
+  writer.flag(knownTag !== null)
+  if (knownTag !== null) encodeTagFields(writer, knownTag)
 }
 
 const readRegisterQuery = (reader: FieldReader): RegisterQuery => ({
   key: reader.key(),
-  known: reader.flag() ? decodeTagFields(reader) : null,
+  knownTag: reader.flag() ? decodeTagFields(reader) : null,
 })
 
 function writeKeyedRegister(writer: FieldWriter, { key, register }: KeyedRegister): void {

@@ -294,7 +294,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
         if (event.options.consistency.type === 'strong') this.#readAtMs = this.#nowMs
         return this.#reads.onRead(event)
       case 'durable':
-        if (this.#log.takeForgetCompletion(event.position.seq)) this.flushStore()
+        if (this.#log.takeDurableCancellation(event.position.seq)) this.flushStore()
         return this.#withRaftHost((host) =>
           this.#recovered?.storage.onDurable(event.position.seq, (write) => host.onDurable(write)),
         )
@@ -354,7 +354,7 @@ export class QuorumHost extends BaseHost<QuorumMessage> {
         () => `${this.#self} votes in term ${raft.term}`,
       )
     this.#lease.observe(raft, this.#nowMs)
-    this.#readLease.observe(raft, this.#nowMs)
+    this.#readLease.applyWaitingGrants(raft, this.#nowMs)
   }
 
   #onTick(): void {

@@ -1,4 +1,7 @@
-/** Stores Raft's records in the data server's log. Each is an `encoded` record, numbered from 1. */
+/**
+ * Stores Raft's records in the data server's write-ahead log. Each becomes a record of the type `encoded`,
+ * whose payload begins with one byte for its own type. The records have *positions* that count from 1.
+ */
 
 import type { WriteAheadLogRecord } from '../../../chain/events.ts'
 import { encodeRaftRecordPayload, RAFT_RECORD_TYPES } from '../../../coordinator/process/raft-records.ts'
@@ -13,29 +16,33 @@ import { decodeRaftEntryBatch, encodeRaftEntryBatch } from './entry-batch.ts'
  * The type of a log record that cancels all earlier records, except Raft's term and vote. It is written when
  * the member empties its store. The leader will then send a snapshot.
  */
-const FORGET_RECORD_TYPE = 255
-/** The type of a log record with several entries. */
+const CANCEL_RECORD_TYPE = 255
+/** The type of a log record with a batch of Raft entries. */
 const ENTRIES_RECORD_TYPE = 254
 /** A record takes no more entries once it has this many bytes. */
 const ENTRIES_RECORD_BYTES = 256 * 1024
 const NO_BYTES = new Uint8Array(0)
 
+/** The log in which a member of a quorum stores Raft's term, vote and entries. */
 export class QuorumLog implements RaftRecordLog {
   readonly #persist: (record: WriteAheadLogRecord) => void
   readonly #release: (position: number) => void
   #lastPosition = 0
-  /** The bytes of the newest record of term and vote, as text so that they compare with `===`. */
+  /** The payload of the newest record of term and vote. It is kept as text, so that `===` compares it. */
   #termAndVote = ''
-  /** The position of the record that `forget` wrote, until it is durable. */
-  #forgetRecordPosition: number | null = null
+  /** The position of the record that `cancelEarlierRecords` wrote, until that record is durable. */
+  #cancelRecordPosition: number | null = null
   /**
-   * Log records that are held back while a snapshot from the leader is written to the disk, with one list for
-   * each such snapshot. They include the record which says that the snapshot has replaced the log. That
-   * record must not reach the disk before the snapshot does.
+   * The records that are held back from the disk, with one list for each flush of the store that they wait
+   * for, oldest first. For example, the record which says that a snapshot has replaced the log must not reach
+   * the disk before the snapshot does. `capture` also adds a list here while it runs.
    */
   #heldRecords: WriteAheadLogRecord[][] = []
 
-  /** @param options.release - called with the position up to which the log may be deleted. */
+  /**
+   * @param options.persist - appends a record to the data server's write-ahead log.
+   * @param options.release - called with the position up to which the log may be deleted.
+   */
   constructor(options: {
     persist: (record: WriteAheadLogRecord) => void
     release: (position: number) => void
@@ -54,7 +61,7 @@ export class QuorumLog implements RaftRecordLog {
     writer.byte(type)
     writer.copy(payload)
     const encoded = payloadToWalRecord(this.#lastPosition, writer.end())
-    const record = this.#isNewTermOrVote(type, payload) ? { ...encoded, needsSync: true } : encoded
+    const record = this.#noteTermAndVote(type, payload) ? { ...encoded, needsSync: true } : encoded
     const held = this.#heldRecords.at(-1)
     if (held === undefined) this.#persist(record)
     else held.push(record)
@@ -62,10 +69,12 @@ export class QuorumLog implements RaftRecordLog {
   }
 
   /**
-   * Whether a record changes the term or the vote. It is then synced in every durability mode: a member that
-   * forgot its vote in a power cut could help to elect a second leader in that term (Raft §5.2).
+   * Remembers the term and the vote, if the record holds them.
+   *
+   * @returns whether they have changed. The record must then be synced in every durability mode: a member
+   * that forgot its vote in a power cut could help to elect a second leader in that term (Raft §5.2).
    */
-  #isNewTermOrVote(type: number, payload: Uint8Array): boolean {
+  #noteTermAndVote(type: number, payload: Uint8Array): boolean {
     if (type !== RAFT_RECORD_TYPES['hard-state'] || payload.join() === this.#termAndVote) return false
     this.#termAndVote = payload.join()
     return true
@@ -74,24 +83,21 @@ export class QuorumLog implements RaftRecordLog {
   appendEntries(entries: readonly LogEntry[]): void {
     let from = 0
     let bytes = 0
-    entries.forEach((entry, i) => {
+    for (const [i, entry] of entries.entries()) {
       bytes += raftEntryBytes(entry)
-      if (bytes < ENTRIES_RECORD_BYTES && i < entries.length - 1) return
+      if (bytes < ENTRIES_RECORD_BYTES && i < entries.length - 1) continue
       this.append(ENTRIES_RECORD_TYPE, encodeRaftEntryBatch(entries.slice(from, i + 1)))
       from = i + 1
       bytes = 0
-    })
+    }
   }
 
-  /** Holds back new log records until the store is on the disk. `onStoreFlushed` releases them. */
+  /** Holds back new log records until the store is on the disk. `onStoreFlushed` then persists them. */
   holdUntilStoreFlushed(): void {
     this.#heldRecords.push([])
   }
 
-  /**
-   * Called when the oldest pending snapshot from the leader is on the disk. Appends the log records that were
-   * held back until then.
-   */
+  /** Persists the records that have waited for the oldest pending flush of the store, which has ended. */
   onStoreFlushed(): void {
     for (const record of this.#heldRecords.shift() ?? []) this.#persist(record)
   }
@@ -112,46 +118,48 @@ export class QuorumLog implements RaftRecordLog {
   }
 
   /**
-   * Cancels the earlier records, because the store held an incomplete snapshot and was emptied. Later records
-   * wait until the empty store is on the disk. Otherwise:
+   * Cancels all earlier records except the term and vote. Call it when the store held an incomplete snapshot
+   * and was emptied. Later records wait until the empty store is on the disk. Otherwise:
    * 1. n3 receives the leader's entries from the first one on, and acknowledges them.
-   * 2. It crashes, and finds the incomplete snapshot again.
-   * 3. It forgets the entries that it has acknowledged.
+   * 2. n3 crashes, and finds the incomplete snapshot on its disk again.
+   * 3. n3 cancels its records again, and so loses entries that it has acknowledged.
    */
-  forget(): void {
-    this.#forgetRecordPosition = this.append(FORGET_RECORD_TYPE, NO_BYTES)
+  cancelEarlierRecords(): void {
+    this.#cancelRecordPosition = this.append(CANCEL_RECORD_TYPE, NO_BYTES)
     this.holdUntilStoreFlushed()
   }
 
   /**
-   * Whether the record that `forget` wrote, which cancels all earlier records, has just become durable. It
-   * returns true only once. The caller may then write the emptied store to the disk.
+   * Returns true, only once, when the record that `cancelEarlierRecords` wrote has become durable. The caller
+   * must then write the emptied store to the disk.
    */
-  takeForgetCompletion(durable: number): boolean {
-    if (this.#forgetRecordPosition === null || durable < this.#forgetRecordPosition) return false
-    this.#forgetRecordPosition = null
+  takeDurableCancellation(durablePosition: number): boolean {
+    if (this.#cancelRecordPosition === null || durablePosition < this.#cancelRecordPosition) return false
+    this.#cancelRecordPosition = null
     return true
   }
 
   /** Converts the log's records for `RaftStorage` after a restart. New records continue their numbering. */
-  read(records: readonly WriteAheadLogRecord[]): WalRecord[] {
+  replay(records: readonly WriteAheadLogRecord[]): WalRecord[] {
     let raftRecords: WalRecord[] = []
     for (const record of records) {
       if (record.type !== 'encoded') continue
       const type = record.payload[0] ?? 0
+      const payload = record.payload.subarray(1)
       const position = record.to.seq
       this.#lastPosition = position
-      if (type === FORGET_RECORD_TYPE)
-        raftRecords = raftRecords.filter((one) => one.type === RAFT_RECORD_TYPES['hard-state'])
-      else if (type !== ENTRIES_RECORD_TYPE)
-        raftRecords.push({ type, payload: record.payload.subarray(1), position })
-      else
-        for (const entry of decodeRaftEntryBatch(record.payload.subarray(1)))
+      if (type === CANCEL_RECORD_TYPE) {
+        raftRecords = raftRecords.filter((earlier) => earlier.type === RAFT_RECORD_TYPES['hard-state'])
+      } else if (type === ENTRIES_RECORD_TYPE) {
+        for (const entry of decodeRaftEntryBatch(payload))
           raftRecords.push({
             type: RAFT_RECORD_TYPES.entry,
             payload: encodeRaftRecordPayload({ type: 'entry', entry }),
             position,
           })
+      } else {
+        raftRecords.push({ type, payload, position })
+      }
     }
     return raftRecords
   }

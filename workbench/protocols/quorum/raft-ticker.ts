@@ -70,7 +70,7 @@ export class RaftTicker {
       isLeaderIdle: this.#isLeaderIdle && raft.role.type === 'follower' && raft.leader !== null,
       hasBulkTraffic: this.#hasBulkTraffic,
     }
-    const electionTicksMin = timeouts.electionTicks(timeoutInputs)
+    const electionTicksMin = timeouts.electionTicksMin(timeoutInputs)
     const electionTicksMax = Math.ceil(electionTicksMin * QUORUM_TIMING.electionSpread)
     setRaftTimeouts(raft, { electionTicksMin, electionTicksMax, heartbeatTicks: timeouts.heartbeatTicks })
     const due = Math.min(ticks - this.#ticks, timeouts.ticksAtOnceMax(raft, timeoutInputs))

@@ -10,45 +10,55 @@ import type { RaftTimeouts } from './timeouts.ts'
 /** A follower asks the leader for a read lease. A late or repeated request only delays commits. */
 export interface ReadLeaseRequest {
   readonly type: 'read-lease-request'
-  /** The follower draws this number at each start, because its clock may begin anew. */
+  /** A random number that identifies this run of the follower. Its clock may restart with each run. */
   readonly incarnation: number
   /** The follower's clock before it sent the request. The lease runs from this time. */
   readonly askedAtMs: Millis
-  /** The length that lets the follower renew the lease without a gap. */
+  /** The lease length that the follower asks for: long enough to renew the lease before it ends. */
   readonly wantedMs: number
 }
 
 /** The leader's answer. A late or repeated grant is harmless, because the lease runs from the request. */
 export interface ReadLeaseGrant extends Pick<ReadLeaseRequest, 'incarnation' | 'askedAtMs'> {
   readonly type: 'read-lease-grant'
-  /** The length of the lease on the follower's clock. 0 is a refusal, which still measures the round trip. */
+  /**
+   * The length of the lease on the follower's clock, or 0 if the leader refuses. The follower uses a refusal
+   * only to measure the round trip.
+   */
   readonly leaseMs: number
-  /** The leader's last entry. The leader may have committed up to there without this follower. */
+  /**
+   * The leader's last entry. The leader may have committed the entries up to it without this follower. So the
+   * grant counts only once the follower's log has that entry.
+   */
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
 }
 
+/** A follower's read lease. It creates the requests, and extends the lease when a grant counts. */
 export class ReadLease {
   /** The grants that have not ended, and whose last entry our log does not have yet. */
   #waitingGrants: ReadLeaseGrant[] = []
   #endsAtMs = 0
-  #askedAtMs = Number.NEGATIVE_INFINITY
+  #lastAskedAtMs = Number.NEGATIVE_INFINITY
+  /** When the machine last woke from a suspension. Requests up to that time give no lease. */
   #wokeAtMs = Number.NEGATIVE_INFINITY
+  /** The time between the request and the arrival of the last grant. */
   #roundTripMs = 0
 
-  /** The time on this process's clock until which its log has every committed entry. */
+  /** The end of the lease on our clock. Until then, our log has every committed entry. */
   get endsAtMs(): number {
     return this.#endsAtMs
   }
 
-  /** Returns the next request, or null if the last one is recent. */
+  /** Returns a request that the caller must send, or null within half a heartbeat of the last one. */
   takeDueRequest(raft: RaftNodeState, nowMs: Millis, timeouts: RaftTimeouts): ReadLeaseRequest | null {
-    if (nowMs - this.#askedAtMs < timeouts.heartbeatMs / 2) return null
-    this.#askedAtMs = nowMs
+    if (nowMs - this.#lastAskedAtMs < timeouts.heartbeatMs / 2) return null
+    this.#lastAskedAtMs = nowMs
     const wantedMs = timeouts.leaseMs(this.#roundTripMs)
     return { type: 'read-lease-request', incarnation: raft.reads.incarnation, askedAtMs: nowMs, wantedMs }
   }
 
+  /** Keeps a grant for `applyWaitingGrants`, unless its request is from before a restart or a suspension. */
   onGrant(raft: RaftNodeState, grant: ReadLeaseGrant, nowMs: Millis): void {
     // Mutant: grant-survives-restart
     if (grant.incarnation !== raft.reads.incarnation) return
@@ -58,8 +68,8 @@ export class ReadLease {
     this.#waitingGrants.push(grant)
   }
 
-  /** Extends the lease by the grants whose last entry our log has now. */
-  observe(raft: RaftNodeState, nowMs: Millis): void {
+  /** Extends the lease by the grants whose last entry our log has now. Drops the grants that have ended. */
+  applyWaitingGrants(raft: RaftNodeState, nowMs: Millis): void {
     if (this.#waitingGrants.length === 0) return
     const waiting: ReadLeaseGrant[] = []
     for (const grant of this.#waitingGrants) {
@@ -80,7 +90,10 @@ export class ReadLease {
   }
 }
 
-/** Whether our log equals the leader's up to the entry that a grant names (LogMatching). */
+/**
+ * Whether our log has the entry that a grant names, and so all earlier ones (LogMatching). The term of a
+ * committed entry is not compared, because a snapshot may have replaced that entry.
+ */
 // Mutant: grant-counts-at-once
 function hasLastEntry({ log, commit }: RaftNodeState, { lastIndex, lastTerm }: ReadLeaseGrant): boolean {
   return commit >= lastIndex || log.termAt(lastIndex) === lastTerm

@@ -18,7 +18,7 @@ export function recoverQuorumLog(
   log: QuorumLog,
   records: readonly WriteAheadLogRecord[],
 ): RecoveredQuorumLog {
-  const raftRecords = log.read(records)
+  const raftRecords = log.replay(records)
   const hasIncompleteSnapshot = store.meta.receivingSnapshot
   if (hasIncompleteSnapshot) {
     // The process stopped while it wrote a snapshot to the store, and the log cannot repair that. Start with
@@ -35,7 +35,7 @@ export function recoverQuorumLog(
       : raftRecords,
     snapshot: snapshotMeta,
   })
-  if (hasIncompleteSnapshot) log.forget()
+  if (hasIncompleteSnapshot) log.cancelEarlierRecords()
   return recovered
 }
 

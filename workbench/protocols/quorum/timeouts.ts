@@ -1,24 +1,27 @@
 /**
- * Derives a Raft group's timeouts from the cluster's silence timeout, so that it notices a failure as fast as
- * a chain does (docs/internals/health.md). An operator may change that timeout at any moment. Safety does not
- * depend on these timeouts.
+ * Derives a Raft group's timeouts from the cluster's *silence timeout*, after which a silent server counts as
+ * failed (docs/internals/health.md). So the group notices a failure as fast as a chain does. An operator may
+ * change the silence timeout at any moment. Safety does not depend on these timeouts.
  */
 import type { RaftNodeState } from '../../../coordinator/raft/state.ts'
 import { QUORUM_TIMING, RAFT_TICK_MS } from './limits.ts'
 
 /** The facts on which a member's election timeout depends. */
 export interface ElectionTimeoutInputs {
-  /** The member has neither heard a leader nor seen an election since its start. */
+  /** The member has neither heard from a leader nor seen an election since it started. */
   readonly isNew: boolean
   /** The leader's process has ended, and the first elections after that have no winner yet. */
   readonly isLeaderDead: boolean
-  /** The leader has said that it is idle, so its heartbeats may be four times rarer. */
+  /** The leader has said that it is idle, so it may send only every fourth heartbeat. */
   readonly isLeaderIdle: boolean
   /** Heartbeats or their answers may wait behind bulk traffic. */
   readonly hasBulkTraffic: boolean
 }
 
-/** An idle leader is silent for four heartbeat intervals at a time. The fifth is a margin. */
+/**
+ * The most time, in heartbeat intervals, by which the follower of an idle leader advances its Raft core at
+ * once. An idle leader is silent for four intervals at a time, and the fifth is a margin.
+ */
 const IDLE_HEARTBEATS_AT_ONCE_MAX = 5
 
 export class RaftTimeouts {
@@ -40,10 +43,10 @@ export class RaftTimeouts {
   }
 
   /** Returns the shortest election timeout, in ticks. A leader resigns after this long without a majority. */
-  electionTicks({ isNew, isLeaderDead, isLeaderIdle, hasBulkTraffic }: ElectionTimeoutInputs): number {
+  electionTicksMin({ isNew, isLeaderDead, isLeaderIdle, hasBulkTraffic }: ElectionTimeoutInputs): number {
     let ms = this.silenceMs
-    // Pre-votes protect a leader that is alive, so neither the first election nor a split vote after a death
-    // needs a long timeout.
+    // Elect quickly after a start, and after the leader has died. If there is a working leader after all, the
+    // pre-vote fails, so a short timeout cannot depose it.
     if (isNew || isLeaderDead) ms = Math.min(ms, QUORUM_TIMING.quickElectionMsMax)
     else if (hasBulkTraffic) ms = Math.max(ms, QUORUM_TIMING.bulkElectionMsMin)
     else if (isLeaderIdle) ms = Math.max(ms, QUORUM_TIMING.idleElectionHeartbeatsMin * this.heartbeatMs)
@@ -51,27 +54,33 @@ export class RaftTimeouts {
   }
 
   /**
-   * Returns how many ticks may pass at once. The other ticks of a long pause are skipped, so that the
-   * messages which arrived during the pause are handled before a timeout fires.
+   * Returns the most ticks that the Raft core may get at once. After a long pause of the process, the other
+   * ticks are skipped, so that the messages which arrived meanwhile are handled before a timeout fires.
    */
   ticksAtOnceMax({ role }: RaftNodeState, { isLeaderIdle }: ElectionTimeoutInputs): number {
     if (role.type === 'leader') return this.heartbeatTicks
-    return isLeaderIdle ? IDLE_HEARTBEATS_AT_ONCE_MAX * this.heartbeatTicks : this.heartbeatTicks + 1
+    if (isLeaderIdle) return IDLE_HEARTBEATS_AT_ONCE_MAX * this.heartbeatTicks
+    // The server's timer is slightly slower than the heartbeats, so sometimes one more tick is due.
+    return this.heartbeatTicks + 1
   }
 
   /**
-   * Returns the length of a lease that can be renewed without a gap over this round trip. Between nearby
-   * members, it is as long as the lease of a chain's member. Between distant ones, it may exceed the election
-   * timeout, and then delays an election.
+   * Returns how long a lease must be, so that a renewal that takes `roundTripMs` arrives before it expires.
+   * Between nearby members, the lease is as long as that of a chain's member. Between distant members, it may
+   * exceed the election timeout, and then delays an election.
    */
   leaseMs(roundTripMs: number): number {
-    const nearMs = Math.min(QUORUM_TIMING.leaseMs, this.silenceMs / 2)
-    return Math.ceil(nearMs + QUORUM_TIMING.leaseRoundTrips * roundTripMs)
+    const baseMs = Math.min(QUORUM_TIMING.leaseMs, this.silenceMs / 2)
+    return Math.ceil(baseMs + QUORUM_TIMING.leaseRoundTrips * roundTripMs)
   }
 
-  /** Returns the promise for the leader's own lease. It delays elections, so only distance extends it. */
+  /**
+   * Returns for how long followers must promise not to vote, so that the leader has a lease of its own. A
+   * promise delays elections. So it exceeds the shortest lease only if that lease would last fewer than
+   * `promiseRoundTrips` round trips, and it never exceeds `leaseMs(roundTripMs)`.
+   */
   promiseMs(roundTripMs: number): number {
-    const enoughMs = Math.max(this.leaseMs(0), Math.ceil(QUORUM_TIMING.promiseRoundTrips * roundTripMs))
-    return Math.min(enoughMs, this.leaseMs(roundTripMs))
+    const wantedMs = Math.max(this.leaseMs(0), Math.ceil(QUORUM_TIMING.promiseRoundTrips * roundTripMs))
+    return Math.min(wantedMs, this.leaseMs(roundTripMs))
   }
 }

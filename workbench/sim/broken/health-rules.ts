@@ -1,5 +1,5 @@
 /** The rules that keep a chain available (docs/internals/health.md), and how to disable each. */
-import type { ListedServer } from '../../../coordinator/manager/assess/grades.ts'
+import type { ServerInRole } from '../../../coordinator/manager/assess/grades.ts'
 import type { BreakableRule } from './rule.ts'
 
 export const BREAKABLE_HEALTH_RULES = {
@@ -83,9 +83,9 @@ export const BREAKABLE_HEALTH_RULES = {
 
 /** Hides the spares from the search for the quickest chain. */
 function withoutSpares(
-  real: (chain: unknown, servers: readonly ListedServer[], size: number) => unknown,
+  real: (chain: unknown, servers: readonly ServerInRole[], size: number) => unknown,
   chain: unknown,
-  servers: readonly ListedServer[],
+  servers: readonly ServerInRole[],
   size: number,
 ): unknown {
   return real(

@@ -1,19 +1,26 @@
-/** The rules of leases and fences (docs/internals/leases.md), and how to disable each. */
+/**
+ * The rules of leases and fences (docs/internals/leases.md), and how to disable each. A server renews its
+ * lease with a *statement* or with a read. A statement is a transaction at the coordinators, in which the
+ * server *states* the length of its lease.
+ */
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import type { ManagerClusterView } from '../../../coordinator/manager/view.ts'
 import type { ServerId } from '../../../protocol/ids.ts'
 import type { BreakableRule } from './rule.ts'
 
+// These stories notice several mutants each. A story is named by the beginning of its title.
 const FENCE_STORY = { story: 'a fence stops the renewals' }
 const RESTARTS_STORY = { story: 'each restart waits' }
 const NEW_INCARNATION_STORY = { story: 'a new incarnation covers' }
 const STUCK_MEMBER_STORY = { story: 'a stuck member' }
 const LONGER_LEASE_STORY = { story: 'a lease is longer where' }
+const LEAVING_MEMBER_STORY = { story: 'a member that leaves' }
+const DELAYED_READ_STORY = { story: 'a read that has waited at a deposed leader' }
 
 export const BREAKABLE_LEASE_RULES = {
-  // At the server.
+  // The rules that a server follows.
   'renewal-ignores-fence': {
-    rule: 'a renewal commits only at the version of the fence that the server has read',
+    rule: 'a statement commits only if the fence has not changed since the server read it',
     mutant: { change: () => [], noticed: FENCE_STORY },
   },
   'renewal-while-fenced': {
@@ -33,36 +40,36 @@ export const BREAKABLE_LEASE_RULES = {
     mutant: { change: readingTheClockLate, noticed: LONGER_LEASE_STORY },
   },
   'no-drift-margin': {
-    rule: 'a server uses nine tenths of the length that it has stated',
+    rule: 'a server uses only nine tenths of its lease, to allow for clock drift',
     mutant: { change: () => 1, noticed: NEW_INCARNATION_STORY },
   },
   'earlier-lease-uncovered': {
-    rule: 'a renewal states a length that also covers every earlier lease',
+    rule: 'a statement names a length that also covers every earlier lease',
     mutant: { change: () => 0, noticed: NEW_INCARNATION_STORY },
   },
   'restart-forgets-lease': {
-    rule: 'a new incarnation takes over the lease that the earlier one has stated',
+    rule: 'a new incarnation allows for the lease that the previous incarnation has stated',
     mutant: { change: () => 0, noticed: NEW_INCARNATION_STORY },
   },
   'statement-outlives-incarnation': {
-    rule: 'a renewal commits only while its incarnation is registered',
+    rule: 'a statement commits only while the incarnation of its server is registered',
     mutant: { change: () => [], noticed: { story: 'a late renewal' } },
   },
   'return-keeps-lease': {
     rule: 'a server stops its local reads before it returns its lease',
-    mutant: { change: 'remove', noticed: { story: 'a member that leaves' } },
+    mutant: { change: 'remove', noticed: LEAVING_MEMBER_STORY },
   },
   'return-keeps-delegations': {
     rule: 'a server returns its lease only when its delegations have ended',
-    mutant: { change: 'remove', noticed: { story: 'a member that leaves' } },
+    mutant: { change: 'remove', noticed: LEAVING_MEMBER_STORY },
   },
-  // The server follows these rules when a renewal is a read.
+  // The rules that a server follows when it renews with a read.
   'lease-read-without-sync': {
     rule: 'a renewal reads only after a sync',
     mutant: { change: readingWithoutSync, noticed: { story: 'a deposed leader renews no lease' } },
   },
   'lease-read-trusts-any-sync': {
-    rule: 'a renewal is a write unless the coordinator says that its sync is linearizable',
+    rule: 'a renewal is a statement unless the coordinator says that its sync is linearizable',
     mutant: { change: () => false, noticed: { story: 'a weak sync' } },
   },
   'lease-read-on-next-connection': {
@@ -71,38 +78,39 @@ export const BREAKABLE_LEASE_RULES = {
   },
   'lease-read-ignores-fence': {
     rule: 'a read renews a lease only if the fence has not changed',
-    mutant: { change: () => true, noticed: { story: 'a read that has waited at a deposed leader' } },
+    mutant: { change: () => true, noticed: DELAYED_READ_STORY },
   },
   'lease-read-ignores-incarnation': {
-    rule: 'a read renews a lease only while its incarnation is registered',
-    mutant: { change: () => true, noticed: { story: 'a read that has waited at a deposed leader' } },
+    rule: 'a read renews a lease only while the incarnation of its server is registered',
+    mutant: { change: () => true, noticed: DELAYED_READ_STORY },
   },
   'lease-read-ignores-length': {
-    rule: 'a read renews a lease only if it finds the length that it would state',
-    mutant: { change: () => true, noticed: { story: 'a read that has waited at a deposed leader' } },
+    rule: 'a read renews a lease only if the stored length is the one that the server would state now',
+    mutant: { change: () => true, noticed: DELAYED_READ_STORY },
   },
   'lease-from-after-the-sync': {
     rule: 'a lease that a read renews counts from before its sync was sent',
     mutant: { change: readingTheClockLate, noticed: { story: 'the wait at a deposed leader' } },
   },
   'lease-read-while-in-doubt': {
-    rule: 'a renewal is a write while an earlier statement is in doubt',
+    rule: 'a renewal is a statement while the outcome of an earlier statement is unknown',
     mutant: { change: 'remove', noticed: { story: 'a statement that is in doubt' } },
   },
   'lease-read-of-unconfirmed-length': {
     rule: 'a read renews only a statement that the coordinators have confirmed',
     mutant: {
-      change: (_real: unknown, ms: number) => ms,
+      // The length counts as confirmed as soon as the statement is sent.
+      change: (_real: unknown, lengthMs: number) => lengthMs,
       noticed: { story: 'a statement whose reply is lost' },
     },
   },
   'lease-read-during-return': {
-    rule: 'a read gives no lease while the statement that returns it is in flight',
+    rule: 'a read does not renew a lease while a statement that returns the lease is in flight',
     mutant: { change: 'remove', noticed: { story: 'a server that stops during a read' } },
   },
-  // At the manager.
+  // The rules that the manager follows.
   'dropped-under-its-lease': {
-    rule: 'the manager drops a member only when its stated lease has run out',
+    rule: 'the manager drops a member only when its stated lease has expired',
     mutant: { change: droppingOnceFenced, noticed: RESTARTS_STORY },
   },
   'lease-read-before-fence': {
@@ -110,11 +118,11 @@ export const BREAKABLE_LEASE_RULES = {
     mutant: { change: readingLeaseOnce, noticed: RESTARTS_STORY },
   },
   'wait-of-an-earlier-fence': {
-    rule: 'the wait for a lease begins anew with each raise of the fence',
+    rule: 'the wait for a lease begins again each time that the fence is raised',
     mutant: { change: () => true, noticed: RESTARTS_STORY },
   },
   'drop-ignores-fence': {
-    rule: 'a drop commits only while the same fence is still raised',
+    rule: 'the drop of a member commits only while the same fence is still raised',
     mutant: { change: 'remove', noticed: { story: 'a drop fails' } },
   },
   'fence-never-lifted': {
@@ -142,6 +150,7 @@ function readingTheClockLate(now: () => number): object {
 /** The mutants of `readAfterSync` return this, to claim that their sync was linearizable. */
 const IS_LINEARIZABLE = true
 
+/** Sends the reads without a `sync` before them. */
 async function readingWithoutSync(_real: unknown, _client: unknown, read: () => Promise<unknown>) {
   return [IS_LINEARIZABLE, await read()]
 }
@@ -152,7 +161,7 @@ async function readingAfterLostSync(_real: unknown, client: CoordinatorClient, r
   return [IS_LINEARIZABLE, await read()]
 }
 
-/** Allows the drop of a member as soon as its fence is raised, without a wait for its lease. */
+/** Allows the drop of a member as soon as its fence is raised, without waiting for its lease to expire. */
 function droppingOnceFenced(
   _real: unknown,
   { fences }: ManagerClusterView,
@@ -162,6 +171,7 @@ function droppingOnceFenced(
   return fences.get(server)?.isRaised === true
 }
 
+/** The result of the first read of each server's lease. It is kept until the process ends. */
 const firstLeaseLengths = new Map<ServerId, unknown>()
 
 /** Reads the lease of a server only at its first fence, and reuses the stale length at later fences. */

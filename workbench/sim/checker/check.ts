@@ -4,13 +4,14 @@ import { shrinkHistory } from './explain/shrink.ts'
 import { type LinearizabilityCheckLimits, SearchBudget } from './limits.ts'
 import type { ModelStateMachine } from './machine.ts'
 import { keyValueModel, registerModel } from './models/key-value.ts'
-import type { HistoryPartition, SequentialModel } from './models/model.ts'
+import type { HistoryPart, SequentialModel } from './models/model.ts'
 import type { CheckerModelName, HistoryOperation } from './operations.ts'
 import { LinearizationSearch, type LinearizationSearchResult, searchLinearization } from './search.ts'
 import {
-  type HistoryPartitionVerdict,
+  type HistoryPartVerdict,
   type LinearizabilityVerdict,
-  SKIPPED_PARTITION_REASON,
+  SKIPPED_PART_REASON,
+  WHOLE_HISTORY_NAME,
   worstConclusion,
 } from './verdict.ts'
 import { checkZnodeHistory } from './znodes/check-znodes.ts'
@@ -63,9 +64,9 @@ function checkParts(
   model: SequentialModel,
   operations: readonly HistoryOperation[],
   settings: { readonly partition: boolean; readonly initial: string | null; readonly budget: SearchBudget },
-): readonly HistoryPartitionVerdict[] {
-  const parts = settings.partition ? model.partition(operations) : [{ name: 'all', operations }]
-  const searches = parts.map((part) => new PartitionSearch(model, part, settings.initial, settings.budget))
+): readonly HistoryPartVerdict[] {
+  const parts = settings.partition ? model.partition(operations) : [{ name: WHOLE_HISTORY_NAME, operations }]
+  const searches = parts.map((part) => new PartSearch(model, part, settings.initial, settings.budget))
   const smallestFirst = [...searches].sort((a, b) => a.part.operations.length - b.part.operations.length)
   searchRoundRobin(smallestFirst)
   return searches.map((search) => search.verdict())
@@ -75,7 +76,7 @@ function checkParts(
  * Searches the independent parts of a history round-robin, for a limited number of configurations each. Stops
  * as soon as one part is found not to be linearizable.
  */
-function searchRoundRobin(searches: readonly PartitionSearch[]): void {
+function searchRoundRobin(searches: readonly PartSearch[]): void {
   for (let quota = FIRST_ROUND_CONFIGURATIONS; searches.some(({ result }) => result === null); quota *= 2)
     for (const search of searches) if (search.advance(quota)?.conclusion === 'not-linearizable') return
 }
@@ -87,8 +88,8 @@ const FIRST_ROUND_CONFIGURATIONS = 4096
  * The search for a valid order of one independent part of the history, such as one key. It takes turns with
  * the searches for the other parts.
  */
-class PartitionSearch {
-  readonly part: HistoryPartition
+class PartSearch {
+  readonly part: HistoryPart
   /** The result, or null while the search is unfinished. */
   result: LinearizationSearchResult | null = null
   readonly #model: SequentialModel
@@ -98,7 +99,7 @@ class PartitionSearch {
   readonly #machine: ModelStateMachine
   readonly #search: LinearizationSearch
 
-  constructor(model: SequentialModel, part: HistoryPartition, initial: string | null, budget: SearchBudget) {
+  constructor(model: SequentialModel, part: HistoryPart, initial: string | null, budget: SearchBudget) {
     this.part = part
     this.#model = model
     this.#initial = initial
@@ -113,9 +114,9 @@ class PartitionSearch {
     return this.result
   }
 
-  verdict(): HistoryPartitionVerdict {
+  verdict(): HistoryPartVerdict {
     const { part } = this
-    const result = this.result ?? this.#search.giveUp(SKIPPED_PARTITION_REASON)
+    const result = this.result ?? this.#search.giveUp(SKIPPED_PART_REASON)
     const isViolation = result.conclusion === 'not-linearizable'
     const explanation = isViolation ? explain(this.#model, part, this.#initial, this.#budget) : null
     return {
@@ -143,7 +144,7 @@ const SHRINK_CONFIGURATIONS_MAX = 2_000_000
 
 function explain(
   model: SequentialModel,
-  part: HistoryPartition,
+  part: HistoryPart,
   initial: string | null,
   budget: SearchBudget,
 ): { reason: string; smallest: readonly HistoryOperation[] } {

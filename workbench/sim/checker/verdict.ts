@@ -3,26 +3,28 @@ import type { CheckerModelName, HistoryOperation } from './operations.ts'
 export type LinearizabilityConclusion = 'linearizable' | 'not-linearizable' | 'unknown'
 
 /**
- * Combines the conclusions of several parts. `not-linearizable` outranks `unknown`, which outranks
- * `linearizable`.
+ * Returns the worst conclusion of several verdicts. `not-linearizable` is worse than `unknown`, which is
+ * worse than `linearizable`.
  */
 export function worstConclusion(
-  parts: readonly { readonly conclusion: LinearizabilityConclusion }[],
+  verdicts: readonly { readonly conclusion: LinearizabilityConclusion }[],
 ): LinearizabilityConclusion {
-  const has = (wanted: LinearizabilityConclusion) => parts.some(({ conclusion }) => conclusion === wanted)
+  const has = (wanted: LinearizabilityConclusion) => verdicts.some(({ conclusion }) => conclusion === wanted)
   if (has('not-linearizable')) return 'not-linearizable'
   return has('unknown') ? 'unknown' : 'linearizable'
 }
 
 /**
- * The result of a check. Its conclusion is `unknown` if a limit ended the search; `reason` names the limit.
+ * The result of checking a history. The conclusion is `unknown` if a limit ended the search of a part, and no
+ * part was found to be not linearizable. The `reason` of that part names the limit.
  */
 export interface LinearizabilityVerdict {
   readonly conclusion: LinearizabilityConclusion
   readonly model: CheckerModelName
+  /** The number of operations in the history. */
   readonly operations: number
-  /** The parts that were checked separately (such as single keys), sorted by name. */
-  readonly parts: readonly HistoryPartitionVerdict[]
+  /** The verdicts of the independent parts of the history, such as single keys. */
+  readonly parts: readonly HistoryPartVerdict[]
 }
 
 /** Combines the verdicts of several independent histories. */
@@ -36,27 +38,41 @@ export const combineVerdicts = (
   parts: verdicts.flatMap(({ parts }) => parts),
 })
 
-/** The `reason` of a part of the history whose check was stopped, because another part had already failed. */
-export const SKIPPED_PARTITION_REASON = 'not checked, because another part is not linearizable'
+/** The `reason` of a skipped part. */
+export const SKIPPED_PART_REASON = 'not checked, because another part is not linearizable'
 
-export interface HistoryPartitionVerdict {
-  /** The keys or the subtree whose operations form this part, or `all` for the whole history. */
+/** Whether the check of this part was stopped, because another part had already failed. */
+export const wasPartSkipped = ({ reason }: HistoryPartVerdict): boolean => reason === SKIPPED_PART_REASON
+
+/** The `name` of the only part of a history that was not split. */
+export const WHOLE_HISTORY_NAME = 'all'
+
+/**
+ * The result of checking one part of a history. `catenary check --json` prints these fields under these
+ * names. That format has no field for a skipped part, so `wasPartSkipped` recognizes one by its `reason`.
+ */
+export interface HistoryPartVerdict {
+  /** The keys or the subtree whose operations form this part, or `WHOLE_HISTORY_NAME`. */
   readonly name: string
   readonly conclusion: LinearizabilityConclusion
   /**
-   * The limit that was reached if the conclusion is `unknown`, an explanation if it is `not-linearizable`,
-   * and otherwise null.
+   * Explains the conclusion. For `unknown`, it names the limit that was reached, or is `SKIPPED_PART_REASON`.
+   * For `not-linearizable`, it describes the violation. For `linearizable`, it is null.
    */
   readonly reason: string | null
   readonly operations: readonly HistoryOperation[]
   /**
-   * Operation ids in the longest valid order that was found. If the part is linearizable, the order includes
-   * all completed operations.
+   * The ids of the operations in the longest valid order that was found. If the part is linearizable, the
+   * order includes all completed operations.
    */
   readonly longestPrefix: readonly number[]
   /** A description of the state after `longestPrefix`. */
   readonly stateAfter: string
-  /** The smallest failing sub-history that was found, or null if no violation was found. */
+  /** The smallest set of operations found that is not linearizable by itself, or null if none was found. */
   readonly smallest: readonly HistoryOperation[] | null
+  /**
+   * How much work the search did. A *configuration* here is a set of already ordered operations together with
+   * the model's state after them, and not the configuration of a chain.
+   */
   readonly configurationsVisited: number
 }

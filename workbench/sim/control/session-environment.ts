@@ -58,8 +58,8 @@ export class SimIncarnation {
    * Tells the scheduler to run pending promise callbacks before the next event. Call it before code that
    * resolves or rejects promises. The timers and links of this class call it automatically.
    */
-  promised(): void {
-    this.#process.kernel.scheduler.promised()
+  expectPromises(): void {
+    this.#process.kernel.scheduler.expectPromises()
   }
 
   dial(host: string, events: CoordinatorSocketEvents): CoordinatorSocket {
@@ -71,11 +71,11 @@ export class SimIncarnation {
       {
         onOpen: () => events.onConnect(),
         onReceive: (payload) => {
-          this.promised()
+          this.expectPromises()
           events.onData(payload as Uint8Array)
         },
         onDown: (reason) => {
-          this.promised()
+          this.expectPromises()
           events.onClose(reason)
         },
       },
@@ -85,7 +85,7 @@ export class SimIncarnation {
       destroy: () => {
         // Closing the link rejects the promises of requests that wait for a reply. Tell the scheduler to run
         // their callbacks.
-        this.promised()
+        this.expectPromises()
         link.close()
       },
     }

@@ -34,13 +34,14 @@ export class SimManager {
   ) {
     this.#incarnation = new SimIncarnation(processAndNetwork)
     const { process } = processAndNetwork
-    const rng = process.rng.fork(`histories ${process.incarnation}`)
+    // The ids of chain histories get their own generator, so that they do not shift other random draws.
+    const historyRng = process.rng.fork(`histories ${process.incarnation}`)
     this.#manager = new ManagerLoop(
       { ...options, coordinator: coordinators },
       {
         ...createSimControlPlaneEnvironment(processAndNetwork, this.#incarnation),
         newClusterId: () => clusterId,
-        newHistoryId: () => toHistoryId({ wallMs: process.wallMs(), fraction: rng.fraction() }),
+        newHistoryId: () => toHistoryId({ wallMs: process.wallMs(), fraction: historyRng.fraction() }),
         treeAcl: null,
         onPlan: (view, state, plan) => {
           this.lastView = view
@@ -54,15 +55,15 @@ export class SimManager {
     return this.#manager.status()
   }
 
-  /** Tells the manager the Raft term in which its coordinator leads, or null if it does not lead. */
+  /** Tells the manager in which Raft term the coordinator in its process leads, or null if it does not. */
   onHostLeads(raftTerm: number | null): void {
-    this.#incarnation.promised()
+    this.#incarnation.expectPromises()
     this.#manager.onHostLeads(raftTerm)
   }
 
-  /** Stops being the active manager, so that a standby manager takes over. */
+  /** Stops the manager, while its process goes on. If it was the active one, a standby manager takes over. */
   stop(): void {
-    this.#incarnation.promised()
+    this.#incarnation.expectPromises()
     this.#manager.stop().catch(this.#incarnation.onBug)
   }
 }

@@ -23,21 +23,21 @@ export class SimMembershipAgent {
   }
 
   start(incarnation: Incarnation): void {
-    this.#simIncarnation.promised()
+    this.#simIncarnation.expectPromises()
     this.#membership.start(incarnation)
   }
 
   report(chain: ChainId, report: ReplicaReport): void {
-    this.#simIncarnation.promised()
+    this.#simIncarnation.expectPromises()
     this.#membership.report(chain, report)
   }
 
   noteReader(isCaching: boolean): void {
-    if (this.#membership.noteReader(isCaching)) this.#simIncarnation.promised()
+    if (this.#membership.noteReader(isCaching)) this.#simIncarnation.expectPromises()
   }
 
   onUnknownServer(server: ServerId): void {
-    this.#simIncarnation.promised()
+    this.#simIncarnation.expectPromises()
     this.#membership.onUnknownServer(server)
   }
 
@@ -45,7 +45,7 @@ export class SimMembershipAgent {
    * Closes the session, so that the cluster need not wait for its expiry. Stop serving before you call this.
    */
   stop(): void {
-    this.#simIncarnation.promised()
+    this.#simIncarnation.expectPromises()
     this.#membership.stop().catch(this.#simIncarnation.onBug)
   }
 }

@@ -6,7 +6,7 @@ import { createSimSessionEnvironment, type SimProcessAndNetwork } from './sessio
  * Opens a session of the real coordinator client in the current incarnation of a simulated process. `servers`
  * are the coordinators' process names.
  *
- * Before you use the client from outside its own callbacks, call `scheduler.promised()`, so that the
+ * Before you use the client from outside its own callbacks, call `scheduler.expectPromises()`, so that the
  * scheduler runs the resulting promise callbacks.
  */
 export const openSimCoordinatorSession = (

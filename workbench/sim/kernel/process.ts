@@ -240,7 +240,7 @@ export class SimProcess {
         const done = attempt(work)
         this.run(() => {
           resolve(done)
-          this.kernel.scheduler.promised(() => isOver() || this.kernel.ran?.(this))
+          this.kernel.scheduler.expectPromises(() => isOver() || this.kernel.ran?.(this))
         })
       }),
     )
@@ -285,7 +285,7 @@ export class SimProcess {
   #guarded(action: () => void): void {
     const outermost = !this.#isInAction
     this.#isInAction = true
-    if (this.usesPromises) this.kernel.scheduler.promised()
+    if (this.usesPromises) this.kernel.scheduler.expectPromises()
     try {
       action()
       this.kernel.ran?.(this)
@@ -477,6 +477,6 @@ class ProcessTimer implements TimerHandle {
     // of them.
     if (repeats) this.#pending = this.#schedule()
     run()
-    if (settles) this.#process.kernel.scheduler.promised()
+    if (settles) this.#process.kernel.scheduler.expectPromises()
   }
 }

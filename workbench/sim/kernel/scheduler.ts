@@ -28,7 +28,7 @@ const PROMISE_CHAIN_MAX = 64
  * Virtual time in whole microseconds, and the queue of events that happen in it. Events of one moment run in
  * the order in which they were scheduled, so a run depends only on its seed. Promise callbacks run between
  * events. Waiting for them costs more than most events, so the scheduler waits only after a call of
- * `promised`.
+ * `expectPromises`.
  */
 export class VirtualTimeScheduler {
   #nowUs = 0
@@ -67,7 +67,7 @@ export class VirtualTimeScheduler {
    *
    * @param then - is called after those callbacks.
    */
-  promised(then?: () => void): void {
+  expectPromises(then?: () => void): void {
     this.#hasPromises = true
     if (then !== undefined) this.#afterPromises.push(then)
   }

@@ -49,7 +49,7 @@ export class RedisReferenceModel {
       protocol,
       watched: new Map(),
       grants: UNRESTRICTED_PRINCIPAL.grants,
-      isOfProxy: true,
+      isFromProxy: true,
     }
     const state = { seq: asSeq(seq), wallMs: REDIS_MODEL_FIXED_CLOCK_MS, undeclared: ANY_KEY, ...keyspace }
     const { writes, reply } = this.#programRunner(

@@ -138,7 +138,7 @@ export class RedisWorkload {
     const firstSlot = this.#rng.below(SLOT_COUNT / 2)
     if (servers.some(isProxy))
       cluster.operator.moveSlots(this.#rng.pick(cluster.chains), [[firstSlot, firstSlot + SLOT_COUNT / 2]])
-    cluster.scheduler.promised()
+    cluster.scheduler.expectPromises()
     void this.#scanner.flushAll(this.#rng.scale(20, 1_000))
     await this.#untilDone()
   }

@@ -4,12 +4,12 @@ import type { Entry } from '../../../protocol/entry.ts'
 import type { ChainId, SessionId } from '../../../protocol/ids.ts'
 import { assertInvariant } from './violation.ts'
 
-/** An early answer, with the chain and the session that its client has named. */
+/** An early answer, with the chain and the session that its client named when it began to listen. */
 export interface SentEarlyAnswer {
   readonly chain: ChainId
   readonly session: SessionId
-  /** The receiver's user, as `sessionOwnerName` returns it. */
-  readonly owner: string
+  /** The user who gets the answer, in the form of `sessionOwnerName`. */
+  readonly user: string
   readonly answer: EarlyAnswer
 }
 
@@ -22,24 +22,27 @@ interface CommittedEntries {
 }
 
 /**
- * Checks the invariant AnswerAfterCommit. It checks nothing once committed entries were lost, because a
- * removed member may still answer from those entries.
+ * Checks the invariant AnswerAfterCommit: the answered request has committed with the same type of result,
+ * and the answer goes to the owner of the session. It checks nothing once committed entries were lost,
+ * because a removed member may still answer from those entries.
+ *
+ * @param who - the server that has sent the answer.
  */
 export function checkEarlyAnswer(committed: CommittedEntries, sent: SentEarlyAnswer, who: string): void {
   if (committed.hasLosses) return
-  const { chain, session, owner, answer } = sent
+  const { chain, session, user, answer } = sent
   const request = `request ${answer.requestNumber} of session ${session} in ${chain}`
   const result = committed.entryOfRequest(session, answer.requestNumber)?.origin?.result
+  assertInvariant('AnswerAfterCommit', result?.type === answer.result.type, who, () => {
+    const actual = result === undefined ? 'it has not committed' : `its committed result is ${result.type}`
+    return `answers ${request} with ${answer.result.type}, but ${actual}`
+  })
+  // The id of a session is the seq of the entry that opened it.
+  const owner = committed.at(session)?.sessions?.owner ?? NON_USER_SESSION_OWNER
   assertInvariant(
     'AnswerAfterCommit',
-    result?.type === answer.result.type,
+    user === owner,
     who,
-    () => `answers ${request} with ${answer.result.type}; committed is ${result?.type ?? 'no entry of it'}`,
-  )
-  assertInvariant(
-    'AnswerAfterCommit',
-    (committed.at(session)?.sessions?.owner ?? NON_USER_SESSION_OWNER) === owner,
-    who,
-    () => `tells the user "${owner}" the result of ${request}, which belongs to another user`,
+    () => `tells the user "${user}" the result of ${request}, which belongs to another user`,
   )
 }

@@ -1,7 +1,9 @@
+import { SCRUB_HAS_FOUND } from '../../../chain/extensions/scrub/read-range.ts'
+import { OUTVOTED_IN_SCRUB } from '../../../chain/extensions/scrub/verdict.ts'
 import { orIfDamaged } from '../../../chain/recovery/damage.ts'
 import type { Replica } from '../../../chain/state.ts'
 import { invariant } from '../../../protocol/invariants.ts'
-import { isScrubDamageReason, listedKeys } from '../../../protocol/scrub.ts'
+import { listedKeys } from '../../../protocol/scrub.ts'
 import type { SimDataServer } from '../server/sim-data-server.ts'
 
 /** Checks the invariants ScrubSparesHealthy and StaleRowRefused at one server. */
@@ -11,7 +13,8 @@ export function checkScrubInvariants(server: SimDataServer, allServers: readonly
     if (replica?.serving && store.wasTamperedWith) checkStaleRowsRefused(replica, server.name)
 
     const reason = server.server?.damage.reasonFor(chain) ?? ''
-    const isBlamedByScrub = isScrubDamageReason(reason)
+    // A server keeps the reason only as text. Both phrases come from the code that writes them.
+    const isBlamedByScrub = reason.includes(OUTVOTED_IN_SCRUB) || reason.includes(SCRUB_HAS_FOUND)
     invariant(
       'ScrubSparesHealthy',
       store.wasTamperedWith || !isBlamedByScrub,

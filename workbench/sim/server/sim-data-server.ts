@@ -207,7 +207,7 @@ export class SimDataServer {
     const server = this.#server
     if (server === null) return
     server.loseSession()
-    this.process.kernel.scheduler.promised()
+    this.process.kernel.scheduler.expectPromises()
     this.#membership?.stop().catch(server.environment.onBug)
     this.process.timers.after(STOP_MS, () => this.process.crash('stop'))
   }
@@ -524,7 +524,7 @@ export class SimDataServer {
     const forged = this.#options.hasIntruder === false ? null : maybeForgeRequest(this.#forgeryRng, message)
     const deliver = (from: string, request: ClientToServerMessage, principal: Principal) => {
       if (request.type === 'listen')
-        this.#listens.set(`${from} ${request.call}`, { ...request, owner: sessionOwnerName(principal) })
+        this.#listens.set(`${from} ${request.call}`, { ...request, user: sessionOwnerName(principal) })
       const namedCluster = from === client ? cluster : undefined
       server.incoming.onBatch(from, { type: 'client', cluster: namedCluster, messages: [request] }, principal)
     }

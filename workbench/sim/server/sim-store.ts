@@ -116,7 +116,7 @@ export class SimStore extends CrashableStore implements DurableStore {
     const satisfied = this.#waiters.filter((waiter) => waiter.number <= number)
     if (satisfied.length === 0) return
     this.#waiters = this.#waiters.filter((waiter) => waiter.number > number)
-    this.#disk.process.kernel.scheduler.promised()
+    this.#disk.process.kernel.scheduler.expectPromises()
     for (const { resolve } of satisfied) resolve()
   }
 
@@ -125,7 +125,7 @@ export class SimStore extends CrashableStore implements DurableStore {
    * because a server with a failed disk leaves its chains.
    */
   async flush(): Promise<LogPosition> {
-    this.#disk.process.kernel.scheduler.promised()
+    this.#disk.process.kernel.scheduler.expectPromises()
     this.#endBatch()
     const number = this.sealCount
     if (this.sealed.length > 0) await new Promise<void>((resolve) => this.#waiters.push({ number, resolve }))

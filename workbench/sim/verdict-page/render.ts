@@ -3,7 +3,7 @@ import { operationLabel } from '../checker/explain/labels.ts'
 import { escapeUnprintable, formatCountWithNoun, truncateText } from '../checker/explain/text.ts'
 import type { CheckerModelName } from '../checker/operations.ts'
 import type {
-  HistoryPartitionVerdict,
+  HistoryPartVerdict,
   LinearizabilityConclusion,
   LinearizabilityVerdict,
 } from '../checker/verdict.ts'
@@ -82,7 +82,7 @@ ${body.markup}</html>
 `
 }
 
-function partSection(model: CheckerModelName, part: HistoryPartitionVerdict): EscapedHtml {
+function partSection(model: CheckerModelName, part: HistoryPartVerdict): EscapedHtml {
   const { name, reason, smallest } = part
   return htmlElement(
     'section',

@@ -4,7 +4,7 @@
  */
 import { checkLinearizability } from '../checker/check.ts'
 import type { CheckerModelName, HistoryOperation } from '../checker/operations.ts'
-import type { HistoryPartitionVerdict } from '../checker/verdict.ts'
+import type { HistoryPartVerdict } from '../checker/verdict.ts'
 import { canReplayModel, formatReplayedState, type ReplayedKeyValueState, replayOperation } from './states.ts'
 
 export interface ExplanationStep {
@@ -27,7 +27,7 @@ const SEARCHED_CONFIGURATIONS_MAX = 20_000
  */
 export function explainFullHistory(
   model: CheckerModelName,
-  part: HistoryPartitionVerdict,
+  part: HistoryPartVerdict,
 ): ExplanationStep[] {
   if (part.smallest !== null) return unorderedSteps(part.operations, part.smallest)
   return orderedSteps(model, part, part.longestPrefix)
@@ -79,7 +79,7 @@ function unorderedSteps(
 
 function orderedSteps(
   model: CheckerModelName,
-  { conclusion, operations }: Pick<HistoryPartitionVerdict, 'conclusion' | 'operations'>,
+  { conclusion, operations }: Pick<HistoryPartVerdict, 'conclusion' | 'operations'>,
   order: readonly number[],
 ): ExplanationStep[] {
   const remaining = new Map(operations.toSorted(byCall).map((operation) => [operation.id, operation]))

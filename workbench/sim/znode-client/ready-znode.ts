@@ -1,17 +1,26 @@
+/**
+ * Runs ZooKeeper's "ready znode" recipe (ZooKeeper §2.3), to check that a client gets the event of a watch
+ * before any reply that shows a later change. A *configuration* here is an application's set of values, and
+ * not that of a chain. The writer numbers its *generations*, and stores the number in every value. A read is
+ * *torn* if a value is not of the generation that the znode `ready` names.
+ */
 import type { CoordinatorClient } from '../../../client/coordinator/api.ts'
 import { isCoordinatorError } from '../../../client/coordinator/errors.ts'
 import type { Rng } from '../kernel/rng.ts'
 import { Violation } from '../rules/violation.ts'
 import type { ZnodeSession } from './znode-session.ts'
 
-/**
- * The znodes of ZooKeeper's "ready znode" recipe: the parent of all configuration values, and the znode that
- * exists only while those values are complete.
- */
 const ROOT = '/config'
+/** The znode that exists only while the values are complete. Its data is `<directory> <generation>`. */
 const READY = `${ROOT}/ready`
 const VALUE_ZNODE_COUNT = 3
-/** How long a reader of the configuration pauses between reading two of its znodes. */
+/** The share of writes that use one transaction. The others use pipelined requests. */
+const TRANSACTION_CHANCE = 0.2
+/** The share of reads that request all values at once. The others request one after the other. */
+const PIPELINED_READ_CHANCE = 0.5
+/** A reader that requests one value after the other pauses before a value with this chance. */
+const READ_PAUSE_CHANCE = 0.5
+/** The longest such pause. It gives the writer time to change the configuration during a read. */
 const READ_PAUSE_MS_MAX = 30
 const decoder = new TextDecoder()
 
@@ -21,9 +30,9 @@ export interface ConfigReadOutcomeCounts {
   used: number
   /** Reads whose values were discarded, because the watch on `ready` had fired and warned of a change. */
   warned: number
-  /** The `warned` reads that really mixed old and new values. */
+  /** The `warned` reads that really were torn. */
   torn: number
-  /** Reads without a result, because `ready` did not exist or the connection broke. */
+  /** Reads without a result, because `ready` did not exist, a request failed, or the session ended. */
   nothing: number
 }
 
@@ -35,10 +44,9 @@ export const emptyConfigReadOutcomeCounts = (): ConfigReadOutcomeCounts => ({
 })
 
 /**
- * The only writer of a configuration that spans several znodes (ZooKeeper §2.3). It deletes the znode
- * `ready`, writes all values without waiting, and creates `ready` again. After each restart the writer uses
- * new znodes for the values, and names them in `ready`, because requests from before the crash may still be
- * executed, even after newer ones.
+ * The only writer of a configuration that spans several znodes. It deletes the znode `ready`, writes all
+ * values without waiting for replies, and creates `ready` again. After each restart it keeps the values in a
+ * new directory, because requests from before the crash may still be executed, even after newer ones.
  */
 export class ReadyZnodeConfigWriter {
   readonly #session: ZnodeSession
@@ -57,13 +65,14 @@ export class ReadyZnodeConfigWriter {
     if (!this.#hasCreatedZnodes) return
     const generation = `${++this.#generation}`
     const paths = valuePaths(this.#directory)
-    const ready = `${this.#directory} ${generation}`
-    if (this.#generation > 1 && rng.chance(0.2)) {
+    const readyData = `${this.#directory} ${generation}`
+    // Before the first write, `ready` may not exist. Its deletion would then fail the whole transaction.
+    if (this.#generation > 1 && rng.chance(TRANSACTION_CHANCE)) {
       await this.#session.attempt((client) =>
         client.multi([
           { type: 'delete', path: READY },
           ...paths.map((path) => ({ type: 'setData' as const, path, data: generation })),
-          { type: 'create', path: READY, data: ready },
+          { type: 'create', path: READY, data: readyData },
         ]),
       )
       return
@@ -71,7 +80,7 @@ export class ReadyZnodeConfigWriter {
     await Promise.all([
       this.#session.attempt((client) => client.delete(READY)),
       ...paths.map((path) => this.#session.attempt((client) => client.setData(path, generation))),
-      this.#session.attempt((client) => client.create(READY, ready)),
+      this.#session.attempt((client) => client.create(READY, readyData)),
     ])
   }
 
@@ -94,7 +103,7 @@ const valuePaths = (directory: string) =>
  * has not fired by the last answer, the values are those of one generation. A client that delivered events
  * and replies in another order would use a torn configuration.
  *
- * @throws {Violation} `WatchBeforeRead`
+ * @throws {Violation} `WatchBeforeRead` if the read is torn although the watch has not fired.
  */
 export async function readConfigGuardedByReadyZnode(
   session: ZnodeSession,
@@ -106,24 +115,26 @@ export async function readConfigGuardedByReadyZnode(
   const watch = () => {
     hasWatchFired = true
   }
-  const ready = await readText(session, (client) => client.getData(READY, { watch }))
-  if (ready === null) {
-    // `ready` does not exist. The watch fires when it is created.
+  const readyData = await readText(session, (client) => client.getData(READY, { watch }))
+  if (readyData === null) {
+    // `ready` is absent, or the read failed. As the recipe says, watch for its creation. We do not wait.
     await session.attempt((client) => client.exists(READY, { watch }))
     counts.nothing++
     return
   }
-  const [directory = '', generation = ''] = ready.split(' ')
+  const [directory = '', generation = ''] = readyData.split(' ')
   const paths = valuePaths(directory)
   const values: (string | null)[] = []
   const readOne = (path: string) => readText(session, (client) => client.getData(path))
-  if (rng.chance(0.5)) values.push(...(await Promise.all(paths.map(readOne))))
+  if (rng.chance(PIPELINED_READ_CHANCE)) values.push(...(await Promise.all(paths.map(readOne))))
   else
     for (const path of paths) {
-      if (rng.chance(0.5)) await session.sleep(rng.scale(1, READ_PAUSE_MS_MAX))
+      if (rng.chance(READ_PAUSE_CHANCE)) await session.sleep(rng.scale(1, READ_PAUSE_MS_MAX))
       values.push(await readOne(path))
     }
-  if (values.includes(null) || session.nameInHistory !== nameInHistory || session.closed) {
+  // A watch ends with its session, and can then no longer warn. Each new session has a new `nameInHistory`.
+  const hasSessionEnded = session.nameInHistory !== nameInHistory || session.closed
+  if (values.includes(null) || hasSessionEnded) {
     counts.nothing++
     return
   }
@@ -138,10 +149,11 @@ export async function readConfigGuardedByReadyZnode(
     throw new Violation(
       'WatchBeforeRead',
       session.name,
-      `${READY} names generation ${generation} of ${directory} and is still watched, but there it read ${values.join(', ')}`,
+      `${READY} names generation ${generation} of ${directory} and its watch has not fired, but the client read the values ${values.join(', ')}`,
     )
 }
 
+/** Returns the data of a znode as text, or null if the request fails. */
 async function readText(
   session: ZnodeSession,
   call: (client: CoordinatorClient) => Promise<{ readonly data: Uint8Array }>,

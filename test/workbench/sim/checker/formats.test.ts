@@ -283,6 +283,11 @@ describe('EDN', () => {
     })
   })
 
+  test.each(['1/2', '12abc', '9007199254740993', '1e999'])('the value %s keeps its text', (value) => {
+    const text = `{:process 0, :type :invoke, :f :write, :value ${value}}\n`
+    expect(parseHistoryInAnyFormat(text).operations).toMatchObject([{ input: { f: 'write', value } }])
+  })
+
   test('a key of nil is read like a missing key', () => {
     expect(parseHistoryInAnyFormat(call.replace('"a"', 'nil'))).toMatchObject({
       model: 'register',
@@ -313,6 +318,7 @@ describe('EDN', () => {
     ],
     ['an event that is not a map', `${call}7\n`, 'line 2: an event of a history is a map of keywords'],
     ['a map with a key but no value', `${call}{:process}\n`, 'line 2: a map has a key without a value'],
+    ['a stray closing bracket', `${call}{:process ]}\n`, 'line 2: ] has no matching opening bracket'],
   ])('refuses %s', (_, text, message) => expect(() => parseHistoryInAnyFormat(text)).toThrow(message))
 })
 

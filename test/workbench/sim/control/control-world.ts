@@ -182,7 +182,7 @@ export class PretendServer implements DataServerForMembership {
   /** Ends `isStuck`, and takes the configurations that have waited. */
   takeConfigurations(): void {
     this.isStuck = false
-    this.process.kernel.scheduler.promised()
+    this.process.kernel.scheduler.expectPromises()
     for (const take of this.#waiting.splice(0)) take()
   }
 

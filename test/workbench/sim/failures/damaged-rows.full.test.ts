@@ -2,8 +2,10 @@
 
 import { describe, expect, test } from 'vitest'
 import { DamagedRowError } from '../../../../chain/store/clean-store.ts'
+import { changeClusterOptions } from '../../../../coordinator/manager-process/cluster-znode.ts'
 import { asChainId, asKey, asMillis, asSeq } from '../../../../protocol/ids.ts'
 import { SimCluster } from '../../../../workbench/sim/cluster.ts'
+import { openSimCoordinatorSession } from '../../../../workbench/sim/control/sim-session.ts'
 import { stopClientsAndRunFinalChecks } from '../../../../workbench/sim/finish.ts'
 import { Rng } from '../../../../workbench/sim/kernel/rng.ts'
 import type { SimDataServer } from '../../../../workbench/sim/server/sim-data-server.ts'
@@ -88,6 +90,29 @@ test('a damaged server deletes its data if a spare has taken its place', async (
   expect(bench.cluster.members()).not.toContain(victim)
   expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
   await bench.check()
+})
+
+test('a replaced server deletes its data if its chain wants fewer members than the default', async () => {
+  const bench = await Bench.begin()
+  const { cluster } = bench
+  const process = cluster.addProcess('admin')
+  process.start(() => {
+    const session = openSimCoordinatorSession(
+      { process, network: cluster.network },
+      { servers: cluster.coordinatorNames, sessionTimeoutMs: 4000 },
+    )
+    // The chain keeps its three members, but the default for other chains becomes four.
+    void changeClusterOptions(session, () => ({ replicationFactor: 4, chainReplicas: { [C0]: 3 } }))
+  })
+  const knowsNewDefault = ({ savedState }: SimDataServer) => savedState.options?.replicationFactor === 4
+  expect(await cluster.until(() => cluster.servers.every(knowsNewDefault), 10)).toBe(true)
+
+  const victim = await damageMember(bench, 'tail')
+  bench.inject({ type: 'crash', targets: [{ role: 'process', name: victim.name }], downMs: [8_000] })
+  expect(await cluster.until(() => victim.damage.marks().size === 0, 20)).toBe(true)
+  expect(cluster.members()).toHaveLength(3)
+  expect(cluster.members()).not.toContain(victim)
+  expect(victim.stores.get(C0)?.keyCount ?? 0).toBe(0)
 })
 
 /** Damages the value of one of the keys of a restore story, and lets the server read it. */

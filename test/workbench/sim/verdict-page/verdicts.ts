@@ -5,7 +5,7 @@ import type {
   KvOutput,
 } from '../../../../workbench/sim/checker/operations.ts'
 import type {
-  HistoryPartitionVerdict,
+  HistoryPartVerdict,
   LinearizabilityConclusion,
   LinearizabilityVerdict,
 } from '../../../../workbench/sim/checker/verdict.ts'
@@ -40,7 +40,7 @@ interface PartShape {
   readonly smallest?: readonly HistoryOperation[] | null
 }
 
-export function partOf(shape: PartShape): HistoryPartitionVerdict {
+export function partOf(shape: PartShape): HistoryPartVerdict {
   return {
     name: 'x',
     conclusion: 'linearizable',
@@ -54,7 +54,7 @@ export function partOf(shape: PartShape): HistoryPartitionVerdict {
 
 export function verdictOf(
   model: CheckerModelName,
-  parts: readonly HistoryPartitionVerdict[],
+  parts: readonly HistoryPartVerdict[],
 ): LinearizabilityVerdict {
   const has = (conclusion: LinearizabilityConclusion) => parts.some((part) => part.conclusion === conclusion)
   return {
@@ -141,7 +141,7 @@ export function long(count: number, keys: number, bad: number | null): Lineariza
   return verdictOf('key-value', parts)
 }
 
-function longPart(name: string, count: number, bad: boolean): HistoryPartitionVerdict {
+function longPart(name: string, count: number, bad: boolean): HistoryPartVerdict {
   const rows: Row[] = []
   let value: string | null = null
   const staleAt = Math.floor(count * 0.7)

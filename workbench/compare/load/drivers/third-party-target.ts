@@ -2,6 +2,7 @@
 import { randomBytes } from 'node:crypto'
 import { readFileSync } from 'node:fs'
 import { setTimeout as sleep } from 'node:timers/promises'
+import { unreachable } from '../../../../protocol/invariants.ts'
 import type { LoadOperationCallback, LoadTarget, ThirdPartyLoadTargetSpec } from '../target.ts'
 import { type DriverConnection, type StoreProtocolDriver, ThirdPartyStoreConnection } from './connection.ts'
 import { EtcdDriver } from './etcd-driver.ts'
@@ -10,31 +11,39 @@ import { RedisDriver } from './redis-driver.ts'
 import { ZooKeeperDriver } from './zookeeper-driver.ts'
 
 /**
- * While no server of the store is up, each operation fails after this delay. If it failed immediately, the
- * load generator would run in a busy loop, because it sends a new operation whenever one ends.
+ * An operation that cannot be sent fails after this delay. If it failed immediately, the load generator would
+ * run in a busy loop, because it sends a new operation whenever one ends.
  */
 const REFUSAL_DELAY_MS = 10
-const POLL_MS = 5
+/** How often the start checks whether all connections are ready. */
+const READY_POLL_MS = 5
 /** Number of connections for writes with Redis's WAITAOF, which blocks its connection. */
 const WAITAOF_WRITER_COUNT = 64
+/** A Redis connection whose writes wait for this number of replicas sends no WAITAOF. */
+const NO_REPLICAS = 0
 
 /** Returns the connection for the next operation, or undefined if none is available. */
-type Chooser = () => ThirdPartyStoreConnection | undefined
+type ConnectionChooser = () => ThirdPartyStoreConnection | undefined
 
 interface Connections {
   readonly all: readonly ThirdPartyStoreConnection[]
-  readonly chooseReader: Chooser
-  readonly chooseWriter: Chooser
+  readonly chooseReader: ConnectionChooser
+  readonly chooseWriter: ConnectionChooser
 }
 
-/** @throws if a connection fails before it first becomes ready. All connections are then closed. */
+/**
+ * Opens all connections to a store, and waits until they are ready.
+ *
+ * @param options.retries - whether the caller goes on after an error. The timeouts are then shorter.
+ * @throws if a connection fails before all are ready. All connections are then closed.
+ */
 export async function openThirdPartyLoadTarget(
   spec: ThirdPartyLoadTargetSpec,
   options: { readonly retries: boolean },
 ): Promise<LoadTarget> {
   const { via, caFile } = spec.kind === 'redis' ? spec : {}
   const ca = caFile === undefined ? undefined : readFileSync(caFile, 'utf8')
-  const { all, chooseReader, chooseWriter } = connectionsTo(
+  const { all, chooseReader, chooseWriter } = openConnections(
     spec,
     (endpoint, createDriver) =>
       new ThirdPartyStoreConnection(endpoint, { ...options, via, ca }, createDriver),
@@ -48,16 +57,17 @@ export async function openThirdPartyLoadTarget(
       await close()
       throw new Error(`${failed.endpoint} cannot be reached: ${failed.lastError}`)
     }
-    await sleep(POLL_MS)
+    await sleep(READY_POLL_MS)
   }
   return {
     submit(operation, done) {
       if (operation.type === 'scan' && spec.kind !== 'etcd')
         return refuse(done, `scan: ${spec.kind} has no range reads`)
-      const connection = 'value' in operation ? chooseWriter() : chooseReader()
+      const isWrite = 'value' in operation
+      const connection = isWrite ? chooseWriter() : chooseReader()
       if (connection !== undefined) return connection.submit(operation, done)
       const reasons = all.map(({ endpoint, lastError }) => `${endpoint}: ${lastError}`)
-      refuse(done, `no member is connected (${reasons.join('; ')})`)
+      refuse(done, `no server is connected (${reasons.join('; ')})`)
     },
     close,
   }
@@ -65,7 +75,7 @@ export async function openThirdPartyLoadTarget(
 
 const refuse = (done: LoadOperationCallback, error: string) => void setTimeout(done, REFUSAL_DELAY_MS, error)
 
-function connectionsTo(
+function openConnections(
   spec: ThirdPartyLoadTargetSpec,
   dial: (
     endpoint: string,
@@ -84,6 +94,7 @@ function connectionsTo(
     case 'jetstream': {
       const { bucket } = spec
       const all = spec.endpoints.map((endpoint) => {
+        // The NATS subject at which this connection gets its replies. No other connection may use it.
         const inbox = `_B.${randomBytes(6).toString('hex')}`
         return dial(endpoint, (connection) => new JetStreamDriver(connection, { bucket, inbox }))
       })
@@ -103,23 +114,28 @@ function connectionsTo(
     // replicas have synced, so with it the writes of each event-loop iteration go to an idle connection.
     case 'redis': {
       const { endpoint, replicas = [], wait } = spec
-      const master = dial(endpoint, (connection) => new RedisDriver(connection, 0))
+      const master = dial(endpoint, (connection) => new RedisDriver(connection, NO_REPLICAS))
       const replicaConnections = replicas.map((replica) =>
-        dial(replica, (connection) => new RedisDriver(connection, 0, 'READONLY')),
+        dial(replica, (connection) => new RedisDriver(connection, NO_REPLICAS, 'READONLY')),
       )
       const readers = [master, ...replicaConnections]
-      if (wait === 0)
+      if (wait === NO_REPLICAS)
         return { all: readers, chooseReader: roundRobin(readers), chooseWriter: roundRobin([master]) }
       const createDriver = (connection: DriverConnection) => new RedisDriver(connection, wait)
       const writers = Array.from({ length: WAITAOF_WRITER_COUNT }, () => dial(endpoint, createDriver))
       const chooseWriter = currentOrIdle(writers)
       return { all: [...readers, ...writers], chooseReader: roundRobin(readers), chooseWriter }
     }
+    default:
+      return unreachable(spec)
   }
 }
 
-/** Keeps to one connection during an event-loop iteration, and then prefers an idle one. */
-function currentOrIdle(connections: readonly ThirdPartyStoreConnection[]): Chooser {
+/**
+ * Chooses the same connection for all operations of an event-loop iteration. The next iteration gets an idle
+ * connection. If all are busy, it chooses round-robin.
+ */
+function currentOrIdle(connections: readonly ThirdPartyStoreConnection[]): ConnectionChooser {
   const next = roundRobin(connections)
   let current: ThirdPartyStoreConnection | undefined
   return () => {
@@ -130,7 +146,7 @@ function currentOrIdle(connections: readonly ThirdPartyStoreConnection[]): Choos
 }
 
 /** Chooses round-robin among the connections that are ready. */
-function roundRobin(connections: readonly ThirdPartyStoreConnection[]): Chooser {
+function roundRobin(connections: readonly ThirdPartyStoreConnection[]): ConnectionChooser {
   let next = 0
   return () => {
     for (let tried = 0; tried < connections.length; tried++) {

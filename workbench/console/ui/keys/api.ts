@@ -42,7 +42,14 @@ const SIZE_UNITS: Readonly<Record<string, string>> = { string: 'byte', hash: 'fi
 
 export const describeSize = ({ type, size }: StoredKey): string => counted(size, SIZE_UNITS[type] ?? 'member')
 
-const toStoredKey = (item: Json) => ({ ...item, name: fromJsonField(item, 'key') }) as unknown as StoredKey
+const toStoredKey = (item: Json): StoredKey => ({
+  name: fromJsonField(item, 'key') ?? '',
+  type: String(item['type']),
+  size: Number(item['size']),
+  version: Number(item['version']),
+  etag: String(item['etag']),
+  ...(typeof item['expiresAt'] === 'string' && { expiresAt: item['expiresAt'] }),
+})
 
 /** Reads one page of the keys and the groups of a prefix. */
 export async function listKeys(prefix: string, after: string | null) {
@@ -99,23 +106,28 @@ export async function* followChanges(prefix: string, signal: AbortSignal): Async
   const { body } = await requestOrThrow(`/changes?keysOnly&prefix=${percentEncodeBytes(prefix)}`, { signal })
   if (body === null) return
   const reader = body.pipeThrough(new TextDecoderStream()).getReader()
-  let unfinishedLine = ''
+  let unfinishedEvent = ''
   for (;;) {
     const part = await reader.read()
     if (part.done) return
-    const lines = (unfinishedLine + part.value).split('\n')
-    unfinishedLine = lines.pop() ?? ''
-    yield lines.filter(isChangeLine).map(parseChangeLine)
+    const events = (unfinishedEvent + part.value).split('\n\n')
+    unfinishedEvent = events.pop() ?? ''
+    yield events.map(parseChangeEvent).filter((change) => change !== null)
   }
 }
 
+const EVENT_NAME_PREFIX = 'event: '
 const EVENT_DATA_PREFIX = 'data: '
 
-/** The JSON of a change begins with its chain. The stream also has other lines. */
-const isChangeLine = (line: string): boolean => line.startsWith(`${EVENT_DATA_PREFIX}{"chain"`)
-
-function parseChangeLine(line: string): KeyChange {
-  const json: Json = JSON.parse(line.slice(EVENT_DATA_PREFIX.length))
+/**
+ * Parses a server-sent event, or returns null if it is not a change. A change has data and no name. The
+ * events `ready` and `failure` have a name, and a heartbeat has no data.
+ */
+function parseChangeEvent(event: string): KeyChange | null {
+  const lines = event.split('\n')
+  const dataLine = lines.find((line) => line.startsWith(EVENT_DATA_PREFIX))
+  if (dataLine === undefined || lines.some((line) => line.startsWith(EVENT_NAME_PREFIX))) return null
+  const json: Json = JSON.parse(dataLine.slice(EVENT_DATA_PREFIX.length))
   const key = fromJsonField(json, 'key') ?? ''
   return {
     key,

@@ -1,7 +1,7 @@
 import { checkLinearizability } from '../../../sim/checker/check.ts'
 import { keyValueModel } from '../../../sim/checker/models/key-value.ts'
 import type { HistoryEvent, HistoryOperation } from '../../../sim/checker/operations.ts'
-import type { HistoryPartitionVerdict } from '../../../sim/checker/verdict.ts'
+import type { HistoryPartVerdict } from '../../../sim/checker/verdict.ts'
 import { eventsToOperations } from '../../../sim/client/history-recorder.ts'
 import type { InvariantViolationView, SimulationCheckerVerdict } from './view.ts'
 
@@ -19,7 +19,7 @@ export class IncrementalHistoryChecker {
    */
   readonly #verdictsByKey = new Map<
     string,
-    { readonly counts: string; readonly part: HistoryPartitionVerdict }
+    { readonly counts: string; readonly part: HistoryPartVerdict }
   >()
   #checkedEventCount = -1
   #verdict: SimulationCheckerVerdict = {
@@ -64,7 +64,7 @@ export class IncrementalHistoryChecker {
     }
   }
 
-  #checkKey(name: string, operations: readonly HistoryOperation[]): HistoryPartitionVerdict {
+  #checkKey(name: string, operations: readonly HistoryOperation[]): HistoryPartVerdict {
     const ended = operations.filter((operation) => operation.return !== Number.POSITIVE_INFINITY).length
     const counts = `${operations.length} ${ended}`
     const cached = this.#verdictsByKey.get(name)
@@ -85,7 +85,7 @@ const OPERATION_MENTION = /\(process ([^,()]+), (from )?([\d.]+)(?: to ([\d.]+))
  * Returns the ids of the operations that the reason names. If it names fewer than two, returns those of the
  * smallest history that is not linearizable.
  */
-function culpritsOf({ reason, smallest }: HistoryPartitionVerdict): readonly number[] {
+function culpritsOf({ reason, smallest }: HistoryPartVerdict): readonly number[] {
   const mentions = [...(reason ?? '').matchAll(OPERATION_MENTION)]
   const all = smallest ?? []
   const named = all.filter(({ process, call }) =>

@@ -32,7 +32,7 @@ export class VisitorCoordinatorSession {
     const pending = { text, calledMs: nowMs(), returnedMs: null, answer: null }
     const index = this.answers.push(pending) - 1
     const session = this.#ensureSession()
-    process.kernel.scheduler.promised()
+    process.kernel.scheduler.expectPromises()
     void this.#perform(session, operation)
       .catch((error: unknown) => {
         if (isCoordinatorError(error)) return error.code

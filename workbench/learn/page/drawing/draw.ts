@@ -37,7 +37,7 @@ export function drawPicture<Node>(
     { class: `drawing is-${picture.layout}`, viewBox, role: 'group', 'aria-label': label },
     h('g', { 'aria-hidden': 'true' }, ...picture.links.flatMap((link) => drawLink(h, link, layout))),
     h('g', {}, ...[...layout.boxes.values()].map((box) => drawMachine(h, box, layout.isRing))),
-    h('g', { class: 'logs' }, ...layout.beside.map((item) => drawItem(h, item))),
+    h('g', { class: 'logs' }, ...layout.logTable.map((item) => drawItem(h, item))),
     h(
       'g',
       { class: 'messages' },

@@ -180,7 +180,7 @@ function raftMachine(node: SlideshowNode, ticks: number, { showsNextIndex }: Sli
     ...(term !== 0 && { tone }),
     ...(timer && { timer: Math.max(0, 1 - (timer.elapsed + ticks) / timer.timeout) }),
     rows: [[boldText(id)], [title], [plainText(`term ${term}`, term === 0 ? 'soft' : tone)]],
-    beside: [
+    logRows: [
       [boldText(id), ...logItems, ...deleted, ...nextIndexItems],
       notes.map((note, i) =>
         plainText(i < notes.length - 1 ? `${note},` : note, note.startsWith('stopped') ? 'bad' : 'soft'),

@@ -27,21 +27,21 @@ export interface Box {
   readonly items: readonly PlacedItem[]
 }
 
-/** The heights of the boxes of each kind, and of each server's lines in the table of logs. */
-export type Heights = Readonly<Record<MachineKind | 'beside', number>>
+/** The heights of the boxes of each kind, and of each server's rows in the log table. */
+export type Heights = Readonly<Record<MachineKind | 'logRows', number>>
 
 export interface Layout {
   readonly width: number
   readonly height: number
   readonly isRing: boolean
   readonly boxes: ReadonlyMap<string, Box>
-  /** The table of logs beside a ring. */
-  readonly beside: readonly PlacedItem[]
+  /** The content of the log table, which shows the logs of a ring's servers. Other layouts have none. */
+  readonly logTable: readonly PlacedItem[]
   readonly heights: Heights
 }
 
 export interface LayoutOptions {
-  /** Whether the picture must be readable on a phone. */
+  /** Whether the picture must be readable in little width, as on a phone or in one of several columns. */
   readonly isNarrow: boolean
   /**
    * The minimum heights. Pass the result of `heightsForAll`, so that boxes keep their size in a scenario.
@@ -49,10 +49,11 @@ export interface LayoutOptions {
   readonly heights?: Heights | undefined
 }
 
+/** The width that a narrow picture may fill. A race has widths of its own. */
 const NARROW_WIDTH = 360
 const MARGIN = 4
 const PADDING = 6
-const HEIGHTS_MIN: Heights = { server: 76, coordinator: 30, client: 44, beside: 0 }
+const HEIGHTS_MIN: Heights = { server: 76, coordinator: 30, client: 44, logRows: 0 }
 const RACE_HEIGHTS_MIN: Heights = { ...HEIGHTS_MIN, server: 0, client: 28 }
 
 /** The size and arrangement of the boxes of one kind. `gap` is the least space between two of them. */
@@ -115,27 +116,27 @@ export function heightsForAll(pictures: readonly Picture[], isNarrow: boolean): 
   )
 }
 
-/** The width of a race's picture if several stand side by side. */
-const LANE_WIDTH = 224
-const WIDE_WIDTH_MIN = 470
+const RACE_WIDTH = { narrow: 224, wide: 360 }
+const WIDTH_MIN = { upToTwoMachines: 224, moreMachines: 470 }
 /** The box of a single coordinator that has nothing to show. It stands between the two clients. */
 const PLAIN_COORDINATOR = { width: 96, gap: 12 }
 /** The space between two rows of boxes, through which messages travel. */
 const ROW_GAP = { race: 26, cluster: 50 }
 /** The space above the servers, in which a message arches over the servers between its two ends. */
-const ARCH_ROOM = { lane: 16, wide: 34 }
+const ARCH_ROOM = { narrowRace: 16, other: 34 }
 
 const machinesOfKind = ({ machines }: Picture, kind: MachineKind): Machine[] =>
   machines.filter((machine) => machine.kind === kind)
 
 function pictureWidth(picture: Picture, isNarrow: boolean): number {
-  if (picture.layout === 'race') return isNarrow ? LANE_WIDTH : NARROW_WIDTH
+  if (picture.layout === 'race') return isNarrow ? RACE_WIDTH.narrow : RACE_WIDTH.wide
   const shapes = shapesOf(picture, isNarrow)
   const rowWidths = (['server', 'client', 'coordinator'] as const).map((kind) => {
     const { width, gap, perRow } = shapes[kind]
     return Math.min(machinesOfKind(picture, kind).length, perRow) * (width + gap) - gap + 2 * MARGIN
   })
-  const fullWidth = Math.max(picture.machines.length > 2 ? WIDE_WIDTH_MIN : LANE_WIDTH, ...rowWidths)
+  const widthMin = picture.machines.length > 2 ? WIDTH_MIN.moreMachines : WIDTH_MIN.upToTwoMachines
+  const fullWidth = Math.max(widthMin, ...rowWidths)
   return isNarrow ? Math.min(NARROW_WIDTH, fullWidth) : fullWidth
 }
 
@@ -157,7 +158,7 @@ function layOutRows(picture: Picture, { isNarrow, heights: heightsMin }: LayoutO
   const heights = { ...(heightsMin ?? (isRace ? RACE_HEIGHTS_MIN : HEIGHTS_MIN)) }
   const boxes = new Map<string, Box>()
   let top = MARGIN
-  if (needsArchRoom) top += width === LANE_WIDTH ? ARCH_ROOM.lane : ARCH_ROOM.wide
+  if (needsArchRoom) top += isRace && isNarrow ? ARCH_ROOM.narrowRace : ARCH_ROOM.other
   for (const kind of kinds) {
     const machines = machinesOfKind(picture, kind)
     if (machines.length === 0) continue
@@ -176,7 +177,7 @@ function layOutRows(picture: Picture, { isNarrow, heights: heightsMin }: LayoutO
   const bottom = top - rowGap
   for (const machine of isCoordinatorBetweenClients ? coordinators : [])
     boxes.set(machine.name, plainCoordinatorBox(machine, { x: width / 2, y: bottom - heights.client / 2 }))
-  return { width, height: bottom + MARGIN, isRing: false, boxes, beside: [], heights }
+  return { width, height: bottom + MARGIN, isRing: false, boxes, logTable: [], heights }
 }
 
 interface GridArea {
@@ -235,7 +236,7 @@ function plainCoordinatorBox(machine: Machine, centre: Point): Box {
 }
 
 const RING = { server: 88, radius: 98, radiusPerServer: 26, margin: 10, endGap: 7, endOffsetRadians: 0.26 }
-const TABLE = { width: 250, gap: 30, gapAbove: 12, rowGap: 8 }
+const LOG_TABLE = { width: 250, gap: 30, gapAbove: 12, rowGap: 8 }
 
 function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: LayoutOptions): Layout {
   const radius = Math.max(RING.radius, RING.radiusPerServer * machines.length)
@@ -243,8 +244,8 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
   const edge = RING.server / 2 + RING.margin
   const ringWidth = 2 * (edge + radius * Math.max(...angles.map(Math.sin)))
   const ringHeight = 2 * edge + radius * (1 - Math.min(...angles.map(Math.cos)))
-  const tableWidth = isNarrow ? NARROW_WIDTH - 2 * RING.margin : TABLE.width
-  const width = isNarrow ? Math.max(NARROW_WIDTH, ringWidth) : ringWidth + TABLE.gap + tableWidth
+  const tableWidth = isNarrow ? NARROW_WIDTH - 2 * RING.margin : LOG_TABLE.width
+  const width = isNarrow ? Math.max(NARROW_WIDTH, ringWidth) : ringWidth + LOG_TABLE.gap + tableWidth
   const boxes = machines.map((machine, column): [string, Box] => {
     const { items, height } = placeRows(machine.rows, RING.server)
     const angle = angles[column] ?? 0
@@ -253,13 +254,13 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
     const content = items.map((item) => ({ ...item, y: item.y - height / 2 }))
     return [machine.name, { machine, x, y, width: RING.server, height: RING.server, column, items: content }]
   })
-  const lines = machines.map(({ beside = [] }) => placeRows(beside, tableWidth, true))
-  const pitch = Math.max(heights.beside, ...lines.map(({ height }) => height + TABLE.rowGap))
+  const logs = machines.map(({ logRows = [] }) => placeRows(logRows, tableWidth, true))
+  const pitch = Math.max(heights.logRows, ...logs.map(({ height }) => height + LOG_TABLE.rowGap))
   const tableHeight = pitch * machines.length
-  const height = isNarrow ? ringHeight + TABLE.gapAbove + tableHeight : Math.max(ringHeight, tableHeight)
+  const height = isNarrow ? ringHeight + LOG_TABLE.gapAbove + tableHeight : Math.max(ringHeight, tableHeight)
   const tableCentreX = isNarrow ? width / 2 : width - tableWidth / 2
-  const top = isNarrow ? ringHeight + TABLE.gapAbove : (height - tableHeight) / 2
-  const beside = lines.flatMap(({ items }, i) =>
+  const top = isNarrow ? ringHeight + LOG_TABLE.gapAbove : (height - tableHeight) / 2
+  const logTable = logs.flatMap(({ items }, i) =>
     items.map((item) => ({ ...item, x: item.x + tableCentreX, y: item.y + top + i * pitch })),
   )
   return {
@@ -267,8 +268,8 @@ function layOutRing({ machines }: Picture, { isNarrow, heights = HEIGHTS_MIN }: 
     height,
     isRing: true,
     boxes: new Map(boxes),
-    beside,
-    heights: { ...heights, beside: pitch },
+    logTable,
+    heights: { ...heights, logRows: pitch },
   }
 }
 

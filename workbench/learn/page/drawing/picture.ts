@@ -51,8 +51,8 @@ export interface Machine {
   readonly tone?: Tone
   /** The share of its election timeout that is left, from 0 to 1. Only a ring shows it. */
   readonly timer?: number
-  /** Its lines in the table of logs beside a ring. */
-  readonly beside?: readonly Row[]
+  /** Its rows in the log table. Only a ring shows them. */
+  readonly logRows?: readonly Row[]
   readonly control?: Control
 }
 

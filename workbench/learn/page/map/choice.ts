@@ -1,6 +1,7 @@
 /**
- * The choices of a reader of the map, their form in a URL, and the estimate and the command that follow from
- * them. The estimate and the command are made from the same settings, so they cannot disagree.
+ * The *map* of the teaching page is a chart that shows for which workloads CRAQ is faster than Raft. This
+ * file defines what a reader can choose there, and how a URL holds that choice. It derives a latency estimate
+ * and a `catenary compare` command from the same settings, so that the two cannot disagree.
  */
 import { buildExperiment } from '../../../compare/description/experiment.ts'
 import { PUBLISHED_WORKLOAD_NAMES } from '../../../compare/description/published-workloads.ts'
@@ -9,20 +10,23 @@ import { MAP_RIVALS, type MapSubject, type MapWorkload } from '../../../compare/
 import { METRIC_DEFINITIONS } from '../../../compare/report/metrics.ts'
 import { buildEstimateTables, type ReportTable } from '../../../compare/report/tables.ts'
 
+/** The reader's choice: the regions, the kind of Raft to compare with (`rival`), and the workload. */
 export interface MapChoice extends MapSubject {
+  /** The name of a published workload, or the figures of the reader's own. */
   readonly load: MapWorkload
 }
 
-/** These are the regions of the map in docs/comparing/COMPARISON.md. */
-export const FIRST_MAP_CHOICE: MapChoice = {
+/** The choice with which the page opens. Its regions are those of the map in docs/comparing/COMPARISON.md. */
+export const DEFAULT_MAP_CHOICE: MapChoice = {
   regions: ['us-east-1', 'eu-west-1', 'ap-northeast-1'],
   rival: 'raft-lease',
   load: { workload: 'twitter-34' },
 }
 
-export const FIRST_OWN_WORKLOAD = { rate: 5000, reads: 95, skew: 1.2 } as const
+/** The initial values of the sliders: requests a second, the percentage of reads, and the skew. */
+export const DEFAULT_OWN_WORKLOAD = { rate: 5000, reads: 95, skew: 1.2 } as const
 
-/** The sliders of the reader's own workload. With these values, it always lies within the axes of the map. */
+/** The sliders for the reader's own workload. Each combination of their values lies within the map's axes. */
 export const OWN_WORKLOAD_SLIDERS = [
   {
     name: 'rate',
@@ -34,7 +38,7 @@ export const OWN_WORKLOAD_SLIDERS = [
   { name: 'skew', label: 'Skew', unit: '', values: Array.from({ length: 15 }, (_, i) => i / 5) },
 ] as const
 
-/** The page shows these rows of the command's estimate. */
+/** The metrics whose estimates the page shows, in this order. */
 const SHOWN_METRICS = ['read-mean', 'write-mean', 'mean'] as const
 
 /** Returns the settings of the experiment. Each setting has the name of its command-line flag. */
@@ -46,7 +50,7 @@ export function compareCommand(choice: MapChoice): string {
   return `npx catenary compare --simulate ${flags.join(' ')}`
 }
 
-/** Returns the rows of `SHOWN_METRICS` from the first table that the command prints, if it has them. */
+/** Returns the first table that `compareCommand` would print, with only the rows of `SHOWN_METRICS`. */
 export function estimateChoice(choice: MapChoice): ReportTable {
   const [table] = buildEstimateTables(buildExperiment(settingsOf(choice)))
   if (table === undefined) throw new RangeError('the formulas have no estimate for these regions')
@@ -56,7 +60,7 @@ export function estimateChoice(choice: MapChoice): ReportTable {
   return { ...table, rows }
 }
 
-/** Returns the part of a URL that follows the `?`, such as `workload=twitter-4&regions=…&rival=raft-lease`. */
+/** Returns the query of a URL, without its `?`, such as `workload=twitter-4&regions=…&rival=raft-lease`. */
 export const formatMapChoice = (choice: MapChoice): string =>
   Object.entries({ ...settingsOf(choice), rival: choice.rival })
     .map(([name, value]) => `${name}=${value}`)
@@ -66,9 +70,9 @@ type ParsedMapChoice =
   | { readonly type: 'valid'; readonly choice: MapChoice }
   | { readonly type: 'invalid'; readonly error: string }
 
-/** Reads what `formatMapChoice` has written. Fields may be absent. The `error` is written for the reader. */
+/** Parses the result of `formatMapChoice`. An absent field has its default. The page shows the `error`. */
 export function parseMapChoice(text: string): ParsedMapChoice {
-  let choice = FIRST_MAP_CHOICE
+  let choice = DEFAULT_MAP_CHOICE
   for (const field of text.split('&').filter((each) => each !== '')) {
     const [name = '', value = ''] = field.split('=')
     const change = parseField(choice, { name, value })
@@ -78,7 +82,7 @@ export function parseMapChoice(text: string): ParsedMapChoice {
   return { type: 'valid', choice }
 }
 
-/** Returns null if the map has no such control, or if the control has no such value. */
+/** Returns how one field of a URL changes a choice, or null if the map offers no such field or value. */
 function parseField(
   { regions, load }: MapChoice,
   { name, value }: { readonly name: string; readonly value: string },
@@ -95,7 +99,7 @@ function parseField(
     return areValid ? { regions: names } : null
   }
   const slider = OWN_WORKLOAD_SLIDERS.find((each) => each.name === name)
-  const number = slider?.values.find((each) => String(each) === value)
-  if (number === undefined) return null
-  return { load: { ...('workload' in load ? FIRST_OWN_WORKLOAD : load), [name]: number } }
+  const sliderValue = slider?.values.find((each) => String(each) === value)
+  if (sliderValue === undefined) return null
+  return { load: { ...('workload' in load ? DEFAULT_OWN_WORKLOAD : load), [name]: sliderValue } }
 }

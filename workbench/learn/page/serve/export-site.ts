@@ -6,7 +6,7 @@ import { escapeHtml } from '../../../sim/checker/explain/text.ts'
 import type { Chapter, ChapterScenario } from '../chapters/chapter.ts'
 import { CHAPTERS } from '../chapters/chapters.ts'
 import { formatGuideUrlFragment } from '../chapters/position.ts'
-import { FIRST_MAP_CHOICE } from '../map/choice.ts'
+import { DEFAULT_MAP_CHOICE } from '../map/choice.ts'
 import { builtPageDirectory } from './page-files.ts'
 import { renderGuidedRunPictures, renderRacePictures, renderSlideshowPictures } from './pictures/figures.ts'
 import { renderOperationHistoryPictures } from './pictures/history.ts'
@@ -125,7 +125,7 @@ async function renderStops(
 }
 
 function renderMapStop(): RenderedStop {
-  const map = renderMap({ ...FIRST_MAP_CHOICE, cellPx: 20 })
+  const map = renderMap({ ...DEFAULT_MAP_CHOICE, cellPx: 20 })
   return {
     sentence: 'Three regions have a replica and a client each.',
     picture: `<div class="map">${map}</div>`,

@@ -7,12 +7,12 @@ import { ScriptedEnsemble, ZK_REQUESTS } from './scripted-ensemble.ts'
 
 export function watchAfterReconnectSlideshow(): readonly SlideshowFrame[] {
   const ensemble = new ScriptedEnsemble({ members: ['Z1', 'Z2'], clients: ['Ann', 'Bob'] })
-  const applyAll = () => {
+  const applyAtBothCoordinators = () => {
     ensemble.apply('Z1')
     ensemble.apply('Z2')
   }
   ensemble.send('Ann', ZK_REQUESTS.create('/x', 'A'))
-  applyAll()
+  applyAtBothCoordinators()
   ensemble.forgetArrows()
   ensemble.send('Bob', ZK_REQUESTS.get('/x', { watch: true }))
   ensemble.draw('Bob reads /x at Z2 and sets a watch, which only Z2 knows.', { cites: 'ZooKeeper §4.4' })
@@ -21,16 +21,16 @@ export function watchAfterReconnectSlideshow(): readonly SlideshowFrame[] {
   ensemble.draw('His connection breaks, and Z2 forgets the watch.')
 
   ensemble.send('Ann', ZK_REQUESTS.set('/x', 'B'))
-  applyAll()
+  applyAtBothCoordinators()
   ensemble.draw('Ann changes /x, and nobody tells Bob.', { tone: 'bad' })
 
   ensemble.move('Bob', 'Z1')
-  applyAll()
+  applyAtBothCoordinators()
   ensemble.draw('Bob continues his session at Z1, which knows nothing of his watch.')
 
   ensemble.watchAgain('Bob', '/x')
   ensemble.draw(
-    'His client sends the watch with the last zxid that he saw. /x is newer, so the event comes at once.',
+    'His client resends the watch with the last zxid that it saw. /x has changed since, so the watch fires.',
     { tone: 'good' },
   )
 

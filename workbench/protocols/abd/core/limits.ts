@@ -12,7 +12,7 @@ export const ABD_LIMITS = {
   /** While requests of this total size await a peer's replies, the peer gets only probes (empty queries). */
   inFlightBytesMax: 8 * MiB,
   /**
-   * A member ignores queries that need values while this many bytes wait on the link to the asker. The
+   * A member ignores queries that need values while this many bytes wait on the link to the requester. The
    * number is below the transport's own limit.
    */
   queuedBytesMax: 16 * MiB,

@@ -1,4 +1,7 @@
-/** The messages of ABD: the request and the reply of each of its two phases. */
+/**
+ * The messages of ABD: the request and the reply of each of its two phases. The *requester* is the member
+ * that runs an operation for a client. A *round* is one phase, in which it waits for replies from a majority.
+ */
 import type { Key, Millis } from '../../../../protocol/ids.ts'
 import type { TaggedRegister } from '../../leaderless/register.ts'
 import type { KeyedRegister } from '../../leaderless/register-store.ts'
@@ -7,15 +10,19 @@ import type { LogicalTimestampTag } from '../../leaderless/tag.ts'
 export type AbdMessage = AbdRequest | AbdReply
 
 export type AbdRequest =
-  /** Asks for the registers of some keys. A query without keys is a probe, which only measures the link. */
+  /**
+   * Asks for the registers of some keys. A query without keys is a *probe*. Its reply shows how fast the
+   * receiver answers, and which earlier requests were lost.
+   */
   | { readonly type: 'query'; readonly header: EchoedRequestHeader; readonly items: readonly RegisterQuery[] }
   /** Asks the receiver to keep each register, unless it has one with a higher tag. */
   | { readonly type: 'store'; readonly header: EchoedRequestHeader; readonly items: readonly KeyedRegister[] }
 
 export type AbdReply =
   /**
-   * The synced registers of a query's keys, in order. A value that the asker does not need is null. If the
-   * values are large, only the first keys are answered.
+   * Replies to a `query` with the registers that the sender has synced to its disk, in the order of the
+   * query's keys. A value that the requester does not need is null. If the values are large, only the first
+   * keys are answered.
    */
   | (ReplyFields & { readonly type: 'answer'; readonly registers: readonly TaggedRegister[] })
   /** Says that the sender has synced each register of a `store` request, or one with a higher tag. */
@@ -24,26 +31,29 @@ export type AbdReply =
 interface ReplyFields {
   readonly header: EchoedRequestHeader
   /**
-   * True if the sender has no earlier reply to this asker left to send. Links keep the order, so the asker
-   * can then conclude that each earlier request without a reply was lost, or that its reply was.
+   * True if the sender holds back no reply to an earlier request of this requester. Links deliver in order,
+   * so an earlier request that still has no reply will never get one: the request or its reply was lost.
    */
-  readonly settles: boolean
+  readonly isInOrder: boolean
 }
 
 export interface RegisterQuery {
   readonly key: Key
-  /** The tag of the value that a reading asker already has. It is null for a write, which needs no value. */
-  readonly known: LogicalTimestampTag | null
+  /**
+   * In a read, the tag of the value that the requester already has. The reply includes a value only if its
+   * tag is higher. In a write, this is null, because a write needs only the tags.
+   */
+  readonly knownTag: LogicalTimestampTag | null
 }
 
-/** Identifies a request. The asker sets it, and the reply returns it unchanged. */
+/** Identifies a request. The requester sets it, and the reply returns it unchanged. */
 export interface EchoedRequestHeader {
-  /** The asker's incarnation. The asker drops replies to its earlier incarnations. */
+  /** The requester's incarnation. The requester drops replies to its earlier incarnations. */
   readonly incarnation: number
-  /** The number of the round, or 0 for a probe. The asker drops the content of a reply to an ended round. */
+  /** The number of the round, or 0 for a probe. If the round has ended, the reply's content is ignored. */
   readonly round: number
-  /** Counts the asker's requests from 1. A repeated request has a new serial. */
+  /** Counts the requester's requests from 1. A repeated request has a new serial. */
   readonly serial: number
-  /** The time on the asker's clock. */
+  /** When the request was sent, on the requester's clock. The requester measures the round trip with it. */
   readonly sentAtMs: Millis
 }

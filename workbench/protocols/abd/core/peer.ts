@@ -15,7 +15,7 @@ export class PeerLinkState {
   /** The requests that may still get a reply, oldest first. */
   readonly #inFlight: { readonly serial: number; readonly bytes: number }[] = []
   #inFlightBytes = 0
-  #settledSerial = 0
+  #endedSerial = 0
   #roundTripMs = 0
   #lastQuery = { serial: 0, sentAtMs: Number.NEGATIVE_INFINITY }
   /** The time since which we have waited for an answer from the peer, or null if no query is open. */
@@ -33,8 +33,8 @@ export class PeerLinkState {
   }
 
   /** Whether the request with this serial has had its reply, or will never get one. */
-  hasSettled(serial: number): boolean {
-    return serial <= this.#settledSerial
+  hasEnded(serial: number): boolean {
+    return serial <= this.#endedSerial
   }
 
   /** Returns how long an answer is expected to take. */
@@ -57,16 +57,16 @@ export class PeerLinkState {
     this.#inFlightBytes += bytes
   }
 
-  onReply({ type, header, settles }: AbdReply, nowMs: number): void {
+  onReply({ type, header, isInOrder }: AbdReply, nowMs: number): void {
     this.#isDown = false
     // An ack has waited for the disk, so only answers measure the round trip.
     if (type === 'answer') {
       this.#roundTripMs += SMOOTHING * (nowMs - header.sentAtMs - this.#roundTripMs)
       this.#silentSinceMs = header.serial < this.#lastQuery.serial ? nowMs : null
     }
-    if (!settles || this.hasSettled(header.serial)) return
-    this.#settledSerial = header.serial
-    while (this.#inFlight[0] !== undefined && this.hasSettled(this.#inFlight[0].serial))
+    if (!isInOrder || this.hasEnded(header.serial)) return
+    this.#endedSerial = header.serial
+    while (this.#inFlight[0] !== undefined && this.hasEnded(this.#inFlight[0].serial))
       this.#inFlightBytes -= this.#inFlight.shift()?.bytes ?? 0
   }
 

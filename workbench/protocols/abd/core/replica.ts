@@ -19,17 +19,18 @@ export function onQuery(
 ): void {
   const registers: TaggedRegister[] = []
   let bytes = 0
-  for (const { key, known } of items) {
+  for (const { key, knownTag } of items) {
     const register = readSyncedRegister(abd.registers, key)
-    const isNeeded = known !== null && isHigherTag(register.tag, known)
-    // The asker cannot know how large the answers will be. Too many large answers would overflow the link,
-    // and so would every retry. So this query is ignored; the asker takes it for lost, and repeats it.
+    const isNeeded = knownTag !== null && isHigherTag(register.tag, knownTag)
+    // The requester cannot know how large the answers will be. Too many large answers would overflow the
+    // link, and so would every retry. So this query is ignored. The requester counts it as lost, and
+    // repeats it.
     if (isNeeded && bytes === 0 && out.queuedBytes(from) >= abd.limits.queuedBytesMax) return
     registers.push(isNeeded ? register : { tag: register.tag, value: null, isRmw: false })
     if (isNeeded) bytes += register.value?.length ?? 0
     if (bytes >= abd.limits.roundBytesMax) break
   }
-  out.send(from, { type: 'answer', header, settles: abd.heldAcks[from]?.length === 0, registers })
+  out.send(from, { type: 'answer', header, isInOrder: abd.heldAcks[from]?.length === 0, registers })
 }
 
 export function onStoreRequest(
@@ -40,22 +41,22 @@ export function onStoreRequest(
   out: AbdOutbox,
 ): void {
   const held = abd.heldAcks[from]
-  // The asker takes an ignored `store` request for lost, and repeats it while its round is open.
+  // The requester counts an ignored `store` request as lost, and repeats it while its round is open.
   if (held === undefined || abd.registers.unsyncedBytes >= abd.limits.unsyncedBytesMax) return
   let syncPoint = 0
   for (const { key, register } of items)
     syncPoint = Math.max(syncPoint, storeIfNewer(abd.registers, key, register))
-  if (syncPoint === 0) out.send(from, { type: 'ack', header, settles: held.length === 0 })
+  if (syncPoint === 0) out.send(from, { type: 'ack', header, isInOrder: held.length === 0 })
   else held.push({ header, syncPoint })
 }
 
 /** Sends the acks whose registers are synced now. */
 export function sendAcksForSyncedWrites(abd: AbdState, out: AbdOutbox): void {
-  for (const [asker, held] of abd.heldAcks.entries()) {
+  for (const [requester, held] of abd.heldAcks.entries()) {
     const firstUnsynced = held.findIndex(({ syncPoint }) => syncPoint > abd.registers.durable)
     const syncedCount = firstUnsynced === -1 ? held.length : firstUnsynced
     for (const { header } of held.splice(0, syncedCount))
-      out.send(asker, { type: 'ack', header, settles: true })
+      out.send(requester, { type: 'ack', header, isInOrder: true })
   }
 }
 

@@ -77,7 +77,7 @@ export function sendRoundToPendingPeers(abd: AbdState, round: AbdQuorumRound, ou
   const isDue = (peer: PeerLinkState) =>
     !bitmaskHasMember(round.replied, peer.member) &&
     !peer.isFull &&
-    peer.hasSettled(round.serials[peer.member] ?? 0)
+    peer.hasEnded(round.serials[peer.member] ?? 0)
   sendRound(abd, round, abd.peers.filter(isDue), out)
 }
 
@@ -130,7 +130,7 @@ function buildQueryRequest({ operations }: AbdQuorumRound, header: EchoedRequest
   let bytes = REQUEST_OVERHEAD_BYTES
   const items = operations.map(({ key, isWrite, register }) => {
     bytes += key.length
-    return { key, known: isWrite ? null : register.tag }
+    return { key, knownTag: isWrite ? null : register.tag }
   })
   return { request: { type: 'query', header, items }, bytes }
 }

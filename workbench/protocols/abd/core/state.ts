@@ -112,7 +112,7 @@ export interface AbdState {
   readonly ownAcks: ShortLivedMap<AbdQuorumRound, number>
 
   // The state of this member's replica.
-  /** Maps each asker to the acks that wait for the disk, oldest first. */
+  /** Maps each requester to the acks that wait for the disk, oldest first. */
   readonly heldAcks: readonly { readonly header: EchoedRequestHeader; readonly syncPoint: number }[][]
 
   readonly counters: { writes: number; oneRoundReads: number; writeBackReads: number }

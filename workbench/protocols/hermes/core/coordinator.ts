@@ -1,11 +1,13 @@
 /**
- * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). It waits until the key is
- * valid, stores the new value under a higher tag, and sends an INV to all. Once all have sent an ACK, it
- * answers and sends a VAL. This role has nothing to do with the coordinators of the ensemble.
+ * The member that a client asks *coordinates* the update (Hermes §3.2, §3.6). An *update* is a plain write or
+ * a read-modify-write (RMW). The member waits until the key is valid, and then runs a *round*: it stores the
+ * new value under a higher tag, and sends an invalidation (INV) to all peers. Once all have sent an ACK, it
+ * answers the client and sends a validation (VAL). This role has nothing to do with the coordinators of the
+ * ensemble.
  *
- * Departs: all waiting updates of a key share one round, so that a hot key takes more than one write in a
- * round trip. Each gets a tag of its own, and only the last is sent. They are all concurrent, so they may
- * take effect one directly after the other.
+ * Departs: the waiting plain writes of a key share one round, and so do its waiting RMWs. So a hot key can
+ * take more than one update in a round trip. Each update gets its own tag, and only the last value is sent.
+ * The updates are all concurrent, so they may take effect one directly after the other.
  */
 import { type EvaluationContext, evaluateWriteCommand } from '../../../../chain/commands/evaluate.ts'
 import { newFailure, validateWriteFields } from '../../../../chain/commands/validation.ts'
@@ -38,6 +40,7 @@ import {
 
 type Answer = InvalidationRound['answers'][number]
 
+/** Queues a client's update at its key, or refuses it. Its round begins later. */
 export function onWrite(
   state: HermesState,
   request: RequestId,
@@ -60,8 +63,8 @@ export function onWrite(
   state.updateCount++
   state.updateBytes += bytes
   // A delete is a read-modify-write, because its answer says whether the key existed.
-  const isPlain = command.type === 'put' && command.condition === null
-  const queue = isPlain ? busy.writes : busy.rmws
+  const isPlainWrite = command.type === 'put' && command.condition === null
+  const queue = isPlainWrite ? busy.writes : busy.rmws
   queue.push({ request, command, bytes, aborts: 0 })
 }
 
@@ -76,7 +79,7 @@ export function beginRoundsForNewUpdates(state: HermesState, out: HermesOutbox):
   for (const busy of state.keysWithNewUpdates.splice(0)) if (busy.isValid) beginNextRound(state, busy, out)
 }
 
-/** Makes a key valid, and serves what has waited for that. */
+/** Makes a key valid, answers its waiting reads, and begins the round of its waiting updates. */
 export function markKeyValid(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   busy.isValid = true
   answerWaitingReads(state, busy, out)
@@ -87,18 +90,20 @@ export function markKeyValid(state: HermesState, busy: BusyKey, out: HermesOutbo
 function beginNextRound(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   while (busy.isValid && busy.writes.length + busy.rmws.length > 0) {
     // If both plain writes and read-modify-writes wait, their rounds alternate.
-    busy.hadRmws = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
-    if (busy.hadRmws) beginRmws(state, busy, out)
+    const isRmwRound = busy.writes.length === 0 || (busy.rmws.length > 0 && !busy.hadRmws)
+    busy.hadRmws = isRmwRound
+    if (isRmwRound) beginRmws(state, busy, out)
     else beginWrites(state, busy)
   }
   if (busy.isValid) state.keys.delete(busy.key)
 }
 
+/** Begins one round for all waiting plain writes of a key. The value of the last write is stored. */
 function beginWrites(state: HermesState, busy: BusyKey): void {
   // Mutant: hermes-write-ties-with-rmw
-  const step = TAG_COUNTER_STEP_PER_WRITE
+  const counterStep = TAG_COUNTER_STEP_PER_WRITE
   let { tag, value } = busy.register
-  let counter = tag.counter + step
+  let counter = tag.counter + counterStep
   const answers: Answer[] = []
   for (const update of busy.writes) {
     tag = ownTag(state, counter++)
@@ -110,16 +115,17 @@ function beginWrites(state: HermesState, busy: BusyKey): void {
 }
 
 /**
- * Evaluates the waiting read-modify-writes one after the other. If several members begin a round from the
- * same value, the round with the highest tag wins. So a round gets higher counters the more often it was
- * aborted. Otherwise the same member could win every time.
+ * Evaluates the waiting read-modify-writes one after the other, and begins a round if any of them changes the
+ * key. If several members begin a round from the same value, the round with the highest tag wins. So a round
+ * gets higher counters the more often its oldest update was aborted. Otherwise the same member could win
+ * every time.
  */
 function beginRmws(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
   const updates = busy.rmws.splice(0, RMWS_PER_ROUND_MAX)
   const aborts = Math.min(updates[0]?.aborts ?? 0, RMWS_PER_ROUND_MAX - 1)
   let { register } = busy
-  // After an abort, the round ends `RMWS_PER_ROUND_MAX + aborts` above the old counter if all updates write.
-  // That beats every first attempt. It is below `TAG_COUNTER_STEP_PER_WRITE`, so a plain write still wins.
+  // If all updates of a retry write, they raise the counter by `RMWS_PER_ROUND_MAX + aborts`. That is more
+  // than any first attempt adds. It is less than `TAG_COUNTER_STEP_PER_WRITE`, so a plain write still wins.
   const retryBonus = aborts === 0 ? 0 : RMWS_PER_ROUND_MAX + aborts - updates.length
   let counter = register.tag.counter + retryBonus
   const answers: Answer[] = []
@@ -131,7 +137,7 @@ function beginRmws(state: HermesState, busy: BusyKey, out: HermesOutbox): void {
       register = { tag, value: write.value, isRmw: true }
       counter++
     }
-    // An update that changes nothing, such as one whose condition fails, is a read of the valid value.
+    // Until the first update changes the key, the updates have only read the valid value, and need no round.
     if (register === busy.register) answerOnceMembershipConfirmed(state, update.request, result, update, out)
     else answers.push({ update, result })
   }
@@ -145,25 +151,26 @@ const evaluationContext = (
 ): EvaluationContext => ({
   newest: () => registerToVersionedValue(register),
   seq: versionOfTag(tag),
-  wallMs: asMillis(0),
+  wallMs: asMillis(0), // registers never expire, so the time does not matter
   limits,
   keepsResult: false,
   call: () => {
-    throw new RangeError('a program names no single key, so `onWrite` has refused it')
+    throw new RangeError('Hermes runs no programs; `onWrite` should have refused this command')
   },
 })
 
 /**
- * Returns a tag that no other write of the key has. It names the epoch, because a server that joins again has
- * forgotten its counters. The server's incarnation is not enough, because a server can be dropped and join
- * again without a restart.
+ * Returns a tag that no other write of the key has. A server that joins again has forgotten its counters, so
+ * its new tags must differ in the field `incarnation`. That field holds the epoch here. The server's own
+ * incarnation is not enough, because a server can be dropped and join again without a restart.
  */
 function ownTag({ config, position }: HermesState, counter: number): LogicalTimestampTag {
   // Mutant: hermes-tag-without-epoch
-  const incarnation = config?.epoch ?? 0
-  return { counter, incarnation, member: position }
+  const epoch = config?.epoch ?? 0
+  return { counter, incarnation: epoch, member: position }
 }
 
+/** Stores a new register, which makes its key invalid, and opens the round that sends it to the peers. */
 function beginRound(
   state: HermesState,
   busy: BusyKey,
@@ -212,23 +219,26 @@ export function countOwnAcks(state: HermesState, out: HermesOutbox): void {
 }
 
 /**
- * Counts the ACK of the member with this bit, and ends the round once all have acknowledged. A write that was
- * overtaken succeeds, too: it took effect just before the higher one, and nobody ever reads it.
+ * Counts a member's ACK, and ends the round once all members have acknowledged. A write that a higher tag has
+ * overtaken succeeds, too: it counts as having taken effect just before the write with that tag.
+ *
+ * @param memberBit - the member's bit in `round.acks`.
  */
 export function onInvalidationAck(
   state: HermesState,
   round: InvalidationRound,
-  bit: number,
+  memberBit: number,
   out: HermesOutbox,
 ): void {
-  round.acks |= bit
+  round.acks |= memberBit
   const allMembersMask = 2 ** (state.peers.length + 1) - 1
-  if (round.acks >>> 0 !== allMembersMask) return
+  if (round.acks >>> 0 !== allMembersMask) return // `>>> 0` reads the mask as unsigned
   completeInvalidationRound(state, round, out)
   const busy = state.keys.get(round.key)
   if (busy === undefined) return
   const isNewest = busy.round === round
   if (isNewest) {
+    // If the key stays invalid below, the wait before a replay starts now (`repair.ts`).
     busy.round = null
     busy.coordinator = null
     busy.invalidSinceMs = state.nowMs
@@ -252,12 +262,12 @@ export function onInvalidationAck(
 export function onAckWithHigherTag(
   state: HermesState,
   round: InvalidationRound,
-  bit: number,
+  memberBit: number,
   out: HermesOutbox,
 ): void {
   // Mutant: hermes-ack-hides-higher-tag
   round.isOvertaken = true
-  onInvalidationAck(state, round, bit, out)
+  onInvalidationAck(state, round, memberBit, out)
 }
 
 /** Ends a round, and answers its clients. */
@@ -283,8 +293,11 @@ export function answerUpdate(
 
 /**
  * Ends the round of a read-modify-write that a higher tag has overtaken (Hermes §3.6). Its clients are not
- * told. If the higher write dies with its members, another member may still replay the aborted one. Once the
- * key is valid here, no such replay can commit, and the updates are evaluated again.
+ * told, because it may still take effect: if all members that have the higher write fail, another member may
+ * replay the aborted round. Once the key is valid here, no such replay can commit, and the updates are
+ * evaluated again.
+ *
+ * @param _out - only the mutant, which tells the clients, uses it.
  */
 // Mutant: hermes-abort-is-told
 export function abortInvalidationRound(
@@ -299,6 +312,7 @@ export function abortInvalidationRound(
   busy.rmws.unshift(...updates)
 }
 
+/** Removes a round from the open rounds. It does not answer the round's clients. */
 export function closeInvalidationRound(state: HermesState, round: InvalidationRound): void {
   state.rounds.delete(round.number)
   if (round.sentAtMs !== null) state.inFlightBytes -= invalidationBytes(round)

@@ -11,8 +11,8 @@ export class EdnSymbol {
 }
 
 /**
- * A parsed EDN value. A number that JavaScript cannot hold exactly is kept as a string. Vectors, lists and
- * sets become arrays.
+ * A parsed EDN value. Vectors, lists and sets become arrays. A token that begins like a number is kept as a
+ * string if JavaScript cannot parse it (`1/2`, `12abc`), or if it is too large to be held exactly.
  */
 export type EdnValue = number | string | boolean | null | EdnSymbol | readonly EdnValue[] | EdnMap
 /** A map. Only entries whose key is a keyword or a symbol are kept. */
@@ -96,7 +96,7 @@ export class EdnReader {
     if (constant !== undefined) return constant
     if (/^[-+]?\d/.test(token)) return parseNumber(token)
     if (/^[}\])]$/.test(token))
-      throw new HistoryError({ line: this.#lineAt(this.#offset) }, `${token} ends nothing`)
+      throw new HistoryError({ line: this.#lineAt(this.#offset) }, `${token} has no matching opening bracket`)
     return new EdnSymbol(token.replace(/^:/, ''))
   }
 
@@ -121,10 +121,8 @@ export class EdnReader {
 
   #truncationError(): TruncatedEdnError {
     const line = this.#lineAt(this.#offset)
-    return new TruncatedEdnError(
-      { line },
-      `no whole EDN: ${truncateForErrorMessage(this.#text.split('\n', line)[line - 1] ?? '')}`,
-    )
+    const quotedLine = truncateForErrorMessage(this.#text.split('\n', line)[line - 1] ?? '')
+    return new TruncatedEdnError({ line }, `the text ends in the middle of an EDN value: ${quotedLine}`)
   }
 
   /** Returns the line number of an offset. Offsets only grow, so each newline is counted once. */
@@ -141,5 +139,5 @@ export class EdnReader {
 /** Parses a number. The suffixes `M` and `N` only request arbitrary precision, and are ignored. */
 function parseNumber(token: string): number | string {
   const number = Number(token.replace(/[MN]$/, ''))
-  return Number.isInteger(number) && !Number.isSafeInteger(number) ? token : number
+  return Number.isNaN(number) || Math.abs(number) > Number.MAX_SAFE_INTEGER ? token : number
 }

@@ -3,9 +3,10 @@ import { NO_OPERATION } from '../event-list.ts'
 import { extractOperationFacts, toKeyValueOperation } from '../explain/facts.ts'
 import { ILLEGAL_MODEL_TRANSITION, type ModelStateMachine, ModelTransitionCache } from '../machine.ts'
 import type { HistoryOperation, KvInput, KvOutput } from '../operations.ts'
+import { WHOLE_HISTORY_NAME } from '../verdict.ts'
 import { describeKeyState, keyStateFingerprint, type ModelKeyState } from './key-state.ts'
 import { kvOperationKeys, stepKeyValueModel } from './key-value-step.ts'
-import type { HistoryPartition, SequentialModel } from './model.ts'
+import type { HistoryPart, SequentialModel } from './model.ts'
 import { ObservedValues } from './observed-values.ts'
 
 type KvOperation = HistoryOperation<KvInput, KvOutput>
@@ -21,7 +22,7 @@ export const keyValueModel: SequentialModel = {
 
 /** The model of a single value with the operations read, write and compare-and-set. */
 export const registerModel: SequentialModel = {
-  partition: (operations) => [{ name: 'all', operations }],
+  partition: (operations) => [{ name: WHOLE_HISTORY_NAME, operations }],
   machine: keyValueModel.machine,
 }
 
@@ -55,7 +56,7 @@ function connectKeys(operations: readonly KvOperation[]): (key: string) => strin
  * Splits a history into parts that can be checked independently. Operations that share a key, directly or
  * through other operations, are in the same part.
  */
-function partitionByKeys(operations: readonly KvOperation[]): readonly HistoryPartition[] {
+function partitionByKeys(operations: readonly KvOperation[]): readonly HistoryPart[] {
   const rootOf = connectKeys(operations)
   const parts = new Map<string, { keys: Set<string>; operations: KvOperation[] }>()
   for (const operation of operations) {

@@ -2,7 +2,7 @@ import type { ModelStateMachine } from '../machine.ts'
 import type { HistoryOperation } from '../operations.ts'
 
 /** Operations that are checked together: those of one key, of several connected keys, or all. */
-export interface HistoryPartition {
+export interface HistoryPart {
   readonly name: string
   readonly operations: readonly HistoryOperation[]
 }
@@ -16,7 +16,7 @@ export interface SequentialModel {
    * Splits a history into parts without common state. The history is linearizable if each part is
    * (Herlihy & Wing 1990, locality).
    */
-  partition(operations: readonly HistoryOperation[]): readonly HistoryPartition[]
+  partition(operations: readonly HistoryOperation[]): readonly HistoryPart[]
   /**
    * Builds the state machine for these operations.
    *

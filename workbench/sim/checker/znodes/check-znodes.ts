@@ -6,10 +6,10 @@
  */
 import { indexHistory } from '../event-list.ts'
 import type { SearchBudget } from '../limits.ts'
-import type { HistoryPartition } from '../models/model.ts'
+import type { HistoryPart } from '../models/model.ts'
 import type { HistoryOperation } from '../operations.ts'
 import { type LinearizationSearchResult, searchLinearization } from '../search.ts'
-import type { HistoryPartitionVerdict } from '../verdict.ts'
+import { type HistoryPartVerdict, WHOLE_HISTORY_NAME } from '../verdict.ts'
 import {
   computeZxidLowerBounds,
   describeZnodeOperation,
@@ -27,12 +27,12 @@ export function checkZnodeHistory(
   history: readonly HistoryOperation[],
   partition: boolean,
   budget: SearchBudget,
-): readonly HistoryPartitionVerdict[] {
+): readonly HistoryPartVerdict[] {
   const operations = history as readonly ZnodeOperation[]
   const bounds = computeZxidLowerBounds(operations)
   const violation = findZxidOrderViolation(operations, bounds)
   if (violation !== null) return [violationVerdict(operations, violation)]
-  const parts = partition ? splitBySubtree(operations) : [{ name: 'all', operations }]
+  const parts = partition ? splitBySubtree(operations) : [{ name: WHOLE_HISTORY_NAME, operations }]
   return parts.map((part) =>
     checkTree(part.name, part.operations as readonly ZnodeOperation[], bounds, budget),
   )
@@ -42,13 +42,13 @@ export function checkZnodeHistory(
  * Splits a history by the subtrees below the root, so that each can be checked separately. That is not
  * possible if an operation counts or lists the root's children.
  */
-function splitBySubtree(operations: readonly ZnodeOperation[]): readonly HistoryPartition[] {
+function splitBySubtree(operations: readonly ZnodeOperation[]): readonly HistoryPart[] {
   const usesRootChildren = operations.some(
     ({ input }) =>
       (input.f === 'children' && input.path === '/') ||
       (input.f === 'create' && input.sequential === true && parentZnodePath(input.path) === '/'),
   )
-  if (usesRootChildren || operations.length === 0) return [{ name: 'all', operations }]
+  if (usesRootChildren || operations.length === 0) return [{ name: WHOLE_HISTORY_NAME, operations }]
   const parts = new Map<string, ZnodeOperation[]>()
   for (const operation of operations) {
     const { input } = operation
@@ -67,7 +67,7 @@ function checkTree(
   operations: readonly ZnodeOperation[],
   bounds: ZxidLowerBounds,
   budget: SearchBudget,
-): HistoryPartitionVerdict {
+): HistoryPartVerdict {
   const indexedHistory = indexHistory(inZxidOrder(operations, bounds))
   const ordered = indexedHistory.operations as readonly ZnodeOperation[]
   const machine = new ZnodeTreeStateMachine(ordered)
@@ -181,7 +181,7 @@ function mayAffect(operation: ZnodeOperation, affected: ZnodeOperation): boolean
 function violationVerdict(
   operations: readonly ZnodeOperation[],
   violation: ZxidOrderViolation,
-): HistoryPartitionVerdict {
+): HistoryPartVerdict {
   const ids = new Set(violation.operations.map(({ id }) => id))
   const first = Math.min(...violation.operations.map(operationZxid))
   const before = operations
@@ -190,7 +190,7 @@ function violationVerdict(
     )
     .sort((a, b) => operationZxid(a) - operationZxid(b))
   return {
-    name: 'all',
+    name: WHOLE_HISTORY_NAME,
     conclusion: 'not-linearizable',
     reason: violation.reason,
     operations,

@@ -2,9 +2,9 @@ import { expect, test } from 'vitest'
 import { PUBLISHED_WORKLOAD_NAMES } from '../../../../../workbench/compare/description/published-workloads.ts'
 import { REGION_NAMES } from '../../../../../workbench/compare/description/regions.ts'
 import {
+  DEFAULT_MAP_CHOICE,
+  DEFAULT_OWN_WORKLOAD,
   estimateChoice,
-  FIRST_MAP_CHOICE,
-  FIRST_OWN_WORKLOAD,
   formatMapChoice,
   type MapChoice,
   OWN_WORKLOAD_SLIDERS,
@@ -17,13 +17,13 @@ const CHANGES: readonly Partial<MapChoice>[] = [
   ...PUBLISHED_WORKLOAD_NAMES.map((workload) => ({ load: { workload } })),
   ...REGION_NAMES.map((region) => ({ regions: [region, 'eu-west-1', 'eu-west-1'] })),
   ...OWN_WORKLOAD_SLIDERS.flatMap(({ name, values }) =>
-    values.map((value) => ({ load: { ...FIRST_OWN_WORKLOAD, [name]: value } })),
+    values.map((value) => ({ load: { ...DEFAULT_OWN_WORKLOAD, [name]: value } })),
   ),
 ]
 
 test('each setting of a control has an estimate for three protocols, and a URL that restores it', () => {
   for (const change of CHANGES) {
-    const choice = { ...FIRST_MAP_CHOICE, ...change }
+    const choice = { ...DEFAULT_MAP_CHOICE, ...change }
     const text = formatMapChoice(choice)
     expect(parseMapChoice(text)).toEqual({ type: 'valid', choice })
     const { rows } = estimateChoice(choice)

@@ -5,46 +5,28 @@ import { MenuItem, MenuPanel } from '../parts/menu.tsx'
 import { Select } from '../parts/select.tsx'
 import { usePageStore } from '../run/page-store.ts'
 
-const SLOW_COST_MS = 50
-const SLOW_CLOCK_RATE = 0.7
-
-function LinkFaults({ name, act }: { readonly name: string; readonly act: (action: VisitorAction) => void }) {
-  const { view } = usePageStore().player
-  const processes = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
-  const others = processes.map((each) => each.name).filter((each) => each !== name)
-  const [other, setOther] = useState(others[0] ?? '')
-  const choices = [
-    ['cut', 'Cut both ways', { type: 'cut', from: name, to: other, both: true }],
-    ['cut-to', `Cut ${name} → ${other}`, { type: 'cut', from: name, to: other, both: false }],
-    ['slow', 'Slow ×10', { type: 'slow-link', from: name, to: other, factor: 10 }],
-    ['heal', 'Heal', { type: 'heal', from: name, to: other, both: true }],
-  ] as const
-  return (
-    <fieldset class="link-faults">
-      <legend>Its link with</legend>
-      <Select name={`other end of ${name}'s link`} value={other} options={others} onChange={setOther} />
-      <div class="choices">
-        {choices.map(([key, text, action]) => (
-          <MenuItem key={key} onChoose={() => act(action)}>
-            {text}
-          </MenuItem>
-        ))}
-      </div>
-    </fieldset>
-  )
-}
+/** A slow process needs this much extra time for every event. */
+const SLOW_EVENT_COST_MS = 50
+/** A slow clock loses this share of the time. */
+const SLOW_CLOCK_PERCENT = 30
+const SLOW_CLOCK_RATE = (100 - SLOW_CLOCK_PERCENT) / 100
+/** A message on a slow link takes this many times as long. */
+const SLOW_LINK_FACTOR = 10
 
 interface FaultMenuProps {
-  readonly node: ProcessView
+  /** The server or coordinator that the faults hit. */
+  readonly target: ProcessView
+  /** Whether it is a data server. Only a data server can leave its chain. */
   readonly isServer: boolean
   readonly onClose: () => void
 }
 
-/** The menu of faults that the visitor can inject into one process, and of their repairs. */
-export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
+/** The menu with which the visitor injects faults into one process, and repairs them. */
+export function FaultMenu({ target, isServer, onClose }: FaultMenuProps) {
   const { player } = usePageStore()
-  const { name, state, slowMs, clockRate } = node
+  const { name, state, slowMs, clockRate } = target
   const isSlow = slowMs > 0
+  const toggledCostMs = isSlow ? 0 : SLOW_EVENT_COST_MS
   const toggledClockRate = clockRate === 1 ? SLOW_CLOCK_RATE : 1
   const act = (action: VisitorAction) => void player.act(action)
   return (
@@ -64,16 +46,16 @@ export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
           <MenuItem danger onChoose={() => act({ type: 'power-cut', node: name })}>
             Power cut
           </MenuItem>
-          <MenuItem onChoose={() => act({ type: 'slow', node: name, costMs: isSlow ? 0 : SLOW_COST_MS })}>
+          <MenuItem onChoose={() => act({ type: 'slow', node: name, costMs: toggledCostMs })}>
             {isSlow ? 'Normal speed again' : 'Slow'}
           </MenuItem>
           <MenuItem onChoose={() => act({ type: 'skew', node: name, rate: toggledClockRate })}>
-            {clockRate === 1 ? 'Clock 30 % too slow' : 'Normal clock again'}
+            {clockRate === 1 ? `Clock ${SLOW_CLOCK_PERCENT} % too slow` : 'Normal clock again'}
           </MenuItem>
         </>
       )}
       <MenuItem danger onChoose={() => act({ type: 'isolate', node: name })}>
-        Cut off from everybody
+        Cut off from the cluster
       </MenuItem>
       <MenuItem onChoose={() => act({ type: 'rejoin', node: name })}>Connect again</MenuItem>
       {isServer && state === 'up' && (
@@ -84,5 +66,36 @@ export function FaultMenu({ node, isServer, onClose }: FaultMenuProps) {
       )}
       <LinkFaults name={name} act={act} />
     </MenuPanel>
+  )
+}
+
+interface LinkFaultsProps {
+  /** The process at one end of the link. The visitor chooses the other end. */
+  readonly name: string
+  readonly act: (action: VisitorAction) => void
+}
+
+/** The part of the menu that cuts, slows or heals the link between two processes. */
+function LinkFaults({ name, act }: LinkFaultsProps) {
+  const { view } = usePageStore().player
+  const processes = view === null ? [] : [...view.servers, ...view.coordinators, ...view.clients]
+  const others = processes.map((each) => each.name).filter((each) => each !== name)
+  const [other, setOther] = useState(others[0] ?? '')
+  const link = { from: name, to: other }
+  return (
+    <fieldset class="link-faults">
+      <legend>Its link with</legend>
+      <Select name={`other end of ${name}'s link`} value={other} options={others} onChange={setOther} />
+      <div class="choices">
+        <MenuItem onChoose={() => act({ type: 'cut', ...link, both: true })}>Cut both ways</MenuItem>
+        <MenuItem onChoose={() => act({ type: 'cut', ...link, both: false })}>
+          {`Cut ${name} → ${other}`}
+        </MenuItem>
+        <MenuItem onChoose={() => act({ type: 'slow-link', ...link, factor: SLOW_LINK_FACTOR })}>
+          {`Slow ×${SLOW_LINK_FACTOR}`}
+        </MenuItem>
+        <MenuItem onChoose={() => act({ type: 'heal', ...link, both: true })}>Heal</MenuItem>
+      </div>
+    </fieldset>
   )
 }

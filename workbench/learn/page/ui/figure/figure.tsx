@@ -12,7 +12,7 @@ interface FigureProps {
   readonly picture: Picture
   /** The description of the picture, for screen readers. */
   readonly label: string
-  /** Whether to use the layout for narrow screens. By default, only phones use it. */
+  /** Whether to use the layout that needs little width. By default, only phones use it. */
   readonly isNarrow?: boolean
   /** The other pictures of the same run. Each box is made tall enough for all of them. */
   readonly relatedPictures?: readonly Picture[] | undefined

@@ -107,7 +107,7 @@ export function RunFigure(props: RunFigureProps) {
           >
             <FaultMenu
               key={node.name}
-              node={node}
+              target={node}
               isServer={box.machine.kind === 'server'}
               onClose={() => setMenuOwner(null)}
             />

@@ -5,7 +5,7 @@ import {
 import { REGION_NAMES } from '../../../../compare/description/regions.ts'
 import { formatCount } from '../../../../compare/report/captions.ts'
 import { MAP_RIVALS, nameMapRival } from '../../../../compare/report/map-estimates.ts'
-import { FIRST_OWN_WORKLOAD, type MapChoice, OWN_WORKLOAD_SLIDERS } from '../../map/choice.ts'
+import { DEFAULT_OWN_WORKLOAD, type MapChoice, OWN_WORKLOAD_SLIDERS } from '../../map/choice.ts'
 import { withLocations } from '../../map/locations.ts'
 import { Select } from '../parts/select.tsx'
 import { Slider } from '../parts/slider.tsx'
@@ -46,7 +46,7 @@ export function MapControls({ choice: { regions, rival, load }, onChoose }: MapC
             ...PUBLISHED_WORKLOAD_NAMES.map((name) => [name, describeWorkload(name)] as const),
           ]}
           onChange={(workload) =>
-            onChoose({ load: workload === OWN_WORKLOAD ? FIRST_OWN_WORKLOAD : { workload } })
+            onChoose({ load: workload === OWN_WORKLOAD ? DEFAULT_OWN_WORKLOAD : { workload } })
           }
         />
         <Select

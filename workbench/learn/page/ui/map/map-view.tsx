@@ -5,8 +5,8 @@ import { estimateMapDot, type MapWinner, nameMapRival } from '../../../../compar
 import type { ReportTable } from '../../../../compare/report/tables.ts'
 import {
   compareCommand,
+  DEFAULT_MAP_CHOICE,
   estimateChoice,
-  FIRST_MAP_CHOICE,
   formatMapChoice,
   type MapChoice,
   parseMapChoice,
@@ -22,7 +22,7 @@ export function MapView() {
   const page = usePageStore()
   const { changes } = page.state
   const parsed = parseMapChoice(changes)
-  const choice = parsed.type === 'valid' ? parsed.choice : FIRST_MAP_CHOICE
+  const choice = parsed.type === 'valid' ? parsed.choice : DEFAULT_MAP_CHOICE
   const choose = (change: Partial<MapChoice>) =>
     page.set({ changes: formatMapChoice({ ...choice, ...change }) })
   const dot = useMemo(() => estimateMapDot(choice, choice.load), [changes])

@@ -50,7 +50,7 @@ export function LaneCard(props: LaneCardProps) {
       <h3>{title}</h3>
       <LaneFigure lane={lane} view={view} />
       <div class="lane-answers">
-        <canvas ref={chartCanvas.canvas} role="img" aria-label="the time that each answer took" />
+        <canvas ref={chartCanvas.canvasRef} role="img" aria-label="the time that each answer took" />
       </div>
       <StatisticsTable {...props} />
     </section>

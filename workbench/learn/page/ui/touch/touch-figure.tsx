@@ -25,7 +25,7 @@ import type { SimulationPlayer } from '../run/simulation-player.ts'
 const CHAIN_LAYERS: Layers = { names: true, dirty: true, leases: true, coordinators: 'one' }
 const QUORUM_LAYERS: Layers = { names: true, versions: true }
 /** A client's box has room for three operations, so that the figure does not grow while it is used. */
-const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, beside: 0 }
+const HEIGHTS: Heights = { server: 0, coordinator: 0, client: 76, logRows: 0 }
 
 /** In the essay's column, the wide layout is used only for exactly this many servers, which fill its row. */
 const WIDE_ROW_SERVER_COUNT = 4
